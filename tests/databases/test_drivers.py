@@ -230,12 +230,6 @@ def test_a_connection_in_c_from_before_the_run_is_refused(url: str, driver: str)
         assert cursor.fetchone() != (-1,)
 
 
-def test_psycopg2_is_refused_with_a_line_that_names_asyncpg(url: str) -> None:
-    error = simulate(lambda: import_module("psycopg2").connect(url), servers=[url]).error
-    assert isinstance(error, EscapedEffect)
-    assert "asyncpg" in error.advice
-
-
 def test_a_statement_in_the_body_of_a_program_is_refused(url: str, psycopg: Any) -> None:
     @program
     def book(connection: Any) -> Do[None]:

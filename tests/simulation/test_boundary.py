@@ -175,7 +175,6 @@ def test_uuid1_tells_the_virtual_time_and_is_unique_within_a_step() -> None:
 
 
 REFUSED: dict[str, Callable[[], Any]] = {
-    "Thread.start": lambda: threading.Thread(target=print).start(),
     "subprocess.Popen": lambda: subprocess.run([sys.executable, "-V"], check=True),
     "socket.fromfd": lambda: by_name.fromfd(0, 0, 0),
     "os.system": lambda: os.system("true"),  # noqa: S605, S607  # pyright: ignore[reportDeprecated]

@@ -542,10 +542,6 @@ def makes_udp_socket() -> None:
     socket.socket(type=socket.SOCK_DGRAM)
 
 
-def starts_thread() -> None:
-    threading.Thread(target=print).start()
-
-
 def starts_process() -> None:
     subprocess.run(["true"], check=False)  # noqa: S607
 
@@ -558,7 +554,6 @@ async def starts_subprocess() -> None:
     "function",
     [
         makes_udp_socket,
-        starts_thread,
         starts_process,
         starts_subprocess,
     ],

@@ -419,7 +419,7 @@ def test_the_order_of_threads_is_a_choice_while_the_loop_waits(strategy: Any) ->
 
     failure = explore(scenario, strategy=strategy).failure
     assert failure is not None
-    assert "thread 2 of the test began before the thread of the test began" in str(failure)
+    assert "the thread append#1 began before the thread of the test began" in str(failure)
     assert isinstance(replay(scenario, failure.token).error, AssertionError)
 
 

@@ -8,7 +8,7 @@ A package imports only from those below it, also for types. From the top:
 * `strategies`: which schedule to try next: random, POS, DPOR, systematic
 * `scenario`: one run: `simulate`, `Simulation`, properties such as `always`
 * `stepping`: `SimulatedWorld`, the step, what is offered next, settling, who waits for whom
-* `drivers`: what SQLAlchemy, asyncpg, psycopg, redis-py and aiosqlite need to run unchanged
+* `drivers`: what SQLAlchemy, Django and the drivers of databases need to run unchanged
 * `servers`: real Postgres and Redis behind the simulated network
 * `faults`: crashes, partitions, lost messages, full mailboxes
 * `sandbox`: the event loop, clocks, randomness and I/O of the standard library: virtual, or refused

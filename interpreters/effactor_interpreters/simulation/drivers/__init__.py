@@ -4,13 +4,14 @@ A driver that uses Python's sockets, as asyncpg and redis-py do, needs nothing t
 simulated network. The modules here are for the rest:
 
 * `pools`, `shared_clients`: a pool that outlives a run begins each run without connections
-* `sqlite`: the calls of aiosqlite are steps, in place of its thread
+* `sqlite_locks`, `sqlite_attempts`: statements of `sqlite3` are steps, and wait on virtual time
+* `aiosqlite`: the thread of a connection is one of the simulation
 * `libpq`: psycopg, whose socket is in C, is relayed to the simulated network
 * `psycopg2`: uses the same relays
 * `django`: its connections are per run, and its async views use the simulated loop
 * `uvicorn`: an idle web server lets virtual time skip
 * `refused`: other drivers in C, which would reach their server unnoticed; Starlette's `TestClient`
 
-Does not belong here: the protocols of Postgres and Redis (they are in `servers`); patches of the
-standard library (they are in `sandbox`).
+Does not belong here: the protocols of Postgres and Redis (they are in `servers`); other
+patches of the standard library (they are in `sandbox`).
 """

@@ -4,8 +4,6 @@ Django keeps a connection for each thread, and leaves it open. That of `reset` o
 real one, and that of an earlier run is closed.
 """
 
-# ruff: noqa: SLF001 - where Django keeps its connections has no public name
-
 from __future__ import annotations
 
 import os

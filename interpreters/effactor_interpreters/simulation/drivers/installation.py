@@ -7,12 +7,13 @@ from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from effactor_interpreters.simulation.drivers import (
+    aiosqlite,
     django,
     libpq,
     psycopg2,
     refused,
     shared_clients,
-    sqlite,
+    sqlite_locks,
     uvicorn,
 )
 
@@ -23,7 +24,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.simulation.internals.patches import Patches
 
 _INSTALLERS: Final[dict[str, Callable[[Patches, ModuleType], None]]] = {
-    "aiosqlite": sqlite.install,
+    "aiosqlite": aiosqlite.install,
     "asgiref.sync": django.install_asgiref,
     "asyncpg": shared_clients.install_asyncpg,
     "django.db": django.install,
@@ -36,6 +37,7 @@ _INSTALLERS: Final[dict[str, Callable[[Patches, ModuleType], None]]] = {
     "redis": shared_clients.install_redis,
     "redis.asyncio": shared_clients.install_async_redis,
     "sqlalchemy": shared_clients.install_sqlalchemy,
+    "sqlite3": sqlite_locks.install,
     "starlette.testclient": refused.install_test_client,
     "uvicorn.server": uvicorn.install,
     **dict.fromkeys(refused.REACHING_CALLS, refused.install),

@@ -42,7 +42,7 @@ _TRANSPORT: Final = re.compile(
     r"^the name lookup|^the thread \S+ (?:began|ended)$"
     r"| (?:reached|after waiting for) (?:socket\.|Thread\.join|ThreadPoolExecutor\.shutdown)"
 )
-"""The records of how statements get to a server: by name lookups, sockets, and their own threads."""
+"""The records of how statements get to a server: by name lookups, sockets and threads."""
 
 OTHER_ORDER_PASSES: Final = "; in the other order, the test passes"
 """Ends the sentence on two statements."""

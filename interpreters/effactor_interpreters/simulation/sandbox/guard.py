@@ -43,7 +43,6 @@ from effactor_interpreters.simulation.sandbox.loop import install_proxies, lend_
 from effactor_interpreters.simulation.sandbox.threads import (
     locks,
     pools,
-    sqlite_locks,
     started_threads,
 )
 from effactor_interpreters.simulation.world.participants import current_participants
@@ -162,7 +161,6 @@ def _install(patches: Patches) -> None:
     locks.install(patches)
     pools.install(patches)
     started_threads.install(patches)
-    sqlite_locks.install(patches)
     io_of_bodies.install(patches)
     # What `import` and `import_module` call for a module that is not loaded yet, and only then.
     loads = sys.modules["_frozen_importlib"], "_find_and_load_unlocked"

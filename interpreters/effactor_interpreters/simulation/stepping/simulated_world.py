@@ -78,13 +78,13 @@ from effactor_interpreters.simulation.servers.connections import (
     OpenConnections,
     current_connections,
 )
+from effactor_interpreters.simulation.servers.requests import DatabaseRequest
 from effactor_interpreters.simulation.stepping.next_events import BusyMailbox, Options
 from effactor_interpreters.simulation.stepping.outside import (
     OutsideCalls,
     SimulatedDatabase,
     SimulatedHost,
 )
-from effactor_interpreters.simulation.servers.requests import DatabaseRequest
 from effactor_interpreters.simulation.stepping.rounds import RoundCounter
 from effactor_interpreters.simulation.stepping.shared_transactions import SimulatedPostgres
 from effactor_interpreters.simulation.stepping.stepper import ObservedRunQueue, Stepper

@@ -4,8 +4,7 @@
 * `started_threads`: so does `threading.Thread`
 * `locks`: waits for locks, conditions and queues
 * `scheduler`: which thread may run, and who waits for what
-* `sqlite_locks`: statements of `sqlite3`, and their waits for the lock of a database
-* `sqlite_uses`: what a replica has open in `sqlite3`
+* `sqlite_uses`: who has what open in `sqlite3`
 * `calls`: the records of a call, of its pool and of its wait
 * `handover`: a real thread that runs only while the simulation's thread waits for it
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, TypeAlias
 
 from effactor_interpreters.simulation.sandbox.call_sites import call_site
 
@@ -15,6 +15,9 @@ if TYPE_CHECKING:
     from effactor_interpreters.simulation.events.events import Arrival
     from effactor_interpreters.simulation.events.timers import SimulatedTimer
     from effactor_interpreters.simulation.sandbox.threads.handover import Job, LockstepThread
+
+Expectation: TypeAlias = "Callable[[Job], Arrival]"
+"""Makes the event in which a thread gets its turn, where that is a request to a database."""
 
 
 class ThreadWait:
@@ -28,6 +31,7 @@ class ThreadWait:
         is_sleep: Whether the timeout stands for work, and so may be late.
         is_optional: Whether it only lets others run, before a call that need not wait.
         is_for_network: Whether it needs the event loop to deliver packets.
+        expectation: Makes the event by which the thread continues; None for the usual one.
         site: File and line of the call that waits.
         has_expired: Whether the timeout has passed.
     """
@@ -43,6 +47,7 @@ class ThreadWait:
         is_sleep: bool = False,
         is_optional: bool = False,
         is_for_network: bool = False,
+        expectation: Expectation | None = None,
     ) -> None:
         self.what = what
         self.is_over = is_over
@@ -51,6 +56,7 @@ class ThreadWait:
         self.is_sleep = is_sleep
         self.is_optional = is_optional
         self.is_for_network = is_for_network
+        self.expectation: Expectation | None = expectation
         self.site: str = call_site()
         self.has_expired: bool = False
 
@@ -80,6 +86,8 @@ class SimulatedPool:
         calls: Those that have not ended, in order. The first *size* are under way.
         threads: Its real threads.
         initialized: Those of them that have run the initializer of the executor.
+        keeps_thread: Whether the calls of all replicas need the same thread, and run no code of the
+            user's, as those of a connection of aiosqlite.
     """
 
     name: str
@@ -87,6 +95,7 @@ class SimulatedPool:
     calls: list[ThreadCall] = field(default_factory=list["ThreadCall"])
     threads: list[LockstepThread] = field(default_factory=list["LockstepThread"])
     initialized: set[int] = field(default_factory=set[int])
+    keeps_thread: bool = False
 
 
 @dataclass(slots=True, eq=False)
@@ -106,6 +115,7 @@ class ThreadCall:
         event: The event by which it begins, continues or ends, while that may happen.
         outbox: What it has given to the loop in this turn.
         polls: How often it has let others run because it busy-waits.
+        expectation: Makes the event by which it begins. With one, it ends without an event.
         is_test: Whether it is a plain test function, which begins and ends without an event.
         is_unwinding: Whether `RunEnded` has been raised in it.
     """
@@ -124,5 +134,6 @@ class ThreadCall:
     event: Arrival | None = None
     outbox: list[Job] = field(default_factory=list["Job"])
     polls: int = 0
+    expectation: Expectation | None = None
     is_test: bool = False
     is_unwinding: bool = False

@@ -19,10 +19,13 @@ from __future__ import annotations
 import sys
 import threading
 from collections.abc import Callable
+from concurrent.futures import Future
 from contextlib import suppress
 from queue import Empty, SimpleQueue
 from types import CodeType
 from typing import Final, NamedTuple, TypeAlias
+
+from typing_extensions import override
 
 from effactor.errors import EscapedEffect
 from effactor_interpreters.fibers.source_lines import line_of
@@ -78,12 +81,19 @@ class LockstepThread:
         self._turns = SimpleQueue[Job | None]()
         self._ends_of_turns = SimpleQueue[Job | None]()
         with moved_to(None):
-            self._thread = threading.Thread(target=self._work, name=name, daemon=True)
             try:
-                self._thread.start()
+                self._thread = self._start(name)
             except BaseException:  # After Ctrl-C the thread may run, and nobody could close it.
                 self._turns.put(None)
                 raise
+
+    def _start(self, name: str) -> threading.Thread:
+        thread = threading.Thread(target=self._work, name=name, daemon=True)
+        thread.start()
+        return thread
+
+    def _join(self) -> None:
+        self._thread.join()
 
     @property
     def ident(self) -> int | None:
@@ -152,7 +162,7 @@ class LockstepThread:
         elif not self.has_job:
             self._turns.put(None)
             with moved_to(None):
-                self._thread.join()
+                self._join()
 
     def _work(self) -> None:
         while (job := _get(self._turns)) is not None:
@@ -162,3 +172,30 @@ class LockstepThread:
                 del job  # Finalizers of what it holds must run within the turn.
                 self.has_job = False
                 self._ends_of_turns.put(None)
+
+
+class BorrowedThread(LockstepThread):
+    """A worker from outside of the simulation, which takes turns until it is closed.
+
+    Args:
+        submit: Lets the worker call a function.
+    """
+
+    def __init__(self, submit: Callable[[Job], object]) -> None:
+        self._submit = submit
+        super().__init__("", None)
+
+    @override
+    def _start(self, name: str) -> threading.Thread:
+        worker = Future[threading.Thread]()
+
+        def work() -> None:
+            worker.set_result(threading.current_thread())
+            self._work()
+
+        self._submit(work)
+        return worker.result(THREAD_TIMEOUT)
+
+    @override
+    def _join(self) -> None:
+        """Do not wait: the worker goes back to its own queue."""

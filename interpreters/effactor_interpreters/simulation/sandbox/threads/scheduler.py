@@ -53,6 +53,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.state.system import System
     from effactor_interpreters.simulation.events.events import Arrival
     from effactor_interpreters.simulation.events.timers import SimulatedTimer
+    from effactor_interpreters.simulation.sandbox.threads.calls import Expectation
     from effactor_interpreters.simulation.sandbox.threads.handover import Job
     from effactor_interpreters.simulation.sandbox.threads.lock_holders import AnyLock
     from effactor_interpreters.simulation.world.clock import VirtualClock
@@ -183,7 +184,20 @@ class SimulatedThreads:
             self._record.left_out[_BETWEEN_WAITS] = None
         call = self._add(name, path, pool, job, future)
         if len(pool.calls) <= pool.size:
-            self._expect(call, "began", partial(self._begin, call))
+            self._admit(call)
+
+    def submit_request(self, pool: SimulatedPool, job: Job, expectation: Expectation) -> None:
+        """The same for a call that a driver makes for its caller, and that no report shows."""
+        if self._record.has_ended:
+            return
+        caller = self._participants.sender()
+        call = self._add(short(caller), caller, pool, job, None)
+        call.expectation = expectation
+        if len(pool.calls) <= pool.size:
+            self._admit(call)
+
+    def _admit(self, call: ThreadCall) -> None:
+        self._expect(call, "began", partial(self._begin, call), call.expectation)
 
     def begin_test(self, pool: SimulatedPool, job: Job) -> ThreadCall:
         """Run a plain test function until it waits. One that never does leaves no record."""
@@ -223,7 +237,9 @@ class SimulatedThreads:
         if self.running is not None:
             self.running.outbox.append(action)
 
-    def _expect(self, call: ThreadCall, words: str, action: Job) -> None:
+    def _expect(
+        self, call: ThreadCall, words: str, action: Job, expectation: Expectation | None = None
+    ) -> None:
         """Offer the next event of a call."""
 
         def happen() -> None:
@@ -231,13 +247,18 @@ class SimulatedThreads:
             self._record.used()  # Threads share variables, so the order of any two turns matters.
             action()
 
+        if expectation is not None:
+            call.event = expectation(happen)
+            return
         ways: dict[str, Job] = {f"{call.name} {words}": happen}
         call.event = self._scheduler.expect(call.path, call.owner, ways, prompt=False)
 
     def _begin(self, call: ThreadCall) -> None:
         pool = call.pool
         # What a thread keeps for itself, such as a connection, must not reach another process.
-        own = (thread for thread in pool.threads if thread.process is call.process)
+        own = (
+            thread for thread in pool.threads if pool.keeps_thread or thread.process is call.process
+        )
         thread = next((thread for thread in own if not thread.has_job), None)
         if thread is None:
             thread = LockstepThread(f"{pool.name}_{len(pool.threads)}", call.process)
@@ -256,7 +277,7 @@ class SimulatedThreads:
             # The job has returned. Its last action delivers its result, which is an event of its
             # own.
             result = actions.pop() if actions else None
-            if call.is_test:
+            if call.is_test or call.expectation is not None:
                 actions.append(partial(self._finish, call, result))
             else:
                 self._expect(call, "ended", partial(self._finish, call, result))
@@ -264,6 +285,8 @@ class SimulatedThreads:
             action()
 
     def _give_turn(self, call: ThreadCall, thread: LockstepThread) -> None:
+        # A call that kills a replica gives turns itself.
+        outer = self.running
         self.running = call
         self._participants.thread_caller = call.path
         self._participants.thread_system = call.process
@@ -274,8 +297,9 @@ class SimulatedThreads:
             self._record.escaped = self._record.escaped or error
             raise
         finally:
-            self.running = None
-            self._participants.thread_caller = None
+            self.running = outer
+            self._participants.thread_caller = None if outer is None else outer.path
+            self._participants.thread_system = None if outer is None else outer.process
 
     def _run_job(self, call: ThreadCall) -> None:
         self.locks.own_threads.add(get_ident())
@@ -285,6 +309,8 @@ class SimulatedThreads:
 
     def _finish(self, call: ThreadCall, deliver_result: Job | None) -> None:
         self._remove(call)
+        if call.expectation is None:
+            self.sqlite.releases += 1  # It may have dropped a connection or a cursor.
         if deliver_result is not None:
             deliver_result()
 
@@ -295,8 +321,7 @@ class SimulatedThreads:
         pool.calls.remove(call)
         if was_admitted and len(pool.calls) >= pool.size:
             # The call that has just moved up among the first *size*.
-            admitted = pool.calls[pool.size - 1]
-            self._expect(admitted, "began", partial(self._begin, admitted))
+            self._admit(pool.calls[pool.size - 1])
 
     def kill(self, process: System) -> None:
         """Stop the calls of a replica for good, and free what they hold."""
@@ -308,7 +333,11 @@ class SimulatedThreads:
                 self._scheduler.arrivals.remove(call.event)
             if call.timer is not None:
                 call.timer.cancel()
-            if call.thread is not None and call.thread.has_job:
+            if call.thread is None or not call.thread.has_job:
+                continue
+            if call.pool.keeps_thread:
+                self._give_turn(call, call.thread)  # It is unwound now: others need its thread.
+            else:
                 call.thread.interpose(partial(self.locks.release_all, call))
         self.sqlite.kill(process)
 
@@ -322,7 +351,8 @@ class SimulatedThreads:
                 continue
             can_continue = wait.has_expired or wait.is_over()
             if can_continue and call.event is None:
-                self._expect(call, wait.describe_end(), partial(self._continue, call, call.thread))
+                resume = partial(self._continue, call, call.thread)
+                self._expect(call, wait.describe_end(), resume, wait.expectation)
             elif not can_continue and call.event is not None:
                 self._scheduler.arrivals.remove(call.event)  # Another thread has taken the lock.
                 call.event = None
@@ -371,7 +401,8 @@ class SimulatedThreads:
                 call.timer.cancel()
                 call.timer = None
         # A `finally` may wait for a lock, which another thread releases as it is unwound too.
-        if self._record.has_ended and not (call.is_unwinding and wait.is_over()):
+        is_over = self._record.has_ended or call in self._killed
+        if is_over and not (call.is_unwinding and wait.is_over()):
             call.is_unwinding = True
             raise RunEnded
         return wait.is_over()
@@ -418,18 +449,19 @@ class SimulatedThreads:
         else:
             self.wait(ThreadWait(what, lambda: False, _POLL, is_sleep=True))
 
-    def let_others_run(self, what: str) -> None:
-        """Offer a switch at a call that could block, although it need not wait now."""
+    def let_others_run(self, what: str, expectation: Expectation | None = None) -> bool:
+        """Offer a switch at a call that need not wait now; tell whether there was one."""
         call = self.running
         if call is None or call.wait is not None or self._record.has_ended:
-            return
+            return False
         if call.is_test and len(self.calls) == 1:
-            return
+            return False
         self._optional_switches += 1
         if self._optional_switches > _OPTIONAL_SWITCHES:
             self._record.left_out[_BEYOND_LIMIT] = None
-        else:
-            self.wait(ThreadWait(what, lambda: True, is_optional=True))
+            return False
+        self.wait(ThreadWait(what, lambda: True, is_optional=True, expectation=expectation))
+        return True
 
     # ------------------------------------------------------------ waits of the loop's thread
 

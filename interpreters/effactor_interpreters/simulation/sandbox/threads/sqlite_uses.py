@@ -1,7 +1,7 @@
-"""`SqliteUses`: the transactions and cursors of `sqlite3` that end with a killed replica.
+"""`SqliteUses`: who holds locks of `sqlite3`, and what ends with a killed replica.
 
-The connections stay open. One may be a variable of a module, which the next process would have
-opened anew.
+Its transactions and cursors end, and the connections stay open. One may be a variable of a module,
+which the next process would have opened anew.
 """
 
 from __future__ import annotations
@@ -9,7 +9,7 @@ from __future__ import annotations
 import sqlite3
 from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING, Final, NamedTuple
 from weakref import WeakKeyDictionary
 
 if TYPE_CHECKING:
@@ -17,6 +17,9 @@ if TYPE_CHECKING:
 
     from effactor_interpreters.runtime.state.system import System
     from effactor_interpreters.simulation.sandbox.threads.handover import LockstepThread
+
+
+_REAL_ROLLBACK: Final = sqlite3.Connection.rollback
 
 
 class SqliteUser(NamedTuple):
@@ -27,9 +30,17 @@ class SqliteUser(NamedTuple):
 
 
 class SqliteUses:
-    """What the replicas of one run have open."""
+    """What one run has open.
+
+    Attributes:
+        holders: The path of who has a transaction, by the `id` of its connection. A connection has
+            no weak references, and one that is kept alive would keep its lock.
+        releases: How often a lock may have become free.
+    """
 
     def __init__(self) -> None:
+        self.holders: dict[int, str] = {}
+        self.releases: int = 0
         self._transactions: dict[sqlite3.Connection, SqliteUser] = {}
         self._cursors = WeakKeyDictionary[sqlite3.Cursor, SqliteUser]()
 
@@ -45,6 +56,11 @@ class SqliteUses:
             if connection.in_transaction:
                 self._transactions[connection] = user
 
+    def release(self, connection: sqlite3.Connection) -> None:
+        """Learn that a connection has no transaction."""
+        self.holders.pop(id(connection), None)
+        self.releases += 1
+
     def kill(self, process: System) -> None:
         """Free the locks of a process, and roll back its transactions."""
         for cursor, user in list(self._cursors.items()):
@@ -52,7 +68,9 @@ class SqliteUses:
                 _call_as(self._cursors.pop(cursor), cursor.close)
         for connection, user in list(self._transactions.items()):
             if user.process is process:
-                _call_as(self._transactions.pop(connection), connection.rollback)
+                _call_as(self._transactions.pop(connection), partial(_REAL_ROLLBACK, connection))
+                self.release(connection)
+        self.releases += 1
 
     def end(self) -> None:
         """Keep no connection alive."""

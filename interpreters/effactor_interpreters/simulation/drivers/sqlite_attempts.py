@@ -1,7 +1,7 @@
 """Run a statement of `sqlite3` without waiting for a lock, and learn whether SQLite would wait.
 
-SQLite waits in C, where nothing else of a simulation can run. So the callers here make attempts,
-and wait between them on virtual time.
+SQLite waits in C, where nothing else of a simulation can run. So the caller makes attempts, and
+waits between them on virtual time.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ Statement: TypeAlias = Callable[[], object]
 
 _REAL_EXECUTE: Final = sqlite3.Cursor.execute
 
-PROBE_MILLISECONDS: Final = 1
+_PROBE_MILLISECONDS: Final = 1
 """The real timeout of an attempt."""
 
 _PROBES: Final = 3
@@ -34,6 +34,13 @@ def busy_timeout(connection: sqlite3.Connection, assignment: str = "") -> int:
     with closing(sqlite3.Cursor(connection)) as cursor:
         (milliseconds,) = _REAL_EXECUTE(cursor, f"PRAGMA busy_timeout {assignment}").fetchone()
     return int(milliseconds)
+
+
+def has_file(connection: sqlite3.Connection) -> bool:
+    """Tell whether the database of a connection is in a file, and not in memory."""
+    with closing(sqlite3.Cursor(connection)) as cursor:
+        _, _, file = _REAL_EXECUTE(cursor, "PRAGMA database_list").fetchone()
+    return bool(file)
 
 
 @contextmanager
@@ -58,14 +65,14 @@ def attempt(connection: sqlite3.Connection, statement: Statement) -> object:
     SQLite fails at once where waiting would be a deadlock, with the same error as after a wait.
     Only the time that it takes tells the two apart.
     """
-    with waiting_for(connection, PROBE_MILLISECONDS):
+    with waiting_for(connection, _PROBE_MILLISECONDS):
         probes_left = _PROBES
         while True:
             began = perf_counter()
             try:
                 return statement()
             except sqlite3.OperationalError as error:
-                has_slept = perf_counter() - began >= PROBE_MILLISECONDS / 1000
+                has_slept = perf_counter() - began >= _PROBE_MILLISECONDS / 1000
                 if not (_is_busy(error) and has_slept):
                     raise
                 probes_left -= 1

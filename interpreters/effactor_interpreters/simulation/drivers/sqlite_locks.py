@@ -1,0 +1,301 @@
+"""`sqlite3` in a simulation: each statement of a thread is a step, and is in the trace.
+
+SQLite waits for a lock in C, until the `timeout` of the connection. A suspended thread that holds
+the lock would never get its turn. So while a run has calls in threads, a statement is only
+attempted, and again whenever another connection may have released a lock, until that timeout is
+over on virtual time.
+
+A replica can die before or after a commit, which frees its locks. In the body of a program, each
+statement is refused.
+
+Invariants:
+
+* A statement waits only if SQLite would wait. Where waiting would be a deadlock, it fails at once.
+* A statement that is attempted again has changed nothing before, and has all its parameters again.
+"""
+
+from __future__ import annotations
+
+import sqlite3
+import time
+from collections.abc import Callable, Iterable, Sequence
+from contextlib import suppress
+from functools import partial
+from typing import TYPE_CHECKING, Final, cast
+
+from effactor_interpreters.fibers.body_io import USES_CONNECTION
+from effactor_interpreters.simulation.drivers.sqlite_attempts import (
+    DatabaseLocked,
+    Statement,
+    attempt,
+    busy_timeout,
+    has_file,
+    unless_partly_done,
+    waiting_for,
+)
+from effactor_interpreters.simulation.events.events import short
+from effactor_interpreters.simulation.internals.patches import Patches
+from effactor_interpreters.simulation.sandbox.io_of_bodies import refuse_in_body
+from effactor_interpreters.simulation.sandbox.threads.calls import ThreadWait
+from effactor_interpreters.simulation.sandbox.threads.scheduler import current_threads
+from effactor_interpreters.simulation.sandbox.threads.sqlite_uses import SqliteUser
+from effactor_interpreters.simulation.servers.connections import current_connections
+from effactor_interpreters.simulation.servers.requests import (
+    DatabaseRequest,
+    RequestOutcome,
+    RequestRole,
+)
+from effactor_interpreters.simulation.servers.sql_text import is_routine, short_error, short_sql
+from effactor_interpreters.simulation.world.commits import Commit, first_word, may_commit_in_sqlite
+from effactor_interpreters.simulation.world.participants import current_participants
+from effactor_interpreters.simulation.world.record import current_record
+from effactor_interpreters.storage.sqlite_files import IN_MEMORY, FileConnection
+
+if TYPE_CHECKING:
+    from effactor_interpreters.simulation.sandbox.threads.calls import Expectation
+    from effactor_interpreters.simulation.sandbox.threads.scheduler import SimulatedThreads
+    from effactor_interpreters.simulation.servers.connections import OpenConnections
+    from effactor_interpreters.simulation.world.commits import Side
+    from effactor_interpreters.simulation.world.record import RunRecord
+
+_REAL_EXIT: Final[Callable[..., object]] = vars(sqlite3.Connection)["__exit__"]
+_REAL_CLOSE: Final = sqlite3.Connection.close
+
+PATH: Final = "/sqlite"
+"""The path of SQLite in the trace."""
+
+
+def expectation(connections: OpenConnections, request: DatabaseRequest) -> Expectation:
+    """Let a request be the event by which a thread begins or continues."""
+    return partial(request.expect, connections, PATH)
+
+
+def note_release(threads: SimulatedThreads, connection: sqlite3.Connection) -> None:
+    """Let statements that wait try again, unless a connection is still in its transaction."""
+    with suppress(sqlite3.ProgrammingError):  # it is closed
+        if connection.in_transaction:
+            return
+    threads.sqlite.release(connection)
+
+
+class _SqliteStep:
+    """One call of `execute`, `commit` or the like."""
+
+    def __init__(
+        self,
+        threads: SimulatedThreads,
+        connections: OpenConnections,
+        connection: sqlite3.Connection,
+        name: str,
+        args: tuple[object, ...],
+    ) -> None:
+        self._threads = threads
+        self._connections = connections
+        self._connection = connection
+        self._name = name
+        self._sql = str(args[0]) if args else name.upper()
+        self._parameters = args[1] if len(args) > 1 else ()
+        self._sender = connections.participants.sender()
+        # A pool that outlives runs sets up its connections, by pragmas, in the first run alone.
+        self._is_pragma = first_word(self._sql) == "PRAGMA"
+        self._is_shown = not self._is_pragma and type(connection) is not FileConnection
+
+    def run(self, statement: Statement) -> object:
+        """Let others run before the statement, and while it waits; return its result."""
+        if self._is_shown:
+            self._announce()
+        elif not self._is_pragma:
+            self._threads.let_others_run(f"sqlite3's {self._name}")
+        try:
+            result = self._execute(statement)
+        except sqlite3.Error as error:
+            self._note("failed", f"failed: {short_error(self._sql, str(error))}")
+            raise
+        else:
+            self._threads.sqlite.holders[id(self._connection)] = self._sender
+            return result
+        finally:
+            note_release(self._threads, self._connection)
+
+    def _request(self) -> DatabaseRequest:
+        given = self._parameters
+        values = cast("Sequence[object]", given if isinstance(given, tuple | list) else ())
+        role = RequestRole.of(is_routine=is_routine(self._sql))
+        return DatabaseRequest.of(self._sender, short_sql(self._sql, values), role)
+
+    def _announce(self) -> None:
+        connections = self._connections
+        request = self._request()
+        if not self._threads.let_others_run(request.text, expectation(connections, request)):
+            connections.record.note("io", self._sender, PATH, request)
+        connections.record.used()
+        connections.check_sql("SQLite", self._sql, "a statement")
+        connections.has_lasting_data = connections.has_lasting_data or has_file(self._connection)
+
+    def _note(self, kind: str, text: str) -> None:
+        if self._is_shown:
+            self._connections.record.note("io", self._sender, PATH, RequestOutcome(kind, text))
+
+    def _execute(self, statement: Statement) -> object:
+        uses_timeout = self._is_pragma and "busy_timeout" in self._sql.lower()
+        if not self._threads.calls or self._name == "rollback" or uses_timeout:
+            return statement()
+        seconds = busy_timeout(self._connection) / 1000
+        if seconds == 0:
+            return statement()
+        if self._name in {"executemany", "executescript"}:
+            statement = unless_partly_done(self._connection, self._name, statement)
+        with suppress(DatabaseLocked):
+            return attempt(self._connection, statement)
+        self._note("waits", f"waits for the lock of {self._holders()}")
+        result = self._attempt_until(time.monotonic() + seconds, statement)
+        self._note("resumed", "waits no more")
+        return result
+
+    def _holders(self) -> str:
+        holders = self._threads.sqlite.holders
+        others = [short(path) for key, path in holders.items() if key != id(self._connection)]
+        return " or ".join(dict.fromkeys(others)) or "another connection"
+
+    def _attempt_until(self, deadline: float, statement: Statement) -> object:
+        while self._wait_for_release(deadline - time.monotonic()):
+            with suppress(DatabaseLocked):
+                return attempt(self._connection, statement)
+        with waiting_for(self._connection, 0):
+            return statement()  # so that SQLite itself raises the error
+
+    def _wait_for_release(self, seconds: float) -> bool:
+        uses = self._threads.sqlite
+        releases = uses.releases
+        text = f"(again) {self._request().text}"
+        again = DatabaseRequest.of(self._sender, text, RequestRole.ROUTINE)
+        wait = ThreadWait(
+            "a lock of SQLite",
+            lambda: uses.releases != releases,
+            seconds,
+            expectation=expectation(self._connections, again),
+        )
+        return seconds > 0 and self._threads.wait(wait)
+
+
+def _replacement(name: str, real: Callable[..., object]) -> Callable[..., object]:
+    """Make what stands for a method of a cursor, or for `commit` or `rollback`."""
+
+    def method(target: sqlite3.Connection | sqlite3.Cursor, *args: object) -> object:
+        refuse_in_body(USES_CONNECTION)
+        threads = current_threads.get()
+        connections = current_connections.get()
+        if threads is None or connections is None:
+            return real(target, *args)
+        connection = target.connection if isinstance(target, sqlite3.Cursor) else target
+        if name in {"commit", "rollback"} and not connection.in_transaction:
+            return real(target, *args)
+        if type(connection) is FileConnection and not threads.calls:
+            return real(target, *args)  # The simulation's own store.
+        if name == "executemany":
+            args = tuple(map(_repeatable, args))
+        step = _SqliteStep(threads, connections, connection, name, args)
+        return step.run(partial(real, target, *args))
+
+    method.__name__ = name
+    return method
+
+
+def _recorded(name: str, run: Callable[..., object]) -> Callable[..., object]:
+    """Add what replicas need to such a replacement."""
+
+    def method(target: sqlite3.Connection | sqlite3.Cursor, *args: object) -> object:
+        participants = current_participants.get()
+        connection = target.connection if isinstance(target, sqlite3.Cursor) else target
+        if not (participants and participants.replicas) or type(connection) is FileConnection:
+            return run(target, *args)
+        threads = current_threads.get()
+        record = current_record.get()
+        assert threads is not None
+        assert record is not None
+        process = participants.current_process()
+        # At the end of a run, nothing tells whose coroutine is closed.
+        may_be_dead = record.has_ended and any(participants.replicas.values())
+        if may_be_dead or participants.is_killed(process):
+            raise sqlite3.ProgrammingError("the process of this connection was killed")
+        if process is None:
+            threads.sqlite.record(target, None)
+            return run(target, *args)
+        sql = str(args[0]) if args else "COMMIT"
+        commit = None
+        if may_commit_in_sqlite(connection, sql, is_script=name == "executescript"):
+            commit = Commit("SQLite", short_sql(sql), process)
+        _pass_commit(threads, record, "before", commit)
+        try:
+            result = run(target, *args)
+        finally:
+            thread = None if threads.running is None else threads.running.thread
+            threads.sqlite.record(target, SqliteUser(process, thread))
+        _pass_commit(threads, record, "after", commit)
+        return result
+
+    method.__name__ = name
+    return method
+
+
+def _pass_commit(
+    threads: SimulatedThreads, record: RunRecord, side: Side, commit: Commit | None
+) -> None:
+    if threads.running is None:
+        record.pass_commit(side, commit)
+    elif commit is not None and record.on_commit is not None:
+        threads.send(partial(record.pass_commit, side, commit))
+        threads.wait(ThreadWait("sqlite3's commit", lambda: True, is_optional=True))
+
+
+def _through_cursor(name: str) -> Callable[..., object]:
+    """Make what stands for a shortcut of a connection. The real one may bypass the cursor's."""
+    real: Callable[..., object] = vars(sqlite3.Connection)[name]
+
+    def method(connection: sqlite3.Connection, *args: object) -> object:
+        if type(connection) is FileConnection and connection.path == IN_MEMORY:
+            return real(connection, *args)  # The simulation's own store, which nobody else locks.
+        return getattr(sqlite3.Connection.cursor(connection), name)(*args)
+
+    method.__name__ = name
+    return method
+
+
+def _repeatable(argument: object) -> object:
+    if isinstance(argument, Iterable) and not isinstance(argument, str):
+        return list[object](argument)  # pyright: ignore[reportUnknownArgumentType]
+    return argument
+
+
+def _exit(connection: sqlite3.Connection, kind: object, *details: object) -> object:
+    """Stand for `__exit__`. The real one rolls back if it cannot commit, so it is not repeated."""
+    if kind is None:
+        try:
+            sqlite3.Connection.commit(connection)
+        except BaseException:
+            sqlite3.Connection.rollback(connection)
+            raise
+    else:
+        sqlite3.Connection.rollback(connection)
+    return _REAL_EXIT(connection, kind, *details)
+
+
+def _close(connection: sqlite3.Connection) -> None:
+    _REAL_CLOSE(connection)
+    threads = current_threads.get()
+    if threads is not None:
+        threads.sqlite.release(connection)
+
+
+def install(patches: Patches, _sqlite3: object) -> None:
+    """Replace the methods that may wait for a lock, also for connections that exist already."""
+    for name in ("execute", "executemany", "executescript"):
+        method = _replacement(name, vars(sqlite3.Cursor)[name])
+        patches.put_in_c_class(sqlite3.Cursor, name, _recorded(name, method))
+        patches.put_in_c_class(sqlite3.Connection, name, _through_cursor(name))
+    commit = _replacement("commit", vars(sqlite3.Connection)["commit"])
+    patches.put_in_c_class(sqlite3.Connection, "commit", _recorded("commit", commit))
+    patches.put_in_c_class(sqlite3.Connection, "__exit__", _exit)
+    rollback = _replacement("rollback", vars(sqlite3.Connection)["rollback"])
+    patches.put_in_c_class(sqlite3.Connection, "rollback", rollback)
+    patches.put_in_c_class(sqlite3.Connection, "close", _close)

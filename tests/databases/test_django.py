@@ -1,0 +1,124 @@
+"""The tests of a Django project are explored with pytest-django and its test database."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+from urllib.parse import urlsplit
+
+import pytest
+from sessions import plugin_options
+
+if TYPE_CHECKING:
+    from postgres_node import PostgresNode
+
+MODELS = """
+from django.db import models
+
+class Wallet(models.Model):
+    balance = models.IntegerField()
+"""
+
+URLS = """
+from django.db import transaction
+from django.http import JsonResponse
+from django.urls import path
+from shop.models import Wallet
+
+@transaction.atomic
+def pay(request):
+    wallet = Wallet.objects.select_for_update().get()
+    can_pay = wallet.balance >= 100
+    if can_pay:
+        wallet.balance -= 100
+        wallet.save()
+    return JsonResponse(can_pay, safe=False)
+
+async def pay_async(request):
+    wallet = await Wallet.objects.aget()
+    can_pay = wallet.balance >= 100
+    if can_pay:
+        wallet.balance -= 100
+        await wallet.asave()
+    return JsonResponse(can_pay, safe=False)
+
+urlpatterns = [path("pay", pay), path("pay-async", pay_async)]
+"""
+
+TESTS = """
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+from django.db import connection
+from django.test import Client, TestCase
+from shop.models import Wallet
+
+@pytest.fixture
+def wallet():
+    return Wallet.objects.create(balance=100)
+
+def post(path):
+    try:
+        return Client().post(path).json()
+    finally:
+        connection.close()
+
+@pytest.mark.explore(schedules=3)
+@pytest.mark.django_db(transaction=True, reset_sequences=True)
+@pytest.mark.parametrize("path", ["/pay", "/pay-async"])
+def test_spent_once(wallet, path):
+    with ThreadPoolExecutor() as pool:
+        assert sum(pool.map(post, [path, path])) == 1, "paid twice"
+    wallet.refresh_from_db()
+    assert wallet.balance == 0
+
+@pytest.mark.explore(schedules=2)
+@pytest.mark.django_db(transaction=True, reset_sequences=True)
+async def test_async(wallet):
+    assert await Wallet.objects.acount() == 1
+
+@pytest.mark.django_db
+def test_afterwards():
+    assert not Wallet.objects.exists()
+
+class InTransaction(TestCase):
+    @pytest.mark.explore(schedules=2)
+    def test_it(self):
+        Wallet.objects.count()
+"""
+
+
+@pytest.mark.parametrize(
+    "options", [{}, pytest.param({"pool": True}, marks=pytest.mark.campaign, id="pool")]
+)
+def test_views_fixtures_and_plain_tests_use_the_test_database(
+    pytester: pytest.Pytester, postgres_server: PostgresNode, options: dict[str, object]
+) -> None:
+    url = urlsplit(postgres_server.new_database())
+    name = url.path.removeprefix("/")
+    database = {
+        "ENGINE": "django.db.backends.postgresql",
+        "NAME": name,
+        "HOST": url.hostname,
+        "PORT": url.port,
+        "USER": url.username,
+        "PASSWORD": url.password,
+        "OPTIONS": options,
+    }
+    settings = f"""
+        DATABASES = {{"default": {database!r}}}
+        INSTALLED_APPS = ["shop"]
+        ROOT_URLCONF = "shop.urls"
+        SECRET_KEY = "of a test"
+    """
+    files = {"shop/__init__": "", "shop/models": MODELS, "shop/urls": URLS}
+    pytester.makepyfile(settings=settings, test_shop=TESTS, **files)
+    result = pytester.runpytest_subprocess(
+        *plugin_options(),
+        *("-p", "pytest_django.plugin", "--ds=settings", "-rA", "--asyncio-mode=strict"),
+        f"-oeffactor_servers={postgres_server.url_of(f'test_{name}')}",
+    )
+    result.assert_outcomes(passed=3, failed=2)
+    output = " ".join(result.stdout.str().split())
+    assert "FAILED test_shop.py::test_spent_once[/pay-async]" in output
+    assert "paid twice" in output
+    assert "use TransactionTestCase" in output

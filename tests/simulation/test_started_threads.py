@@ -1,0 +1,131 @@
+"""`threading.Thread` is a thread of the simulation, and so is a plain `def` test."""
+
+from __future__ import annotations
+
+import asyncio
+import threading
+import time
+from typing import TYPE_CHECKING
+
+import pytest
+
+from effactor.errors import Deadlock
+from effactor.interpreters import Simulation, explore, replay, simulate
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+
+def started(*functions: Callable[[], object]) -> list[threading.Thread]:
+    threads = [threading.Thread(target=function) for function in functions]
+    for thread in threads:
+        thread.start()
+    return threads
+
+
+def test_the_order_of_two_threads_is_a_choice_that_replays() -> None:
+    def scenario() -> None:
+        log: list[str] = []
+
+        def first() -> None:
+            log.append("first")
+
+        def second() -> None:
+            log.append("second")
+
+        for thread in started(first, second):
+            thread.join()
+        assert log == ["first", "second"]
+
+    failure = explore(scenario).failure
+    assert failure is not None
+    assert failure.deviations == ("the thread second#1 began before the thread first#1 began",)
+    assert isinstance(replay(scenario, failure.token).error, AssertionError)
+
+
+def test_a_thread_has_its_identity_and_is_joined_on_virtual_time() -> None:
+    seen: list[object] = []
+
+    def work() -> None:
+        seen.extend([threading.current_thread(), threading.get_ident()])
+        time.sleep(60)
+
+    def scenario() -> float:
+        (thread,) = started(work)
+        thread.join(10)
+        assert thread.is_alive()
+        with pytest.raises(RuntimeError, match="only be started once"):
+            thread.start()
+        thread.join()
+        assert not thread.is_alive()
+        assert seen == [thread, thread.ident]
+        return time.monotonic()
+
+    assert simulate(scenario).value == 60
+
+
+def test_a_timer_fires_on_virtual_time_unless_it_is_cancelled() -> None:
+    def scenario() -> list[float]:
+        times: list[float] = []
+        timers = [threading.Timer(n, lambda: times.append(time.monotonic())) for n in (60, 120)]
+        for timer in timers:
+            timer.start()
+        time.sleep(90)
+        timers[1].cancel()
+        time.sleep(90)
+        return times
+
+    assert simulate(scenario).value == [60]
+
+
+def test_an_exception_that_ends_a_thread_fails_the_run() -> None:
+    def divide() -> float:
+        return 1 / 0
+
+    error = simulate(lambda: started(divide)[0].join()).error
+    assert isinstance(error, ZeroDivisionError)
+    assert "has ended the thread divide#1" in error.__notes__[0]
+
+
+def test_the_local_values_of_a_thread_end_with_it() -> None:
+    local = threading.local()
+    ended: list[str] = []
+
+    class Connection:
+        def __del__(self) -> None:
+            ended.append("connection")
+
+    def scenario() -> list[str]:
+        started(lambda: setattr(local, "connection", Connection()))[0].join()
+        return list(ended)
+
+    assert simulate(scenario).value == ["connection"]
+
+
+def test_a_thread_that_still_waits_has_ended_after_its_run() -> None:
+    before = threading.active_count()
+    threads = simulate(lambda: started(threading.Event().wait)).value
+    assert threads is not None
+    threads[0].join()
+    assert not threads[0].is_alive()
+    assert threading.active_count() == before
+
+
+def test_a_plain_test_has_no_running_loop_and_one_with_sim_has() -> None:
+    def with_sim(sim: Simulation) -> object:
+        return asyncio.get_running_loop()
+
+    assert isinstance(simulate(asyncio.get_running_loop).error, RuntimeError)
+    assert simulate(with_sim).ok
+
+
+def test_a_plain_test_that_never_waits_takes_no_step() -> None:
+    run = simulate(lambda: 42)
+    assert run.value == 42
+    assert run.steps == 0
+
+
+def test_a_plain_test_that_waits_for_ever_is_a_deadlock_with_its_line() -> None:
+    error = simulate(lambda: started(threading.Event().wait)[0].join()).error
+    assert isinstance(error, Deadlock)
+    assert "the test waits for Thread.join at test_started_threads.py:" in str(error)
