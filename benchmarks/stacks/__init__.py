@@ -3,7 +3,8 @@
 * `wallet`, `two_payments`: the data, and the ways in which a test pays twice at once
 * `services`, `django_service`: what a user would write
 * `catalogue`: the stacks, and what a search must show for each
-* `searching`, `with_frontrun`: the searches of effactor, and those of frontrun with psycopg2
+* `thread_races`: four races with psycopg2, for the comparison with frontrun
+* `searching`, `with_frontrun`: the searches of effactor, and those of frontrun
 * `figures`: the private servers, and the rows of the table
 """
 

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 from urllib.parse import urlsplit
 
 import pytest
-from sessions import plugin_options
+from sessions import ENVIRONMENT, plugin_options
 
 if TYPE_CHECKING:
     from postgres_node import PostgresNode
@@ -91,8 +91,13 @@ class InTransaction(TestCase):
     "options", [{}, pytest.param({"pool": True}, marks=pytest.mark.campaign, id="pool")]
 )
 def test_views_fixtures_and_plain_tests_use_the_test_database(
-    pytester: pytest.Pytester, postgres_server: PostgresNode, options: dict[str, object]
+    pytester: pytest.Pytester,
+    monkeypatch: pytest.MonkeyPatch,
+    postgres_server: PostgresNode,
+    options: dict[str, object],
 ) -> None:
+    for variable, value in ENVIRONMENT.items():
+        monkeypatch.setenv(variable, value)
     url = urlsplit(postgres_server.new_database())
     name = url.path.removeprefix("/")
     database = {
@@ -114,7 +119,7 @@ def test_views_fixtures_and_plain_tests_use_the_test_database(
     pytester.makepyfile(settings=settings, test_shop=TESTS, **files)
     result = pytester.runpytest_subprocess(
         *plugin_options(),
-        *("-p", "pytest_django.plugin", "--ds=settings", "-rA", "--asyncio-mode=strict"),
+        *("-p", "django", "--ds=settings", "-rA", "--asyncio-mode=strict"),
         f"-oeffactor_servers={postgres_server.url_of(f'test_{name}')}",
     )
     result.assert_outcomes(passed=3, failed=2)

@@ -98,7 +98,7 @@ def test_threads_reach_the_server_while_a_task_blocks_the_loop(url: str, psycopg
     failure = explore(scenario, 5, servers=[url]).failure
     assert failure is not None
     assert "an update is lost" in str(failure.error)
-    assert "add#1" in failure.conflict
+    assert "add#1 ran `SELECT n FROM counter`" in str(failure)
 
 
 def test_the_loop_waits_for_a_row_that_a_thread_has_locked(url: str, psycopg2: Any) -> None:
@@ -133,7 +133,8 @@ def test_a_pool_from_before_outlives_runs(url: str, psycopg2: Any) -> None:
 def test_the_commit_of_a_connection_from_before_is_refused_unsent(url: str, psycopg2: Any) -> None:
     with closing(psycopg2.connect(url)) as connection:
         rows(connection, "UPDATE counter SET n = -1")
-        assert isinstance(simulate(connection.commit, servers=[url]).error, EscapedEffect)
+        run = simulate(lambda: connection.commit(), servers=[url])  # noqa: PLW0108 - no signature
+        assert isinstance(run.error, EscapedEffect)
         connection.rollback()
         assert rows(connection, "SELECT n FROM counter") != [(-1,)]
 

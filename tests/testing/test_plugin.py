@@ -271,17 +271,46 @@ def test_near(sim): ...
 def test_bare(sim): ...
 @pytest.mark.explore(order="soon")
 def test_value(sim): ...
-@pytest.mark.explore(schedules=5)
-def test_nothing(): ...
 """
     result = session(body)
-    result.assert_outcomes(failed=3, errors=1)
+    result.assert_outcomes(failed=3)
     said = result.stdout.str()
     assert "explore has no argument 'schedule'; did you mean schedules?" in said
     assert "takes arguments by name only, as in explore(schedules=2000), got 5" in said
     assert "UsageError" not in said, "one line, and none of the machinery"
     assert """pytest.mark.explore: explore: order must be "any" or "asyncio", got 'soon'""" in said
-    assert "must be async or use the fixture sim" in said
+
+
+def test_a_plain_test_with_the_mark_shares_its_thread_with_its_fixtures(session: Session) -> None:
+    body = """
+import sqlite3, threading
+ended = []
+
+@pytest.fixture
+def database():
+    connection = sqlite3.connect(":memory:")
+    yield connection
+    connection.close()
+
+@pytest.fixture
+def cleanup():
+    yield
+    ended.append(True)
+
+@pytest.mark.explore(schedules=5)
+def test_reads(database):
+    assert database.execute("SELECT 2").fetchone() == (2,)
+
+@pytest.mark.explore(schedules=5)
+def test_hangs(cleanup):
+    threading.Event().wait()
+
+def test_the_fixture_has_ended():
+    assert ended
+"""
+    result = session(body)
+    result.assert_outcomes(passed=2, failed=1)
+    assert "the test waits for a threading.Event" in result.stdout.str()
 
 
 @pytest.mark.search
