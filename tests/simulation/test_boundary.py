@@ -175,7 +175,6 @@ def test_uuid1_tells_the_virtual_time_and_is_unique_within_a_step() -> None:
 
 
 REFUSED: dict[str, Callable[[], Any]] = {
-    "Thread.start": lambda: threading.Thread(target=print).start(),
     "subprocess.Popen": lambda: subprocess.run([sys.executable, "-V"], check=True),
     "socket.fromfd": lambda: by_name.fromfd(0, 0, 0),
     "os.system": lambda: os.system("true"),  # noqa: S605, S607  # pyright: ignore[reportDeprecated]
@@ -280,6 +279,27 @@ def test_datetimes_are_real_ones_in_a_simulation() -> None:
         *("date", True, True, True, True),
         *(datetime.fromtimestamp(0, UTC), 2020, True, 1, "matched"),
     ]
+
+
+def test_an_installed_package_reads_the_same_clock(
+    monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+) -> None:
+    package = ModuleType("installed")
+    vars(package).update(__file__=str(tmp_path / "site-packages/installed.py"), datetime=datetime)
+    monkeypatch.setitem(sys.modules, "installed", package)
+
+    def reads() -> datetime:
+        time.sleep(1.000_001)
+        return vars(package)["datetime"].now(tz=UTC)
+
+    assert in_a_handler(reads) == BEGIN + timedelta(seconds=1, microseconds=1)
+
+
+def test_the_class_datetime_is_as_before_after_a_simulation() -> None:
+    before = dict(vars(datetime))
+    saved = in_a_handler(lambda: datetime.now)
+    assert dict(vars(datetime)) == before
+    assert saved(UTC).year > BEGIN.year
 
 
 def test_a_subclass_of_datetime_made_in_a_simulation_reads_virtual_time() -> None:

@@ -6,7 +6,16 @@ import sys
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
-from effactor_interpreters.simulation.drivers import libpq, refused, shared_clients, sqlite, uvicorn
+from effactor_interpreters.simulation.drivers import (
+    aiosqlite,
+    django,
+    libpq,
+    psycopg2,
+    refused,
+    shared_clients,
+    sqlite_locks,
+    uvicorn,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -15,12 +24,21 @@ if TYPE_CHECKING:
     from effactor_interpreters.simulation.internals.patches import Patches
 
 _INSTALLERS: Final[dict[str, Callable[[Patches, ModuleType], None]]] = {
-    "aiosqlite": sqlite.install,
+    "aiosqlite": aiosqlite.install,
+    "asgiref.sync": django.install_asgiref,
     "asyncpg": shared_clients.install_asyncpg,
+    "django.db": django.install,
+    "django.db.backends.postgresql.base": django.install_postgres,
+    "django.db.backends.sqlite3.base": django.install_sqlite,
+    "django.utils.asyncio": django.install_guard,
     "psycopg": libpq.install,
+    "psycopg2": psycopg2.install,
+    "psycopg2.pool": psycopg2.install_pools,
     "redis": shared_clients.install_redis,
     "redis.asyncio": shared_clients.install_async_redis,
     "sqlalchemy": shared_clients.install_sqlalchemy,
+    "sqlite3": sqlite_locks.install,
+    "starlette.testclient": refused.install_test_client,
     "uvicorn.server": uvicorn.install,
     **dict.fromkeys(refused.REACHING_CALLS, refused.install),
 }
