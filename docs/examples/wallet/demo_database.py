@@ -1,20 +1,39 @@
-"""Find the double spend on the Postgres of EFFACTOR_STORE, and show that FOR UPDATE fixes it."""
+"""Run `pytest --races` on both wallets, on the Postgres of EFFACTOR_STORE: without and with the fix."""
 
 import os
+import subprocess
 import sys
+from pathlib import Path
 
-from test_wallet import search
+HERE = Path(__file__).parent
+URL = os.environ["EFFACTOR_STORE"]
+SERVER = URL.rpartition("/")[0]
 
-url = os.environ["EFFACTOR_STORE"]
-for_sqlalchemy = url.replace("postgresql://", "postgresql+asyncpg://")
 
-print("== Two payments of the whole balance\n")
-without_lock = search(for_sqlalchemy, locks_rows=False, servers=[url])
-print(without_lock)
+def passes(title: str, *arguments: str, locks_rows: bool) -> bool:
+    """Run pytest in this folder, as a project of its own."""
+    print(f"\n== {title}\n", flush=True)
+    environment = os.environ | {
+        "WALLET_DATABASE": URL.replace("postgresql://", "postgresql+asyncpg://"),
+        "WALLET_LOCKS_ROWS": "yes" if locks_rows else "",
+    }
+    options = "-q", "-c", os.devnull, "--rootdir=.", "--confcutdir=.", "--asyncio-mode=auto"
+    command = [sys.executable, "-m", "pytest", *options, *arguments]
+    result = subprocess.run(  # noqa: S603 - the arguments are ours
+        command, cwd=HERE, env=environment, stdout=subprocess.PIPE, text=True, check=False
+    )
+    print(result.stdout)
+    if result.returncode and "balance is 70 at once, and 40 one after" not in result.stdout:
+        sys.exit("the demo did not end as it should")
+    return result.returncode == 0
 
-print("\n== The same with SELECT ... FOR UPDATE\n")
-with_lock = search(for_sqlalchemy, locks_rows=True, servers=[url])
-print(with_lock)
 
-if "paid twice" not in str(without_lock) or not with_lock.ok:
-    sys.exit("the demo did not end as it should")
+SERVICES = {
+    "FastAPI": ("test_wallet.py", f"--races={URL}"),
+    "Django": ("django_wallet/tests.py", "--ds=django_wallet.settings", f"--races={SERVER}"),
+}
+for name, arguments in SERVICES.items():
+    has_race = not passes(f"{name}: pytest --races", *arguments, locks_rows=False)
+    is_fixed = passes(f"{name}: the same with SELECT ... FOR UPDATE", *arguments, locks_rows=True)
+    if not (has_race and is_fixed):
+        sys.exit("the demo did not end as it should")

@@ -121,7 +121,7 @@ class _SqliteStep:
         given = self._parameters
         values = cast("Sequence[object]", given if isinstance(given, tuple | list) else ())
         role = RequestRole.of(is_routine=is_routine(self._sql))
-        return DatabaseRequest.of(self._sender, short_sql(self._sql, values), role)
+        return DatabaseRequest.of(self._sender, short_sql(self._sql, values), role, self._sql)
 
     def _announce(self) -> None:
         connections = self._connections

@@ -414,7 +414,7 @@ WHERE type = 'table' AND rootpage > 0 ORDER BY name = 'sqlite_sequence', name
 """A virtual table has no page: its data is in other tables. Inserts change `sqlite_sequence`."""
 
 
-def fetch_from_sqlite(connection: sqlite3.Connection, query: str, *values: object) -> list[Any]:
+def _fetch_from_sqlite(connection: sqlite3.Connection, query: str, *values: object) -> list[Any]:
     """Run a statement with the real cursor, and return its rows."""
     with closing(sqlite3.Cursor(connection)) as cursor:
         return _EXECUTE(cursor, query, values).fetchall()
@@ -445,7 +445,7 @@ class SqliteDatabase(Database):
     def read(self, through: Fetch | None = None) -> Snapshot:
         if through is None:
             with self._connected() as connection:
-                return self.read(partial(fetch_from_sqlite, connection))
+                return self.read(partial(_fetch_from_sqlite, connection))
         tables: dict[str, Table] = {}
         stored: dict[str, Table] = {}
         for name, lacks_rowid in through(_SQLITE_TABLES):
@@ -477,7 +477,7 @@ class SqliteDatabase(Database):
     @override
     def restore(self, snapshot: Snapshot) -> None:
         with self._connected() as connection:
-            run = partial(fetch_from_sqlite, connection)
+            run = partial(_fetch_from_sqlite, connection)
             run("PRAGMA foreign_keys = OFF")
             run("BEGIN IMMEDIATE")
             present = self.read(run).stored
@@ -532,10 +532,10 @@ def _files_of(connection: sqlite3.Connection) -> list[Path | None]:
     if type(connection) is FileConnection:
         return []  # a store of effactor, which a simulation keeps in memory
     try:
-        found = fetch_from_sqlite(connection, "PRAGMA database_list")
+        found = _fetch_from_sqlite(connection, "PRAGMA database_list")
         files: list[Path | None] = [Path(os.fsdecode(file)) for _, _, file in found if file]
         # Libraries use empty databases in memory to learn what SQLite can do.
-        if not files and fetch_from_sqlite(connection, "SELECT 1 FROM sqlite_master LIMIT 1"):
+        if not files and _fetch_from_sqlite(connection, "SELECT 1 FROM sqlite_master LIMIT 1"):
             return [None]
     except sqlite3.Error:
         return []  # the statement itself is going to raise that

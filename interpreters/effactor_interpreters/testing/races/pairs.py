@@ -27,6 +27,7 @@ from effactor_interpreters.simulation.sandbox.guard import guarded
 from effactor_interpreters.simulation.servers.interleaving import NEVER_INTERLEAVED
 from effactor_interpreters.testing.races.databases import Location
 from effactor_interpreters.testing.races.named_databases import RestoringDatabases
+from effactor_interpreters.testing.races.recording import RecordedRequest, django_transactions
 from effactor_interpreters.testing.races.report import finding_in_words
 from effactor_interpreters.testing.races.scenario import RaceScenario
 from effactor_interpreters.testing.races.search import RaceSearch, SerialRunFailed
@@ -34,7 +35,6 @@ from effactor_interpreters.testing.races.search import RaceSearch, SerialRunFail
 if TYPE_CHECKING:
     from effactor_interpreters.simulation.scenario.run import Run
     from effactor_interpreters.testing.races.outcomes import Outcome
-    from effactor_interpreters.testing.races.recording import RecordedRequest
 
 NOT_RACED: Final = "not raced"
 FAILING_KINDS: Final = ("data", "error")
@@ -185,6 +185,8 @@ def race_pairs(
 ) -> None:
     """Race pairs, and add their results to *ledger*. Only a child process may call this."""
     _refuse_shared_sessions()
+    for connection in django_transactions():
+        connection.in_atomic_block = False  # the parent has rolled it back meanwhile
     databases = RestoringDatabases(lambda location: send(Rewriting(location)))
     with guarded():
         for pair in pairs():

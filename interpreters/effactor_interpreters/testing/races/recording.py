@@ -3,7 +3,7 @@
 Invariant: nothing that goes wrong here reaches the test. It becomes a reason why a request was not
 raced.
 
-A test of Django usually runs in a transaction that is rolled back. Its rows are read through its own
+A test of Django usually runs in a transaction that is rolled back. On Postgres, its rows are read through its own
 connection, and its requests are raced after the rollback.
 
 Rejected: making these tests transactional. The flush after each also deletes what migrations have
@@ -30,7 +30,6 @@ from effactor_interpreters.testing.races.databases import (
     PostgresDatabase,
     Snapshot,
     database_at,
-    fetch_from_sqlite,
     name_of,
     watching_sqlite,
 )
@@ -47,7 +46,7 @@ _IN_MEMORY: Final = (
 )
 _ROLLED_BACK: Final = (
     "the test runs in a transaction that is rolled back, so no other connection sees its rows; let "
-    "it commit, and delete the rows after it"
+    "it commit, and delete the rows after it, as django_db(transaction=True) does"
 )
 _NO_CHANGE: Final = (
     "it changed nothing in the databases of --races; if it should, name the database that the tests "
@@ -181,29 +180,24 @@ def django_transactions() -> list[Any]:
 def _in_django_transaction(location: Location) -> Fetch | None:
     """Return how to read what a test of Django has not committed; None if there is no such test."""
     for wrapper in django_transactions():
-        name = str(wrapper.settings_dict["NAME"])
         if isinstance(location, Path):
-            if wrapper.vendor == "sqlite" and Path(name).resolve() == location.resolve():
-                return partial(_guarded, wrapper, partial(fetch_from_sqlite, wrapper.connection))
-        elif wrapper.vendor == "postgresql" and name == location.database:
-            return partial(_guarded, wrapper, partial(_fetch_in_savepoint, wrapper.connection))
+            # A child process would inherit SQLite's lock, and could not release it.
+            raise DatabaseTrouble(_ROLLED_BACK)
+        if wrapper.vendor == "postgresql" and wrapper.settings_dict["NAME"] == location.database:
+            return partial(_fetch_in_savepoint, wrapper)
     return None
 
 
-def _guarded(wrapper: Any, fetch: Fetch, query: str) -> Sequence[Sequence[Any]]:
+def _fetch_in_savepoint(wrapper: Any, query: str) -> Sequence[Sequence[Any]]:
+    """Use the driver itself, so that Django counts no query; an error must not end the test."""
     try:
-        return fetch(query)
+        with closing(wrapper.connection.cursor()) as cursor:
+            cursor.execute("SAVEPOINT effactor")
+            try:
+                cursor.execute(query)
+                rows: Sequence[Sequence[Any]] = cursor.fetchall()
+            finally:
+                cursor.execute("ROLLBACK TO effactor; RELEASE effactor")
     except wrapper.Database.Error as error:
         raise DatabaseTrouble(f"the transaction of the test cannot be read: {error}") from None
-
-
-def _fetch_in_savepoint(connection: Any, query: str) -> Sequence[Sequence[Any]]:
-    """Use the driver itself, so that Django counts no query; an error must not end the test."""
-    with closing(connection.cursor()) as cursor:
-        cursor.execute("SAVEPOINT effactor")
-        try:
-            cursor.execute(query)
-            rows: Sequence[Sequence[Any]] = cursor.fetchall()
-        finally:
-            cursor.execute("ROLLBACK TO effactor; RELEASE effactor")
     return rows

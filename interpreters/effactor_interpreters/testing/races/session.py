@@ -135,7 +135,6 @@ class RaceSession:
     @pytest.hookimpl(wrapper=True, tryfirst=True)
     def pytest_runtest_call(self, item: pytest.Item) -> Generator[None, object, object]:
         """Record the requests of a test, and race them if it passes."""
-        __tracebackhide__ = True
         recorder = Recorder(self._named)
         with recorder.recording():
             result = yield
@@ -151,7 +150,6 @@ class RaceSession:
         return result
 
     def _job_for(self, item: pytest.Item, recorder: Recorder) -> _Job | None:
-        __tracebackhide__ = True
         requests = recorder.requests
         mark = item.get_closest_marker("effactor_races")
         marked: Routes = () if mark is None else tuple(sorted(mark.args))
@@ -232,7 +230,6 @@ class RaceSession:
     @pytest.hookimpl(wrapper=True, tryfirst=True)
     def pytest_runtest_teardown(self) -> Generator[None, object, object]:
         """Report what these races have found."""
-        __tracebackhide__ = True
         result = yield
         reports = "\n\n".join(self._late_reports)
         self._late_reports.clear()

@@ -1,0 +1,265 @@
+"""`explore_races`: operations at once must end as they would one after the other."""
+
+from __future__ import annotations
+
+import asyncio
+import random
+import secrets
+import sqlite3
+import time
+import uuid
+from collections.abc import Callable
+from contextlib import closing
+from functools import partial
+from itertools import count
+from pathlib import Path
+from typing import Any, NamedTuple
+
+import psycopg
+import pytest
+import redis
+
+from effactor import Actor, ActorRef, Do, free_ask, program
+from effactor.errors import NotComparable, RaceFound
+from effactor.interpreters import Simulation, Verdict, explore_races
+
+STOCK = ActorRef.at("/stock")
+
+
+class Stock(Actor[str]):
+    left = 1
+
+    def on_receive(self, message: str) -> int:
+        if message == "take" or (message == "take if left" and self.left):
+            self.left -= 1
+        return self.left
+
+
+@program
+def buy() -> Do[str, Any]:
+    if (yield from free_ask(STOCK, "count")) == 0:
+        return "too late"
+    yield from free_ask(STOCK, "take")
+    return "bought"
+
+
+def spawn_stock(sim: Simulation) -> None:
+    sim.spawn(Stock, "stock")
+
+
+def race_on_stock(*operations: Any, **options: Any) -> Verdict:
+    return explore_races(
+        *operations, setup=spawn_stock, observe=lambda sim: sim.actor(STOCK).left, **options
+    )
+
+
+def race_of(verdict: Verdict) -> RaceFound:
+    assert verdict.failure is not None, verdict
+    assert isinstance(verdict.failure.error, RaceFound), verdict
+    return verdict.failure.error
+
+
+def test_two_buyers_are_found_without_an_assertion() -> None:
+    race = race_of(race_on_stock(buy(), buy()))
+    assert race.kind == "data"
+    assert race.differences == ("observe is -1 at once, and 0 one after the other",)
+
+
+def test_a_failure_is_shrunk_replays_and_has_a_page() -> None:
+    failure = race_on_stock(buy(), buy()).failure
+    assert failure is not None
+    assert len(failure.deviations) <= 1
+    assert f'explore_races(..., token="{failure.token}")' in str(failure)
+    assert race_of(race_on_stock(buy(), buy(), token=failure.token)).kind == "data"
+    assert "The nearest run that passes" in failure.html()
+
+
+def test_operations_of_one_message_pass() -> None:
+    take = free_ask(STOCK, "take if left")
+    assert race_on_stock(take, take, free_ask(STOCK, "count"), schedules=20).ok
+
+
+def test_a_verdict_says_that_it_has_compared_no_state() -> None:
+    verdict = explore_races(buy(), buy(), setup=spawn_stock, schedules=20)
+    assert "not tried: any state" in str(verdict)
+    assert "response ('bought' and 'bought' at once)" in verdict.allowed
+
+
+# ---------------------------------------------------------------- the kinds
+
+
+class Reply(NamedTuple):
+    status_code: int
+
+
+def race_for_a_seat(if_taken_meanwhile: Callable[[], object]) -> Verdict:
+    seats: list[str] = []
+
+    async def reserve() -> object:
+        if seats:
+            return Reply(400)
+        await asyncio.sleep(0)
+        if seats:
+            return if_taken_meanwhile()
+        seats.append("taken")
+        return Reply(201)
+
+    return explore_races(
+        lambda: reserve(), reserve, setup=seats.clear, observe=lambda: seats, schedules=20
+    )
+
+
+@pytest.mark.parametrize("crash", [lambda: Reply(500), lambda: 1 / 0])
+def test_a_crash_without_an_effect_is_an_error(crash: Callable[[], object]) -> None:
+    assert race_of(race_for_a_seat(crash)).kind == "error"
+
+
+@pytest.mark.parametrize("status", [409, 412, 423, 429, 503])
+def test_a_refusal_without_an_effect_is_right(status: int) -> None:
+    verdict = race_for_a_seat(lambda: Reply(status))
+    assert verdict.ok
+    assert {name.split()[0] for name in verdict.allowed} == {"refusal"}
+
+
+def test_another_result_alone_passes_and_is_listed() -> None:
+    verdict = race_for_a_seat(lambda: Reply(201))
+    assert verdict.ok
+    assert list(verdict.allowed) == ["response (201 and 201 at once)"]
+
+
+@pytest.mark.parametrize(
+    "operation", [partial(next, count()), lambda: random.random() < 0.5, lambda: 1 / 0]
+)
+def test_what_differs_or_fails_in_serial_runs_is_not_comparable(
+    operation: Callable[[], object],
+) -> None:
+    verdict = explore_races(operation, operation, schedules=20)
+    assert verdict.failure is not None
+    assert isinstance(verdict.failure.error, NotComparable)
+
+
+@pytest.mark.parametrize(
+    ("operations", "error"),
+    [([buy()], "expected 2 to 4 operations, got 1"), ([buy(), 5], "the second operation must be")],
+)
+def test_wrong_arguments_are_named(operations: list[Any], error: str) -> None:
+    with pytest.raises((TypeError, ValueError), match=error):
+        explore_races(*operations)
+
+
+# ---------------------------------------------------------------- databases
+
+
+class Sql:
+    """Runs each statement in a transaction of its own."""
+
+    def __init__(self, connect: Callable[[], Any], key: str, servers: list[str]) -> None:
+        self._connect = connect
+        self._servers = servers
+        self(f"CREATE TABLE cart (id {key} PRIMARY KEY, owner text, code text, total int)")
+        self(f"CREATE TABLE item (id {key} PRIMARY KEY, cart int REFERENCES cart, name text)")
+
+    def __call__(self, statement: str) -> Any:
+        with closing(self._connect()) as db:
+            cursor = db.execute(statement)
+            rows = cursor.fetchall() if cursor.description else []
+        return rows[0][0] if rows else None
+
+    def reset(self) -> None:
+        self("DELETE FROM item")
+        self("DELETE FROM cart")
+        self(f"INSERT INTO cart (owner, code, total) VALUES ('old', '{uuid.uuid4()}', 0)")
+
+    def race(self, *operations: Callable[[], object]) -> Verdict:
+        return explore_races(*operations, servers=self._servers, reset=self.reset, schedules=15)
+
+
+@pytest.fixture(params=["sqlite", pytest.param("postgres", marks=pytest.mark.process)])
+def sql(request: pytest.FixtureRequest, tmp_path: Path) -> Sql:
+    if request.param == "sqlite":
+        connect = partial(sqlite3.connect, tmp_path / "shop.db", isolation_level=None)
+        return Sql(connect, "INTEGER", [])
+    url = request.getfixturevalue("postgres_url")
+    return Sql(partial(psycopg.connect, url, autocommit=True), "serial", [url])
+
+
+def new_cart(sql: Sql, owner: str) -> int:
+    code = f"{secrets.token_hex()} {time.time()}"
+    return sql(f"INSERT INTO cart (owner, code) VALUES ('{owner}', '{code}') RETURNING id")
+
+
+def test_a_lost_update_is_found_beside_a_generated_value(sql: Sql) -> None:
+    def add() -> None:
+        total = sql("SELECT total FROM cart")
+        sql(f"UPDATE cart SET total = {total + 1}, code = '{uuid.uuid4()}'")
+
+    verdict = sql.race(add, add)
+    assert race_of(verdict).differences == ("cart.total is 1 at once, and 2 one after the other",)
+    assert "SELECT total FROM cart" in str(verdict)
+
+
+def test_ids_in_another_order_are_no_race(sql: Sql) -> None:
+    def buy_for(owner: str) -> None:
+        sql(f"INSERT INTO item (cart, name) VALUES ({new_cart(sql, owner)}, 'of {owner}')")
+
+    verdict = sql.race(partial(buy_for, "ann"), partial(buy_for, "bob"))
+    assert verdict.ok, verdict
+
+
+def test_an_id_of_the_wrong_row_is_a_race(sql: Sql) -> None:
+    def buy_for(owner: str) -> None:
+        new_cart(sql, owner)
+        sql(f"INSERT INTO item (cart, name) SELECT max(id), 'of {owner}' FROM cart")
+
+    verdict = sql.race(partial(buy_for, "ann"), partial(buy_for, "bob"))
+    assert race_of(verdict).columns == ("item.cart",)
+
+
+def test_a_generated_value_that_is_written_back_is_a_race(sql: Sql) -> None:
+    def change_code() -> None:
+        sql(f"UPDATE cart SET code = '{secrets.token_hex()}'")
+
+    def save_whole_row() -> None:
+        sql(f"UPDATE cart SET total = 5, code = '{sql('SELECT code FROM cart')}'")
+
+    assert race_of(sql.race(change_code, save_whole_row)).differences == (
+        "cart.code is its old value at once, and a new value one after the other",
+    )
+
+
+def test_a_value_that_two_serial_runs_share_by_chance_is_no_race(sql: Sql) -> None:
+    """So does the clock of a database that counts seconds."""
+    calls = count()
+
+    def stamp() -> None:
+        sql(f"UPDATE cart SET owner = 'second {min(next(calls) // 6, 1)}'")
+
+    verdict = sql.race(stamp, stamp)
+    assert verdict.ok, verdict
+
+
+def test_sqlite_in_memory_is_refused() -> None:
+    with closing(sqlite3.connect(":memory:", check_same_thread=False)) as db:
+        db.execute("CREATE TABLE counter (n)")
+        read = partial(db.execute, "SELECT * FROM counter")
+        verdict = explore_races(lambda: db.execute("DELETE FROM counter") and None, read)
+    assert "SQLite in memory" in str(verdict)
+
+
+@pytest.mark.parametrize("is_atomic", [False, True])
+def test_the_keys_of_redis_are_compared(redis_server: Any, is_atomic: bool) -> None:
+    url = str(redis_server.url)
+    with redis.Redis.from_url(url) as client:
+
+        def visit() -> None:
+            client.hset(f"session:{uuid.uuid4()}", mapping={"at": time.time(), "user": "ann"})
+            if is_atomic:
+                client.incr("visits")
+            else:
+                client.set("visits", int(client.get("visits") or 0) + 1, ex=60)
+
+        verdict = explore_races(visit, visit, servers=[url], reset=client.flushdb, schedules=15)
+    if is_atomic:
+        assert verdict.ok, verdict
+    else:
+        assert race_of(verdict).columns == ("redis:visits.value",)
