@@ -165,8 +165,8 @@ demo-postgres: venv $(if $(EFFACTOR_STORE),,postgres) ## bill 5,000 customers on
 	@$(if $(EFFACTOR_STORE),,python tests/support/postgres_node.py) \
 		python docs/examples/billing/demo_postgres.py
 
-demo-database: venv postgres ## find a double spend of a FastAPI service in a real Postgres
-	@$(INSTALL) -e ".[postgres]" --group examples
+demo-database: venv postgres ## let pytest --races find a lost update, in FastAPI and in Django
+	@$(INSTALL) -e ".[postgres]" --group examples "psycopg[binary]" django pytest-asyncio pytest-django
 	@python tests/support/postgres_node.py python docs/examples/wallet/demo_database.py
 
 demo-temporal: venv postgres temporal ## run the checkout on two workers of Temporal, and kill one
@@ -182,7 +182,7 @@ PEERS := .venv/share/peers
 FAUST := -r benchmarks/requirements/faust.txt
 QUIXSTREAMS := -r benchmarks/requirements/quixstreams.txt
 
-bench: venv redis-server kafka postgres temporal faust ## run the benchmarks
+bench: venv redis-server kafka postgres temporal faust prefect ## run the benchmarks
 	$(UV) venv --quiet --allow-existing --seed --python $(VENV) .venv-bench
 	$(UV) pip install --quiet --python .venv-bench $(BENCH)
 	$(UV) pip install --quiet --python $(PEERS) $(FAUST) $(QUIXSTREAMS)
@@ -195,6 +195,10 @@ bench-resolves: venv ## check that the libraries of the benchmarks can be instal
 faust: venv ## install faust-streaming in an environment of its own
 	$(UV) venv --quiet --allow-existing --python $(VENV) $(PEERS)
 	$(UV) pip install --quiet --python $(PEERS) $(FAUST)
+
+prefect: venv ## install Prefect, whose races a benchmark finds, in an environment of its own
+	$(UV) venv --quiet --allow-existing --python $(VENV) .venv/share/prefect
+	$(UV) pip install --quiet --python .venv/share/prefect -e . -r benchmarks/requirements/prefect.txt
 
 # -- Set-up
 

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Final
 import pytest
 from plugin_sessions import AUTO
 from sessions import ENVIRONMENT, plugin_options
-from waiting import blocking_until
+from waiting import block_until
 
 if TYPE_CHECKING:
     from plugin_sessions import Session
@@ -72,7 +72,9 @@ def output_of(folder: Path, *arguments: str, **variables: str) -> str:
 
 
 def kinds_in(output: str) -> dict[str, str]:
-    rows = re.findall(r"^(data|error|accepted|response|ok) +(.+?)  +\d+ order", output, re.MULTILINE)
+    rows = re.findall(
+        r"^(data|error|accepted|response|ok) +(.+?)  +\d+ order", output, re.MULTILINE
+    )
     return {routes: kind for kind, routes in rows}
 
 
@@ -212,14 +214,16 @@ def test_ctrl_c_leaves_the_database_as_the_test_left_it(
     postgres_server: PostgresNode, tmp_path: Path
 ) -> None:
     url = new_counter(postgres_server)
-    source = TWO_DATABASES.replace("    if os.getpid()", "    os.getpid() == PYTEST or add(url)\n    if os.getpid()")
+    source = TWO_DATABASES.replace(
+        "    if os.getpid()", "    os.getpid() == PYTEST or add(url)\n    if os.getpid()"
+    )
     (tmp_path / "test_both.py").write_text(source, encoding="utf-8")
     environment = os.environ | ENVIRONMENT | {"URLS": url, "HANGS": "yes"}
     with subprocess.Popen(
         command(f"--races={url}"), cwd=tmp_path, env=environment, start_new_session=True
     ) as process:
         try:
-            blocking_until((tmp_path / "hangs").exists)
+            block_until((tmp_path / "hangs").exists)
             assert postgres_server.sql("TABLE counter", url) == ["2"]
         finally:
             os.killpg(process.pid, signal.SIGINT)
