@@ -71,7 +71,8 @@ def python(*arguments: str, status: int = 0) -> str:
 
 def test_the_race_of_the_readme(page: Page, save: Callable[[str], None]) -> None:
     write_files(blocks_of("README.md"))
-    page.set_content(python("-c", "from shop import *; print(explore(two_buyers).failure.html())"))
+    verdict = "explore_races(order, order, setup=open_shop, observe=left)"
+    page.set_content(python("-c", f"from shop import *; print({verdict}.failure.html())"))
     assert "came between" in page.inner_text("main")
     save("readme-race.png")
 

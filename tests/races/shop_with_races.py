@@ -1,5 +1,7 @@
 """A service with right and wrong routes, and its sequential tests. Sessions of pytest run these."""
 
+# ruff: noqa: S608, PT014 - its own SQL; one route is tested twice on purpose
+
 import os
 import secrets
 import uuid

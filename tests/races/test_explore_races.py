@@ -1,5 +1,7 @@
 """`explore_races`: operations at once must end as they would one after the other."""
 
+# ruff: noqa: S608, PLW0108 - its own SQL; a lambda that makes a coroutine is tested
+
 from __future__ import annotations
 
 import asyncio

@@ -1,4 +1,4 @@
-"""Run `pytest --races` on both wallets, on the Postgres of EFFACTOR_STORE: without and with the fix."""
+"""Run `pytest --races` on both wallets, without and with the fix. EFFACTOR_STORE is a Postgres."""
 
 import os
 import subprocess

@@ -51,7 +51,7 @@ def explore_races(
 
     It runs each serial order, and then explores the operations at once. It compares their results
     or exceptions, and the state: all rows and keys of the databases that they use, and what
-    *observe* returns. So it needs no assertion. An outcome that no serial order has is one of these:
+    *observe* returns. So it needs no assertion. An outcome that no serial order has is of a kind:
 
     * `data`: the state differs. The verdict fails with `RaceFound`.
     * `error`: an operation raises or answers 5xx. The verdict fails with `RaceFound`.

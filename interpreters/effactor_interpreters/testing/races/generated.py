@@ -177,7 +177,8 @@ class GeneratedValues:
         table = outcome.after.get(self._targets.get(leaf.place, ""))
         if table is None or not table.key or leaf.value is None:
             return None
-        return table if (table.name, table.key) in {*self.places, *self._targets} else None
+        key = table.name, table.key
+        return table if key in self.places or key in self._targets else None
 
     def blanked(self, outcome: Outcome) -> ComparedOutcome:
         """Write an outcome without any trace of generated values: all runs of an order agree."""

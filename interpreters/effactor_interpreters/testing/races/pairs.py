@@ -1,7 +1,7 @@
 """Which requests of a test are raced, and from which state; and the race of one pair.
 
-Each request is raced with itself, and with each other one that touches a table which it writes. Each
-pair of routes is raced once in a session.
+Each request is raced with itself, and with each other one that touches a table which it writes.
+Each pair of routes is raced once in a session.
 
 Two requests need a state in which either could come first. That is the state before the earlier
 one; or, if the later one needs what has happened between them, the state before the later one.
@@ -44,8 +44,8 @@ _ATTEMPTS: Final = 3
 
 _NO_COMMON_STATE: Final = "one needs what the other has done, so no client sends them at once"
 _IN_MEMORY: Final = (
-    "the cause may be a rate limiter or a cache in memory, which your tests can turn off; or a mock "
-    "that ends within the test, which a fixture can keep"
+    "the cause may be a rate limiter or a cache in memory, which your tests can turn off; or a "
+    "mock that ends within the test, which a fixture can keep"
 )
 
 Routes: TypeAlias = tuple[str, ...]
@@ -119,8 +119,15 @@ class Ledger:
         """List the pairs that are left. Each result that is added meanwhile counts."""
         for pair in all_pairs(requests):
             is_open = not self.is_raced(pair.routes) and self.attempts[pair.routes] < _ATTEMPTS
-            if is_open and (self._writes_into(*pair) or self._writes_into(*reversed(pair))):
+            if is_open and (pair.earlier is pair.later or self._may_race(pair)):
                 yield pair
+
+    def _may_race(self, pair: Pair) -> bool:
+        # What has kept a request from racing with itself would keep it from this, too.
+        alone = [(each.sent.route,) for each in pair]
+        if any(routes in self.results and not self.is_raced(routes) for routes in alone):
+            return False
+        return self._writes_into(*pair) or self._writes_into(pair.later, pair.earlier)
 
     def _writes_into(self, writer: RecordedRequest, other: RecordedRequest) -> bool:
         twice = self.results.get((other.sent.route,))

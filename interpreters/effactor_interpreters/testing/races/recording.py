@@ -3,8 +3,8 @@
 Invariant: nothing that goes wrong here reaches the test. It becomes a reason why a request was not
 raced.
 
-A test of Django usually runs in a transaction that is rolled back. On Postgres, its rows are read through its own
-connection, and its requests are raced after the rollback.
+A test of Django usually runs in a transaction that is rolled back. On Postgres, its rows are read
+through its own connection, and its requests are raced after the rollback.
 
 Rejected: making these tests transactional. The flush after each also deletes what migrations have
 inserted, so later tests would have other results.
@@ -22,6 +22,7 @@ from http import HTTPStatus
 from pathlib import Path
 from typing import Any, Final
 
+from effactor._quoting import error_text
 from effactor_interpreters.testing.races.databases import (
     Database,
     DatabaseTrouble,
@@ -49,8 +50,8 @@ _ROLLED_BACK: Final = (
     "it commit, and delete the rows after it, as django_db(transaction=True) does"
 )
 _NO_CHANGE: Final = (
-    "it changed nothing in the databases of --races; if it should, name the database that the tests "
-    "use, and let them commit"
+    "it changed nothing in the databases of --races; if it should, name the database that the "
+    "tests use, and let them commit"
 )
 
 
@@ -111,8 +112,8 @@ class Recorder:
         with self._lock:
             try:
                 request.before = {url: self._read(url) for url in self._named.on_servers()}
-            except DatabaseTrouble as trouble:
-                request.problem = str(trouble)
+            except Exception as trouble:
+                request.problem = _problem(trouble)
             self._open.append(request)
         return partial(self._end, request)
 
@@ -126,8 +127,8 @@ class Recorder:
                 elif file not in request.before and not request.problem:
                     try:
                         request.before[file] = self._read(file)
-                    except DatabaseTrouble as trouble:
-                        request.problem = str(trouble)
+                    except Exception as trouble:
+                        request.problem = _problem(trouble)
 
     def _read(self, location: Location) -> Snapshot:
         if location not in self._databases:
@@ -141,8 +142,8 @@ class Recorder:
                 return
             try:
                 problem = request.problem or self._keep(request, sent)
-            except DatabaseTrouble as trouble:
-                problem = str(trouble)
+            except Exception as trouble:
+                problem = _problem(trouble)
             # That a request which is refused changes nothing is not worth a word.
             if problem and sent.status < HTTPStatus.BAD_REQUEST:
                 self.skipped.setdefault(sent.route, problem)
@@ -162,6 +163,11 @@ class Recorder:
         of_postgres = [each for each in databases if isinstance(each, PostgresDatabase)]
         is_uncommitted = any(each.has_uncommitted_rows() for each in of_postgres)
         return _ROLLED_BACK if is_uncommitted and not django_transactions() else _NO_CHANGE
+
+
+def _problem(error: Exception) -> str:
+    """A test may also have replaced what the reading needs, such as sockets."""
+    return str(error) if isinstance(error, DatabaseTrouble) else error_text(error)
 
 
 def django_transactions() -> list[Any]:

@@ -195,7 +195,7 @@ async def _send_asgi(app: _Foreign, scope: _Message, body: bytes) -> Response:
     async def send(message: _Message) -> None:
         if message["type"] == "http.response.start":
             statuses.append(message["status"])
-        elif not message.get("more_body"):
+        elif message["type"] == "http.response.body" and not message.get("more_body"):
             is_answered.set()
 
     await app(_copied(scope), receive, send)

@@ -1,4 +1,4 @@
-"""`RaceScenario`: run operations one after the other or at once, and read the state that they leave.
+"""`RaceScenario`: run operations one after the other or at once, and read the state after them.
 
 A database is read when a run is about to send it the first statement. So nobody has to name the
 files of SQLite, and a database that the operations do not use is never touched.

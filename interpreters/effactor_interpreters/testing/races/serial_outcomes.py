@@ -197,7 +197,7 @@ def _differences(
         if not similar:
             more[table] += 1
             continue
-        twin = max(similar, key=lambda each: len(each & row))  # noqa: B023 - it is called here
+        twin = max(similar, key=lambda each: len(each & row))
         only_in_other.remove(twin)
         ours = _by_place(row - twin)
         theirs = _by_place(twin - row)

@@ -97,7 +97,7 @@ class RaceSession:
     """
 
     def __init__(self, config: pytest.Config) -> None:
-        if config.getoption("dist", default="no") != "no" or hasattr(config, "workerinput"):
+        if config.getoption("tx", default=None) or hasattr(config, "workerinput"):
             raise pytest.UsageError(
                 "--races does not work with pytest-xdist: it rewrites rows that other workers may "
                 "be using, and races each pair of routes once; add -n 0"
@@ -138,7 +138,7 @@ class RaceSession:
         recorder = Recorder(self._named)
         with recorder.recording():
             result = yield
-        # A test of unittest keeps its failure for later; one that is expected to fail shows nothing.
+        # A test of unittest keeps its failure for later; one that may fail shows nothing.
         if getattr(item, "_excinfo", None) or item.get_closest_marker("xfail"):
             return result
         self._skipped = recorder.skipped | self._skipped

@@ -1,4 +1,4 @@
-"""`StatementOrders`: try the orders in which the statements of some operations can reach a database.
+"""`StatementOrders`: try the orders in which the statements of operations can reach a database.
 
 A schedule is a list of turns: whose statement comes next. After the list, an operation continues
 until it ends or waits. Each run suggests others, which switch to a waiting operation at one more
@@ -217,7 +217,7 @@ class StatementOrders(Strategy):
         """Queue the schedules that begin as these turns do, and then switch."""
         effects = self._effects(turns)
         schedule = tuple(turn.operation for turn in turns)
-        left = {operation: Counter(known) for operation, known in self._known.items()}
+        left = [Counter(self._known.get(operation)) for operation in range(len(NAMES))]
         switches = 0
         interrupted: _Effect | None = None  # until something has had a conflict with it
         for index in range(1, len(turns)):
@@ -228,13 +228,15 @@ class StatementOrders(Strategy):
                 interrupted = None
             turn = turns[index]
             for other in turn.waiting:
-                is_useful = (
-                    interrupted is None
+                if turn.operation != latest and other != latest:
+                    self._add((*schedule[:index], other), switches)  # a third one could take over
+                elif (
+                    turn.operation == latest
+                    and interrupted is None
                     and any(map(effect.conflicts_with, left[other]))
                     and any(a.conflicts_with(b) for a in left[latest] for b in left[other])
-                )
-                if is_useful or turn.operation != latest:
-                    self._add((*schedule[:index], other), switches + (turn.operation == latest))
+                ):
+                    self._add((*schedule[:index], other), switches + 1)
             if turn.operation != latest:
                 was_free = latest in turn.waiting
                 switches += was_free
