@@ -91,7 +91,7 @@ def change_password() -> None:
 
 
 @app.post("/wrong/lost/{account}")
-def lost(account: int) -> None:
+def lost(account: int, details: dict[str, object]) -> None:
     with engine.begin() as db:
         withdraw(db)
 
@@ -126,7 +126,7 @@ def shared() -> None:
 
 @app.post("/unraced/blocking")
 async def blocking() -> None:
-    lost(1)
+    lost(1, {})
 
 
 @pytest.fixture(scope="session")

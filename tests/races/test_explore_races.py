@@ -6,6 +6,7 @@ from __future__ import annotations
 
 import asyncio
 import random
+import re
 import secrets
 import sqlite3
 import time
@@ -197,7 +198,7 @@ def test_a_lost_update_is_found_beside_a_generated_value(sql: Sql) -> None:
 
     verdict = sql.race(add, add)
     assert race_of(verdict).differences == ("cart.total is 1 at once, and 2 one after the other",)
-    assert "SELECT total FROM cart" in str(verdict)
+    assert re.search(r"cause: +\w+ ran `SELECT total FROM cart` before", str(verdict))
 
 
 def test_ids_in_another_order_are_no_race(sql: Sql) -> None:

@@ -23,7 +23,7 @@ import os
 import re
 import sqlite3
 from abc import ABC, abstractmethod
-from collections.abc import Awaitable, Callable, Generator, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Collection, Generator, Mapping, Sequence
 from contextlib import closing, contextmanager, suppress
 from dataclasses import dataclass, field, replace
 from decimal import Decimal
@@ -107,6 +107,10 @@ class Database(ABC):
     @abstractmethod
     def restore(self, snapshot: Snapshot) -> None:
         """Make it hold what it held then."""
+
+    def restore_for_good(self, snapshot: Snapshot, rewritten: Collection[str]) -> None:
+        """Restore it for later tests, after some tables were rewritten many times."""
+        self.restore(snapshot)
 
     @abstractmethod
     def check_rights(self) -> None:
@@ -348,6 +352,19 @@ class PostgresDatabase(Database):
             self._run(rewrite)
         if present.sequences != snapshot.sequences:
             self._set_sequences(snapshot.sequences)
+
+    @override
+    def restore_for_good(self, snapshot: Snapshot, rewritten: Collection[str]) -> None:
+        # New rows would fill the gaps that deleted ones have left. A later test that reads without
+        # ORDER BY would then get them in another order. The first restore fills such gaps too.
+        relations = self._catalog(self.fetch)
+        names = ", ".join(relations[name].quoted for name in rewritten if name in relations)
+        for _ in range(2):
+            self.restore(snapshot)
+            if names:
+                self.fetch(f"VACUUM (FULL, SKIP_LOCKED) {names}")
+            if self.read().tables == snapshot.tables:
+                return
 
     @override
     def move_sequences(self, snapshot: Snapshot, variant: int) -> None:

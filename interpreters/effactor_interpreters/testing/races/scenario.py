@@ -21,6 +21,7 @@ from effactor.programs._program import Program
 from effactor_interpreters.simulation.sandbox.escapes import escape
 from effactor_interpreters.simulation.sandbox.guard import current_campaign
 from effactor_interpreters.simulation.servers.connections import current_connections
+from effactor_interpreters.simulation.world.participants import current_participants
 from effactor_interpreters.testing.races.databases import (
     Database,
     Location,
@@ -245,6 +246,10 @@ class RaceScenario:
             )
             for index in group
         }
+        participants = current_participants.get()
+        assert participants is not None
+        for index in group:  # a task of effactor would have the name of the test in reports
+            del participants.clients.names[f"/{NAMES[index]}"]
         return {index: await task for index, task in tasks.items()}
 
 

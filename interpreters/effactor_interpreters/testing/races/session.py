@@ -41,6 +41,7 @@ from effactor_interpreters.testing.races.databases import (
     database_at,
 )
 from effactor_interpreters.testing.races.named_databases import NamedDatabases
+from effactor_interpreters.testing.races.outcomes import changed_tables
 from effactor_interpreters.testing.races.pairs import (
     FAILING_KINDS,
     NOT_RACED,
@@ -339,13 +340,18 @@ def _restoring(job: _Job) -> Generator[list[Location]]:
                 each.location for each in job.child.close() if isinstance(each, Rewriting)
             ]
             for location in dict.fromkeys(rewritten):
-                _restore(location, left[location])
+                _restore(location, left[location], job.requests)
 
 
-def _restore(location: Location, snapshot: Snapshot) -> None:
+def _restore(location: Location, snapshot: Snapshot, requests: Sequence[RecordedRequest]) -> None:
+    tables: list[str] = []
+    for request in requests:
+        if location in request.before:
+            tables += request.written.get(location, ())
+            tables += changed_tables(request.before[location].tables, snapshot.tables)
     with closing(database_at(location)) as database:
         try:
-            database.restore(snapshot)
+            database.restore_for_good(snapshot, sorted(set(tables)))
         except DatabaseTrouble as trouble:
             pytest.exit(f"--races could not put the rows back, so no further test runs: {trouble}")
 

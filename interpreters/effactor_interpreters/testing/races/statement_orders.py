@@ -228,7 +228,7 @@ class StatementOrders(Strategy):
                 interrupted = None
             turn = turns[index]
             for other in turn.waiting:
-                if turn.operation != latest and other != latest:
+                if latest not in {turn.operation, other}:
                     self._add((*schedule[:index], other), switches)  # a third one could take over
                 elif (
                     turn.operation == latest
