@@ -41,6 +41,7 @@ from effactor.traces._steps import SourceLine
 from effactor_interpreters.fibers.source_lines import is_users, line_of
 from effactor_interpreters.simulation.events.events import Firing, MessageArrival, TakingFromInbox
 from effactor_interpreters.simulation.reports.accesses import Accesses, MemoryPlace, places
+from effactor_interpreters.simulation.servers.requests import DatabaseRequest
 from effactor_interpreters.simulation.stepping.simulated_world import current_world
 from effactor_interpreters.simulation.stepping.stepper import Stepper
 from effactor_interpreters.simulation.world.record import RecordEntry
@@ -219,6 +220,8 @@ class StepObserver(Accesses):
         if isinstance(event, TakingFromInbox):
             number += 1  # it has the number of the event before it
         line = self.last_line(given["source"], number)
+        if isinstance(subject, DatabaseRequest):
+            line = _line_of_thread(world, subject.sender) or line
         if line is None or given["source"] in world.participants.clients.durable_steps:
             # The body of a durable program only builds a step, and another task performs it.
             built = given["subject"].function if given["kind"] == "call" else subject
@@ -360,6 +363,19 @@ def _is_written_by_user(code: CodeType) -> bool:
     file = code.co_filename
     is_generated = file == "<string>" or (file.startswith("<") and " generated " in file)
     return is_users(file) and not is_generated
+
+
+def _line_of_thread(world: SimulatedWorld, path: str) -> SourceLine | None:
+    """Find where a thread waits for its statement. The tracer sees only the loop's thread."""
+    frames = sys._current_frames()  # noqa: SLF001  # pyright: ignore[reportPrivateUsage]
+    for call in world.threads.calls:
+        if call.path == path and call.thread is not None:
+            frame = frames.get(call.thread.ident or 0)
+            while frame is not None and not _is_written_by_user(frame.f_code):
+                frame = frame.f_back
+            if frame is not None:
+                return _source_line(frame)
+    return None
 
 
 def _is_senders(frame: FrameType, world: SimulatedWorld) -> bool:
