@@ -14,11 +14,11 @@ import uuid
 from collections.abc import Callable
 from contextlib import closing
 from functools import partial
+from importlib import import_module
 from itertools import count
 from pathlib import Path
 from typing import Any, NamedTuple
 
-import psycopg
 import pytest
 import redis
 
@@ -177,13 +177,18 @@ class Sql:
         return explore_races(*operations, servers=self._servers, reset=self.reset, schedules=15)
 
 
-@pytest.fixture(params=["sqlite", pytest.param("postgres", marks=pytest.mark.process)])
+@pytest.fixture(
+    params=[
+        pytest.param("sqlite", marks=pytest.mark.search),
+        pytest.param("postgres", marks=pytest.mark.process),
+    ]
+)
 def sql(request: pytest.FixtureRequest, tmp_path: Path) -> Sql:
     if request.param == "sqlite":
         connect = partial(sqlite3.connect, tmp_path / "shop.db", isolation_level=None)
         return Sql(connect, "INTEGER", [])
     url = request.getfixturevalue("postgres_url")
-    return Sql(partial(psycopg.connect, url, autocommit=True), "serial", [url])
+    return Sql(partial(import_module("psycopg").connect, url, autocommit=True), "serial", [url])
 
 
 def new_cart(sql: Sql, owner: str) -> int:

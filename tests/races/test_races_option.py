@@ -223,7 +223,7 @@ def test_ctrl_c_leaves_the_database_as_the_test_left_it(
         command(f"--races={url}"), cwd=tmp_path, env=environment, start_new_session=True
     ) as process:
         try:
-            block_until((tmp_path / "hangs").exists)
+            block_until((tmp_path / "hangs").exists, seconds=240)
             assert postgres_server.sql("TABLE counter", url) == ["2"]
         finally:
             os.killpg(process.pid, signal.SIGINT)

@@ -6,6 +6,7 @@ import sys
 from pathlib import Path
 
 HERE = Path(__file__).parent
+PAGES = Path("build/wallet").resolve()
 URL = os.environ["EFFACTOR_STORE"]
 SERVER = URL.rpartition("/")[0]
 
@@ -18,7 +19,7 @@ def passes(title: str, *arguments: str, locks_rows: bool) -> bool:
         "WALLET_LOCKS_ROWS": "yes" if locks_rows else "",
     }
     options = "-q", "-c", os.devnull, "--rootdir=.", "--confcutdir=.", "--asyncio-mode=auto"
-    command = [sys.executable, "-m", "pytest", *options, *arguments]
+    command = [sys.executable, "-m", "pytest", *options, f"-ocache_dir={PAGES}", *arguments]
     result = subprocess.run(  # noqa: S603 - the arguments are ours
         command, cwd=HERE, env=environment, stdout=subprocess.PIPE, text=True, check=False
     )

@@ -52,6 +52,7 @@ class RaceSearch:
 
     Attributes:
         trials: Runs the operations at once. Such a run raises `RaceFound`.
+        serial: What the serial runs have shown, after `learn`.
         orders: The serial orders, in the order in which they run.
         listed: The findings that fail no run, by their texts.
         counts: In how many runs each of them was made.
