@@ -83,7 +83,8 @@ def _errors(failing: Run[Any], race: RaceFound) -> Iterator[str]:
     for record in failing.trace:
         if isinstance(record.subject, RequestOutcome) and record.subject.kind == "failed":
             yield _labelled("failed", record.subject.text.removeprefix("failed: "))
-    if race.__cause__ is not None and (where := place(race.__cause__)):
+    where = "" if race.__cause__ is None else place(race.__cause__)
+    if where and not where.startswith("<"):  # a library has generated that code
         yield _labelled("raised", where)
 
 

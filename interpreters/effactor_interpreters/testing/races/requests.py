@@ -116,7 +116,9 @@ def _numbers_in(query: str, body: bytes) -> list[str]:
     fields = dict(parse_qsl(query))
     with suppress(ValueError):
         for place, value in leaves_of((), json.loads(body)):
-            fields[".".join(place)] = str(value) if type(value) in {int, float} else ""
+            fields[".".join(place).replace(".[", "[")] = (
+                str(value) if type(value) in {int, float} else ""
+            )
     return [
         f"{name}={value if _NUMBER.fullmatch(value) and not names_secret(name) else '...'}"
         for name, value in fields.items()

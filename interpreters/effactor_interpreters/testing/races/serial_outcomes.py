@@ -234,11 +234,11 @@ def _shown(place: Place, value: Hashable) -> str:
     if isinstance(value, Generated):
         return value.value
     if isinstance(value, RowId):
-        return "the id of one row"
+        return "the id of a row"
     if value is None:
         return "null"
     if place[0] == OBSERVED:
         return quoted(value, 60)
     if names_secret(".".join(place)):
-        return "one value"
-    return str(value) if isinstance(value, int | float | Decimal) else "one text"
+        return "a hidden value"
+    return str(value) if isinstance(value, int | float | Decimal) else "a text"
