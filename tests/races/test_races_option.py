@@ -11,6 +11,7 @@ import sys
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
+import asyncpg  # noqa: F401 - pytester would unload it after a session, which it does not survive
 import pytest
 from plugin_sessions import AUTO
 from sessions import ENVIRONMENT, plugin_options

@@ -331,9 +331,8 @@ def _reason(run: Run[Any]) -> str:
     if isinstance(error, NotComparable):
         return f"{error.reason}; {error.advice}"
     if isinstance(error, EscapedEffect):
-        return (
-            f"it uses {error.call} at {error.site}; {error.advice or 'replace that in a fixture'}"
-        )
+        advice = error.advice or f"replace that call at {error.site} in a fixture"
+        return f"it uses {error.call}; {advice}"
     return error_text(error)
 
 
