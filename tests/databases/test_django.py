@@ -45,9 +45,12 @@ urlpatterns = [path("pay", pay), path("pay-async", pay_async)]
 """
 
 TESTS = """
+import asyncio
 from concurrent.futures import ThreadPoolExecutor
 
+import httpx
 import pytest
+from django.core.asgi import get_asgi_application
 from django.db import connection
 from django.test import Client, TestCase
 from shop.models import Wallet
@@ -74,7 +77,10 @@ def test_spent_once(wallet, path):
 @pytest.mark.explore(schedules=2)
 @pytest.mark.django_db(transaction=True, reset_sequences=True)
 async def test_async(wallet):
-    assert await Wallet.objects.acount() == 1
+    transport = httpx.ASGITransport(get_asgi_application())
+    async with httpx.AsyncClient(transport=transport, base_url="http://testserver") as client:
+        await asyncio.gather(client.post("/pay-async"), client.post("/pay-async"))
+    assert await Wallet.objects.filter(balance=0).aexists()
 
 @pytest.mark.django_db
 def test_afterwards():

@@ -87,7 +87,7 @@ def test_threads_reach_the_server_while_a_task_blocks_the_loop(url: str, psycopg
     def add() -> int:
         with closing(psycopg2.connect(url)) as connection, connection:
             [(n,)] = rows(connection, "SELECT n FROM counter")
-            rows(connection, f"UPDATE counter SET n = {n + 1}")
+            rows(connection, f"UPDATE counter SET n = {n + 1}")  # noqa: S608 - a number
         return n
 
     async def scenario() -> None:

@@ -82,7 +82,7 @@ def test_an_exception_that_ends_a_thread_fails_the_run() -> None:
     def divide() -> float:
         return 1 / 0
 
-    error = simulate(lambda: started(divide)[0].join()).error
+    error = simulate(lambda: started(divide)[0].join()).error  # noqa: PLW0108 - it starts
     assert isinstance(error, ZeroDivisionError)
     assert "has ended the thread divide#1" in error.__notes__[0]
 
@@ -126,6 +126,6 @@ def test_a_plain_test_that_never_waits_takes_no_step() -> None:
 
 
 def test_a_plain_test_that_waits_for_ever_is_a_deadlock_with_its_line() -> None:
-    error = simulate(lambda: started(threading.Event().wait)[0].join()).error
+    error = simulate(lambda: started(threading.Event().wait)[0].join()).error  # noqa: PLW0108 - it starts
     assert isinstance(error, Deadlock)
     assert "the test waits for Thread.join at test_started_threads.py:" in str(error)

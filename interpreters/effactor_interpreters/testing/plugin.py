@@ -50,8 +50,8 @@ def pytest_configure(config: pytest.Config) -> None:
     """Register the mark; collect findings where reports come together."""
     config.addinivalue_line(
         "markers",
-        "explore(schedules=1000, seed=0, strategy='portfolio', max_delay=1.0, ...): run an async "
-        "test, or a test with the fixture sim, under many schedules; the arguments are those of "
+        "explore(schedules=1000, seed=0, strategy='portfolio', max_delay=1.0, ...): run a "
+        "test under many schedules; the arguments are those of "
         "effactor.interpreters.explore",
     )
     configured(config)  # to refuse wrong settings at once

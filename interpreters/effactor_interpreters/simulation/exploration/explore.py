@@ -332,7 +332,7 @@ def explore(
     Args:
         scenario: A program, or a function with `def` or `async def`. If the function has the
             argument `sim`, this is the `Simulation`. The scenario runs again for each schedule, so
-            it must create all its state itself.
+            it must create all its state itself. A `def` without `sim` runs in a simulated thread.
         schedules: Largest number of schedules to try, at least 1.
         seed: An integer from 0 to 2**1024. The same seed tries the same schedules.
         strategy: How to choose the schedules. `"random"` chooses each event at random. `"pos"`
