@@ -3,8 +3,8 @@
 * `wallet`, `two_payments`: the data, and the ways in which a test pays twice at once
 * `services`, `django_service`: what a user would write
 * `catalogue`: the stacks, and what a search must show for each
-* `thread_races`: four races with psycopg2, for the comparison with frontrun
-* `searching`, `with_frontrun`: the searches of effactor, and those of frontrun
+* `searching`: the searches in one stack
+* `thread_races`, `with_effactor`, `with_frontrun`: four races with psycopg2, and both tools
 * `figures`: the private servers, and the rows of the table
 """
 

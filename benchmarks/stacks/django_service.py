@@ -66,7 +66,13 @@ def _set_up(driver: str, wallet: Wallet) -> None:
             row.save()
         return respond(can_pay, safe=False)
 
-    view = import_module("django.db.transaction").atomic(pay)
+    pay_in_transaction = import_module("django.db.transaction").atomic(pay)
+
+    def view(request: object) -> object:
+        # In a transaction, SQLite would show the race as a locked database, and not pay twice.
+        is_atomic = wallet.is_fixed or wallet.database != "SQLite"
+        return pay_in_transaction(request) if is_atomic else pay(request)
+
     urlpatterns.append(import_module("django.urls").path("pay", view))
 
 

@@ -17,13 +17,14 @@ from typing import Final
 from benchmarks.durable import in_a_process
 from benchmarks.measuring import Effort, Row
 from benchmarks.on_postgres import support
-from benchmarks.stacks import TOPIC, searching
+from benchmarks.stacks import TOPIC, searching, with_effactor
 from benchmarks.stacks.catalogue import STACKS, Outcome, Stack
 from benchmarks.stacks.thread_races import RACES, Search, ThreadRace
 from benchmarks.stacks.wallet import Database
 
 PARTS: Final = ("stacks", "frontrun")
 SCHEDULES: Final = 30
+RUNS_BESIDE_FRONTRUN: Final = 20
 MAX_REFUSED: Final = 2
 
 
@@ -75,17 +76,19 @@ def _rows_beside_frontrun(url: str) -> Iterator[Row]:
         print(f"frontrun is not installed: its rows are left out; {way_out}", file=sys.stderr)
         return
 
-    def with_effactor(race: ThreadRace, version: str) -> Search:
-        return searching.search_threads(race, url, SCHEDULES, is_fixed=version == "fix")
+    def ours(race: ThreadRace, version: str) -> Search:
+        return with_effactor.search(race, url, RUNS_BESIDE_FRONTRUN, is_fixed=version == "fix")
 
-    def with_frontrun(race: ThreadRace, version: str) -> Search:
+    def theirs(race: ThreadRace, version: str) -> Search:
         program = [command, sys.executable, "-m", "benchmarks.stacks.with_frontrun"]
-        output = subprocess.check_output([*program, url, race.name, str(SCHEDULES), version])
+        output = subprocess.check_output(
+            [*program, url, race.name, str(RUNS_BESIDE_FRONTRUN), version]
+        )
         return Search(**json.loads(output))
 
     for race in RACES:
-        yield _race_row("effactor", race, with_effactor)
-        yield _race_row("frontrun", race, with_frontrun)
+        yield _race_row("effactor", race, ours)
+        yield _race_row("frontrun", race, theirs)
 
 
 def _race_row(tool: str, race: ThreadRace, search: Callable[[ThreadRace, str], Search]) -> Row:

@@ -5,11 +5,9 @@ from __future__ import annotations
 import re
 import time
 from dataclasses import dataclass
-from threading import Thread
 from typing import Final
 
 from benchmarks.stacks.catalogue import Outcome, Stack
-from benchmarks.stacks.thread_races import Bank, Search, ThreadRace
 from benchmarks.stacks.two_payments import SYMPTOM
 from benchmarks.stacks.wallet import Wallet
 from effactor.errors import EscapedEffect
@@ -56,21 +54,3 @@ def search(stack: Stack, address: str, schedules: int) -> Result:
     wallet.is_fixed = True
     fix = explore(test, schedules, servers=wallet.servers, reset=wallet.reset)
     return result(Outcome.FOUND) if fix.ok else result(Outcome.WRONG, fix)
-
-
-def search_threads(race: ThreadRace, url: str, schedules: int, *, is_fixed: bool) -> Search:
-    """Search a race that frontrun searches too. The time includes shrinking and the report."""
-
-    def test() -> None:
-        bank = Bank(url, is_fixed)
-        threads = [Thread(target=race.work, args=(number, bank)) for number in (1, 2)]
-        for thread in threads:
-            thread.start()
-        for thread in threads:
-            thread.join()
-        assert race.holds(bank)
-
-    began = time.process_time()
-    verdict = explore(test, schedules, servers=[url], reset=Bank(url, is_fixed).reset)
-    is_decided = verdict.failure is None or isinstance(verdict.failure.error, AssertionError)
-    return Search(verdict.ok if is_decided else None, verdict.runs, time.process_time() - began)

@@ -5,7 +5,6 @@ A stack imports only its own libraries, by name: several of them have no types.
 
 from collections.abc import Iterator
 from importlib import import_module
-from types import ModuleType
 from typing import Annotated, Any
 
 from sqlalchemy import create_engine, select, update
@@ -13,6 +12,9 @@ from sqlalchemy.orm import DeclarativeBase, Mapped, Session, mapped_column
 
 from benchmarks.stacks.two_payments import Caller, Payment, Test, in_tasks, over_asgi, to_thread
 from benchmarks.stacks.wallet import PRICE, Wallet
+
+__models__: list[object] = []
+"""Where Tortoise looks for them."""
 
 
 class Base(DeclarativeBase):
@@ -161,8 +163,7 @@ def tortoise(wallet: Wallet) -> Test:
     orm = import_module("tortoise")
     in_transaction = import_module("tortoise.transactions").in_transaction
     model: Any = type("Wallet", (orm.Model,), {"balance": orm.fields.IntField()})
-    models = ModuleType("models")
-    vars(models)["__models__"] = [model]
+    __models__.append(model)
 
     async def pay() -> bool:
         async with in_transaction():
@@ -176,7 +177,7 @@ def tortoise(wallet: Wallet) -> Test:
 
     async def test() -> None:
         url = wallet.address.replace("postgresql", "asyncpg")
-        await orm.Tortoise.init(db_url=url, modules={"shop": [models]})
+        await orm.Tortoise.init(db_url=url, modules={"shop": [__name__]})
         try:
             await model.exists()  # which makes the pool
             await in_tasks(pay)()

@@ -9,6 +9,9 @@ from importlib import import_module
 from threading import Lock
 from typing import Any, Final
 
+psycopg2: Any = import_module("psycopg2")
+"""The module, which has no types."""
+
 _FILL: Final = """
     CREATE TABLE IF NOT EXISTS account (id int PRIMARY KEY, balance int);
     DELETE FROM account;
@@ -32,8 +35,8 @@ class Bank:
     lock: Lock = field(default_factory=Lock)
 
     @contextmanager
-    def transaction(self) -> Generator[Any]:  # psycopg2 has no types
-        with closing(import_module("psycopg2").connect(self.url)) as connection:
+    def transaction(self) -> Generator[Any]:
+        with closing(psycopg2.connect(self.url)) as connection:
             yield connection.cursor()
             connection.commit()
 
@@ -70,7 +73,7 @@ def transfer(number: int, bank: Bank) -> None:
         with bank.transaction() as cursor:
             for account in (1, 2) if bank.is_fixed else (number, 3 - number):
                 cursor.execute("SELECT id FROM account WHERE id = %s FOR UPDATE", [account])
-    except import_module("psycopg2.errors").DeadlockDetected:
+    except psycopg2.errors.DeadlockDetected:
         return
     bank.served.append(number)
 

@@ -1,4 +1,7 @@
-"""Search one race with frontrun 0.7 and its defaults, and print the `Search` as JSON.
+"""Search one race with frontrun 0.7, and print the `Search` as JSON.
+
+Its documentation advises a `lock_timeout`, because its scheduler may hold back the thread that has
+a lock. A run that reaches it counts as passed.
 
 For threads, frontrun must start the process itself:
 
@@ -14,13 +17,21 @@ from dataclasses import asdict
 from functools import partial
 from importlib import import_module
 
-from benchmarks.stacks.thread_races import RACES, Bank, Search, ThreadRace
+from benchmarks.stacks.thread_races import RACES, Bank, Search, ThreadRace, psycopg2
 
 
 def search(race: ThreadRace, url: str, schedules: int, *, is_fixed: bool) -> Search:
     frontrun = import_module("frontrun")
     for name in ("psycopg2.errors", "sqlglot"):  # else within the time limit of the first run
         import_module(name)
+
+    timed_out: list[Bank] = []
+
+    def work(number: int, bank: Bank) -> None:
+        try:
+            race.work(number, bank)
+        except psycopg2.errors.LockNotAvailable:
+            timed_out.append(bank)
 
     def setup() -> Bank:
         bank = Bank(url, is_fixed)
@@ -30,8 +41,11 @@ def search(race: ThreadRace, url: str, schedules: int, *, is_fixed: bool) -> Sea
     began = time.process_time()
     result = frontrun.explore(
         setup=setup,
-        workers=[partial(race.work, 1), partial(race.work, 2)],
-        invariant=race.holds,
+        workers=[partial(work, 1), partial(work, 2)],
+        invariant=lambda bank: any(each is bank for each in timed_out) or race.holds(bank),
+        lock_timeout=500,
+        timeout_per_run=60.0,
+        deadlock_timeout=30.0,
         max_executions=schedules,
         reproduce_on_failure=0,
     )
