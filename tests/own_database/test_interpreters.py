@@ -131,7 +131,7 @@ def test_each_schedule_of_a_search_begins_without_records(url: str) -> None:
 @on_one
 def test_a_retry_after_a_timeout_commits_once(url: str) -> None:
     bank = Bank(url)
-    delays = [0, 10]
+    delays = [0, 10] * 2  # the first run only warms up
 
     def slow(session: Session) -> int:
         cents = add(session)

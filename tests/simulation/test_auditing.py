@@ -231,6 +231,7 @@ def test_a_broken_comparison_would_be_noticed(monkeypatch: pytest.MonkeyPatch) -
         return ""
 
     monkeypatch.setattr(audit, "canonical", blind)
+    monkeypatch.setattr(audit, "repeatable_end", blind)
     assert explore(lambda _sim: counts_runs(), schedules=3).ok
 
 

@@ -96,15 +96,13 @@ class _SqliteStep:
         self._sql = str(args[0]) if args else name.upper()
         self._parameters = args[1] if len(args) > 1 else ()
         self._sender = connections.participants.sender()
-        # A pool that outlives runs sets up its connections, by pragmas, in the first run alone.
-        self._is_pragma = first_word(self._sql) == "PRAGMA"
-        self._is_shown = not self._is_pragma and type(connection) is not FileConnection
+        self._is_shown = type(connection) is not FileConnection
 
     def run(self, statement: Statement) -> object:
         """Let others run before the statement, and while it waits; return its result."""
         if self._is_shown:
             self._announce()
-        elif not self._is_pragma:
+        else:
             self._threads.let_others_run(f"sqlite3's {self._name}")
         try:
             result = self._execute(statement)
@@ -137,7 +135,7 @@ class _SqliteStep:
             self._connections.record.note("io", self._sender, PATH, RequestOutcome(kind, text))
 
     def _execute(self, statement: Statement) -> object:
-        uses_timeout = self._is_pragma and "busy_timeout" in self._sql.lower()
+        uses_timeout = first_word(self._sql) == "PRAGMA" and "busy_timeout" in self._sql.lower()
         if not self._threads.calls or self._name == "rollback" or uses_timeout:
             return statement()
         seconds = busy_timeout(self._connection) / 1000

@@ -94,7 +94,7 @@ class RecordedChoices:
     def interleaving(self) -> Interleaving:
         """Whether the statements of two tasks have overlapped."""
         world = self._world
-        if not world.connections.requests:
+        if not world.connections.has_lasting_data:
             return Interleaving.IMPOSSIBLE
         return interleaving_of(world.record.entries, world.participants.clients.names)
 

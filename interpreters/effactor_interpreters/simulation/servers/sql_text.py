@@ -54,7 +54,7 @@ _QUOTED: Final = re.compile(rf'(?P<name>{_NAMED}"[^"]*")|"(?:.*"(?=: syntax erro
 _ROUTINE: Final = re.compile(
     r"(?i)\s*(?:;|show |deallocate |select (?:current_schema\(|pg_advisory_unlock_all\(|1\W*$)|$)"
     r"|\s*(?:select|with)\b.*(?:pg_catalog\.|\bpg_type\b|set_config\('(?:jit|TimeZone)')"
-    r"|\s*pragma read_uncommitted",
+    r"|\s*pragma\b",
     re.DOTALL,
 )
 """What drivers and SQLAlchemy ask when they connect, or when a pool checks a connection."""
