@@ -209,7 +209,7 @@ def test_a_failure_has_a_cause_although_no_time_is_left_to_shrink_it(seed: int) 
     with guarded():
         finding = reduced(trials_of, found, found.failing, perf_counter())
     assert finding.is_cut_short
-    assert replay(scenario, finding.passing.token).ok
+    assert replay(overtaken_by_all(2, 2), finding.passing.token).ok
     failure = failure_of(finding.run, scenario)
     failure = replace(failure, is_cut_short=True, passing_token=finding.passing.token)
     assert "  cause:   " in failure.explain()
