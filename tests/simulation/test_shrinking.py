@@ -202,14 +202,15 @@ def test_a_round_of_shrinking_that_the_time_ends_is_no_proof_that_nothing_can_be
 
 @pytest.mark.parametrize("seed", range(3))
 def test_a_failure_has_a_cause_although_no_time_is_left_to_shrink_it(seed: int) -> None:
-    scenario = as_scenario("explore", overtaken_by_all(2, 2))
+    test: Any = overtaken_by_all(2, 2)
+    scenario = as_scenario("explore", test)
     trials_of = trials.Trials(scenario, seed, 10_000)
     found = search(trials_of.plan("random"), trials_of, 2000)
     assert found.failing is not None
     with guarded():
         finding = reduced(trials_of, found, found.failing, perf_counter())
     assert finding.is_cut_short
-    assert replay(overtaken_by_all(2, 2), finding.passing.token).ok
+    assert replay(test, finding.passing.token).ok
     failure = failure_of(finding.run, scenario)
     failure = replace(failure, is_cut_short=True, passing_token=finding.passing.token)
     assert "  cause:   " in failure.explain()
