@@ -14,6 +14,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.brokers.kafka.broker import KafkaBroker
     from effactor_interpreters.brokers.memory import MemoryBroker
     from effactor_interpreters.dry_run.interpreter import dry_run
+    from effactor_interpreters.durable.checking import CheckedRuns
     from effactor_interpreters.durable.engine import RunStatus
     from effactor_interpreters.durable.interpreter import Durable
     from effactor_interpreters.durable.pages.history import RunHistory
@@ -40,6 +41,7 @@ if TYPE_CHECKING:
 __all__ = [
     "ActorSystem",
     "Channel",
+    "CheckedRuns",
     "DeadLetter",
     "Durable",
     "Failure",
@@ -88,6 +90,7 @@ _HOMES = {
     "Request": "effactor_interpreters.fibers.own_interpreters",
     "Run": "effactor_interpreters.simulation.scenario.run",
     "RunHistory": "effactor_interpreters.durable.pages.history",
+    "CheckedRuns": "effactor_interpreters.durable.checking",
     "RunStatus": "effactor_interpreters.durable.engine",
     "Simulation": "effactor_interpreters.simulation.scenario.simulation",
     "Stepping": "effactor_interpreters.fibers.own_interpreters",

@@ -76,8 +76,8 @@ assert_type(
 )
 reserve.retry(recurs(3).while_(is_tea))  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
 reserve.retry(recurs(3).while_(is_small))  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
-reserve.retry("3")  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
-reserve.retry(2.5)  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
+reserve.retry("3")  # type: ignore[call-overload]  # pyright: ignore[reportArgumentType]
+reserve.retry(2.5)  # type: ignore[call-overload]  # pyright: ignore[reportArgumentType]
 assert_type(safe.retry(3), Program[int])
 assert_type(safe.retry(recurs(3).while_(is_tea)), Program[int])
 assert_type(fail(Declined()).retry(spaced(1)), Program[Never, Declined])

@@ -5,7 +5,8 @@ from __future__ import annotations
 from datetime import UTC, datetime
 from typing import Final, NamedTuple
 
-from effactor_interpreters.durable.damage import EARLIEST_TIME, LATEST_TIME
+from effactor_interpreters.durable.damage import EARLIEST_TIME
+from effactor_interpreters.durable.events import LATEST_TIME
 
 _TWO_DIGITS: Final = 10
 

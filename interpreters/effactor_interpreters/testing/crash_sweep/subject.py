@@ -16,11 +16,12 @@ if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Mapping, Sequence
 
     from effactor.programs._program import Program
+    from effactor_interpreters.durable.programs import AnyFunction
     from effactor_interpreters.runtime.system.actor_system import ActorSystem
     from effactor_interpreters.runtime.virtual.registry import Actors
     from effactor_interpreters.simulation.choices.servers import RealServers
 
-    ProgramFunction = Callable[..., Program[Any, Any, Any]]
+    ProgramFunction = Callable[..., Program[Any, Any, Any]] | AnyFunction
     Client = Callable[[Durable], Awaitable[object]]
 
 RUN: Final = "sweep"
@@ -69,7 +70,8 @@ class Release(NamedTuple):
         if type(program) is Block:
             name = call.function.function.__name__  # of the generator function under `@program`
             if name in new:
-                program = new[name](*call.args, **call.kwargs)
+                function: Any = new[name]  # `_name_of` has checked it
+                program = function(*call.args, **call.kwargs)
         return Release(program, list((old | new).values()), list(new))
 
 

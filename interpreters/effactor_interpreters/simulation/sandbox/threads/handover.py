@@ -20,9 +20,10 @@ import sys
 import threading
 from collections.abc import Callable
 from contextlib import suppress
+from dataclasses import dataclass
 from queue import Empty, SimpleQueue
 from types import CodeType
-from typing import Final, NamedTuple, TypeAlias
+from typing import Final, TypeAlias
 
 from effactor.errors import EscapedEffect
 from effactor_interpreters.fibers.source_lines import line_of
@@ -53,7 +54,8 @@ class RunEnded(BaseException):
     """Unwinds a function that is still suspended when its run ends."""
 
 
-class _Interposed(NamedTuple):
+@dataclass(frozen=True, slots=True)
+class _Interposed:
     """A turn in which a thread runs something else than its job."""
 
     function: Job
