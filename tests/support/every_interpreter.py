@@ -5,9 +5,10 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, Protocol
 
 import pytest
-from lives import as_main, let_fail, process
+from lives import life
 from worlds import Live
 
+from effactor.errors import RunStuck
 from effactor.interpreters import dry_run, simulate
 from effactor_interpreters.fibers.synchronous import answer_of
 
@@ -44,9 +45,11 @@ def dry(program: Program[Any, Any], answers: Mapping[Any, Any] | None = None) ->
 
 def durable(program: Program[Any, Any], answers: object = None) -> Any:
     async def scenario() -> Any:
-        main = as_main(program)
-        async with process(main) as engine:
-            return await let_fail(engine, main())
+        try:
+            return await life(program)
+        except RunStuck as stuck:
+            # Not `fail`, which replays the program: some tests give it objects that work once.
+            raise stuck.__cause__ or stuck from None
 
     return simulation(scenario)
 
