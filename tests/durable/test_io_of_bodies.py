@@ -5,18 +5,24 @@ from __future__ import annotations
 import importlib
 import logging
 import logging.handlers
+import multiprocessing
 import os
+import shutil
 import socket
 import sqlite3
 import subprocess
 import sys
+import tempfile
 from contextlib import closing, suppress
 from http.client import HTTPConnection
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 from zoneinfo import ZoneInfo
 
+import httpx
+import psycopg
 import pytest
+import sqlalchemy
 from every_engine import ENGINES
 from lives import Engine
 
@@ -27,6 +33,8 @@ from effactor.streams import stream_of
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
+
+psycopg2: Any = importlib.import_module("psycopg2")
 
 CLOSED_PORT: Final = 1
 
@@ -76,6 +84,27 @@ def open_database() -> None:
 
 def start_process() -> None:
     subprocess.run([sys.executable, "-SIc", ""], check=True)
+
+
+def spawn() -> None:
+    os.waitpid(os.posix_spawn(sys.executable, [sys.executable, "-SIc", ""], {}), 0)
+
+
+def start_worker() -> None:
+    worker = multiprocessing.get_context("spawn").Process(target=int)
+    with pytest.MonkeyPatch.context() as patch, suppress(ZeroDivisionError):
+        patch.setattr(worker, "_Popen", lambda _: 1 / 0)  # a new Python takes long
+        worker.start()
+
+
+def connect_in_c(driver: Any) -> None:
+    with suppress(driver.OperationalError):
+        driver.connect(host="127.0.0.1", port=CLOSED_PORT)
+
+
+def post() -> None:
+    with httpx.Client(transport=httpx.MockTransport(lambda _: httpx.Response(204))) as client:
+        client.post("http://provider")
 
 
 def read_file() -> None:
@@ -150,6 +179,11 @@ async def test_a_line_that_connects_is_logged_once(
     ("main", "action", "words"),
     [
         (in_body, start_process, "in_body starts a process"),
+        (in_body, spawn, "in_body starts a process"),
+        (in_body, start_worker, "in_body starts a process"),
+        (in_body, lambda: connect_in_c(psycopg), "in_body opens a connection"),
+        (in_body, lambda: connect_in_c(psycopg2), "in_body opens a connection"),
+        (in_body, post, "in_body uses a connection"),
         (in_body, open_database, "in_body opens a connection"),
         (in_map, connect, "<lambda> opens a connection"),
     ],
@@ -169,6 +203,17 @@ async def test_a_request_on_an_open_http_connection_is_logged(
     client.sock, server = socket.socketpair()
     with closing(client), server:
         (error,) = await logged(engine, in_body, caplog, lambda: client.send(b"POST"))
+    assert error.startswith("in_body uses a connection")
+
+
+@pytest.mark.process
+async def test_a_pooled_connection_of_sqlalchemy_is_logged(
+    engine: Engine, caplog: pytest.LogCaptureFixture
+) -> None:
+    database = sqlalchemy.create_engine("sqlite://")
+    database.connect().close()
+    (error,) = await logged(engine, in_body, caplog, lambda: database.connect().close())
+    database.dispose()
     assert error.startswith("in_body uses a connection")
 
 
@@ -194,6 +239,21 @@ def test_io_of_a_body_fails_a_simulation_even_if_the_error_is_caught(action: Any
     error = simulate(briefly()).error
     assert isinstance(error, EscapedEffect)
     assert "I/O in the body of a program at test_io_of_bodies.py" in str(error)
+
+
+def test_a_simulation_notices_a_library_that_changes_files(tmp_path: Path) -> None:
+    old = tmp_path / "old"
+    old.touch()
+    changes: list[Callable[[], object]] = [
+        lambda: shutil.copyfile(old, tmp_path / "new"),
+        lambda: tempfile.mkstemp(dir=tmp_path),
+        (tmp_path / "folder").mkdir,
+        old.unlink,
+    ]
+    for change in changes:
+        actions[:] = [change]
+        assert "briefly changes a file in line" in str(simulate(briefly()).error)
+    assert list(tmp_path.iterdir()) == [old]
 
 
 def test_a_simulation_notices_the_use_of_an_open_socket() -> None:

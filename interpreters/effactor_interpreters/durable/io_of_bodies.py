@@ -4,7 +4,7 @@ The first durable run outside of a simulation wraps the few functions that open 
 start a process. A wrapper reads one context variable, and calls the function. It stays in place,
 because another library may have wrapped it in turn.
 
-Of open connections, only those of `http.client` are watched. Libraries that connect in C are not.
+A library that connects in C, or keeps its connections open, needs an entry of its own.
 
 Rejected:
 
@@ -15,13 +15,10 @@ Rejected:
 
 from __future__ import annotations
 
-import os
-import sqlite3.dbapi2
 import sys
+from contextlib import suppress
 from contextvars import ContextVar
-from functools import wraps
-from socket import socket
-from subprocess import Popen
+from functools import reduce, wraps
 from types import ModuleType
 from typing import TYPE_CHECKING, Final, final
 
@@ -36,6 +33,24 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.state.system import System
 
 _STARTS_PROCESS: Final = "starts a process"
+_WATCHED: Final = {
+    "socket:socket.connect": OPENS_CONNECTION,
+    "socket:socket.connect_ex": OPENS_CONNECTION,
+    "sqlite3:connect": OPENS_CONNECTION,
+    "sqlite3.dbapi2:connect": OPENS_CONNECTION,
+    # What their `connect` calls: a user may have imported that by its name.
+    "psycopg.connection:conninfo_attempts": OPENS_CONNECTION,
+    "psycopg2:_connect": OPENS_CONNECTION,
+    "http.client:HTTPConnection.send": USES_CONNECTION,
+    "httpx:Client.send": USES_CONNECTION,
+    "sqlalchemy:Engine.raw_connection": USES_CONNECTION,
+    "subprocess:Popen.__init__": _STARTS_PROCESS,
+    "multiprocessing.process:BaseProcess.start": _STARTS_PROCESS,
+    "os:fork": _STARTS_PROCESS,
+    "os:posix_spawn": _STARTS_PROCESS,
+    "os:posix_spawnp": _STARTS_PROCESS,
+    "os:system": _STARTS_PROCESS,
+}
 _WATCHED_MARK: Final = "__effactor_watched__"
 
 
@@ -79,15 +94,11 @@ def io_log_of(system: System) -> BodyIoLog | None:
 
 
 def _watch_all() -> None:
-    from http.client import HTTPConnection  # slow to import
-
-    _watch(socket, "connect", OPENS_CONNECTION)
-    _watch(socket, "connect_ex", OPENS_CONNECTION)
-    _watch(sqlite3, "connect", OPENS_CONNECTION)
-    _watch(sqlite3.dbapi2, "connect", OPENS_CONNECTION)  # the name that SQLAlchemy uses
-    _watch(HTTPConnection, "send", USES_CONNECTION)
-    _watch(Popen, "__init__", _STARTS_PROCESS)
-    _watch(os, "system", _STARTS_PROCESS)
+    for name, action in _WATCHED.items():
+        module, _, path = name.partition(":")
+        *classes, function = path.split(".")
+        with suppress(KeyError, AttributeError):  # it is not imported, or of another release
+            _watch(reduce(getattr, classes, sys.modules[module]), function, action)
 
 
 def _watch(owner: object, name: str, action: str) -> None:

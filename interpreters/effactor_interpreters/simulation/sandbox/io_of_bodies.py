@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import builtins
 import io
+import os
 import sys
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Final
 
 from effactor_interpreters.fibers.body_io import body_frame, module_of
 from effactor_interpreters.fibers.source_lines import is_users
@@ -13,9 +14,12 @@ from effactor_interpreters.simulation.internals.current import is_simulated
 from effactor_interpreters.simulation.sandbox.escapes import escape
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
     from types import FrameType
 
     from effactor_interpreters.simulation.internals.patches import Patches
+
+_CHANGES_FILE: Final = "changes a file"
 
 
 def refuse_in_body(action: str) -> None:
@@ -26,8 +30,9 @@ def refuse_in_body(action: str) -> None:
     if body is not None:
         raise escape(
             "I/O in the body of a program",
-            f"{body.f_code.co_name} {action}, which each replay would do again; move that into "
-            "a step: yield from free_thread(function, ...), or free_call for an async def",
+            f"{body.f_code.co_name} {action} in line {body.f_lineno}, which each replay would do "
+            "again; move that into a step: yield from free_thread(function, ...), or free_call for "
+            "an async def",
         )
 
 
@@ -40,14 +45,36 @@ def _is_opened_by_user(caller: FrameType) -> bool:
     return is_users(caller.f_code.co_filename)
 
 
+def _check_open(_file: object = None, mode: object = "r", *_: object, **_more: object) -> None:
+    if set(str(mode)) & set("wax+"):
+        refuse_in_body(_CHANGES_FILE)
+    elif _is_opened_by_user(sys._getframe(2)):  # noqa: SLF001  # pyright: ignore[reportPrivateUsage]
+        refuse_in_body("opens a file")
+
+
+def _check_os_open(_path: object = None, flags: int = 0, *_: object, **_more: object) -> None:
+    if flags & (os.O_WRONLY | os.O_RDWR):
+        refuse_in_body(_CHANGES_FILE)
+
+
+def _check_change(*_: object, **_more: object) -> None:
+    refuse_in_body(_CHANGES_FILE)
+
+
+def _checked(real: Callable[..., object], check: Callable[..., None]) -> Callable[..., object]:
+    def call(*args: object, **kwargs: object) -> object:
+        if is_simulated():
+            check(*args, **kwargs)
+        return real(*args, **kwargs)
+
+    return call
+
+
 def install(patches: Patches) -> None:
-    """Let `open` refuse a body. Sockets and `sqlite3` do that by themselves."""
-    real_open = io.open
-
-    def checked_open(*args: Any, **kwargs: Any) -> Any:  # as many types as `open` has overloads
-        if is_simulated() and _is_opened_by_user(sys._getframe(1)):  # noqa: SLF001  # pyright: ignore[reportPrivateUsage]
-            refuse_in_body("opens a file")
-        return real_open(*args, **kwargs)  # pyright: ignore[reportUnknownVariableType]
-
+    """Let the functions for files refuse a body. Sockets and `sqlite3` do that by themselves."""
+    checked_open = _checked(io.open, _check_open)
     patches.put(builtins, "open", checked_open)
     patches.put(io, "open", checked_open)  # the name that pathlib uses
+    patches.put(os, "open", _checked(os.open, _check_os_open))
+    for name in ("mkdir", "remove", "rename", "replace", "rmdir", "unlink"):
+        patches.put(os, name, _checked(getattr(os, name), _check_change))
