@@ -219,7 +219,8 @@ class KeyScope:
         identity: The digest that it shares with its equal siblings.
         attempt: The innermost one that it is in, if any.
         counts: How many inner scopes have had each identity.
-        calls: The latest checkpoint or agent's run of each identity, while that is in flight.
+        calls: The latest checkpoint or agent's run of each identity, while that is in flight;
+            for a `@transaction`, all its calls.
     """
 
     work: KeyedWork

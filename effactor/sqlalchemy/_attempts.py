@@ -20,7 +20,7 @@ from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, NoReturn, cast, final
 
 from sqlalchemy import Connection, Row, event
-from sqlalchemy.exc import DBAPIError, UnboundExecutionError
+from sqlalchemy.exc import DBAPIError, InvalidRequestError, UnboundExecutionError
 
 from effactor._fields import fields
 from effactor.errors import Undecodable, Unencodable
@@ -51,6 +51,10 @@ _ATOMS: Final = frozenset({str, bytes, int, float, bool, type(None)})
 _HAS_COMMITTED: Final = (
     "has tried to commit; remove that, because effactor commits when the function returns, and use "
     "session.flush() if you need a generated id"
+)
+_HAS_BEGUN: Final = (
+    'has tried to begin a transaction; remove "with session.begin()", because effactor begins and '
+    "commits for you"
 )
 _HAS_ENDED: Final = (
     "has ended its transaction, as by session.rollback() or session.close(); raise an exception to "
@@ -97,7 +101,11 @@ class Retries:
 
     @property
     def may_take_over(self) -> bool:
-        """Whether another attempt has kept the step for too long."""
+        """Whether another attempt has been given up, or has kept the step for too long."""
+        # A `timeout` may end each attempt before that time. One that has lost its connection may
+        # itself have been taken over, and must not strike back.
+        if self._call is not None and self._call.step.attempt > 1 and not self._has_lost_connection:
+            return True
         since = self._claimed_since
         return since is not None and time.monotonic() - since >= TAKEOVER_TIME
 
@@ -242,6 +250,12 @@ class Attempt:
         )
 
     # ------------------------------------------------------------ what the function must not do
+
+    def refuse_if_misuse(self, error: Exception) -> None:
+        """Raise a clearer error in place of SQLAlchemy's, if the function has called `begin`."""
+        is_begun = isinstance(error, InvalidRequestError) and "is already begun" in str(error)
+        if self._is_guarding and is_begun:
+            self._refuse(_HAS_BEGUN)
 
     def _guard(self, connection: Connection) -> None:
         event.listen(connection, "commit", self._refuse_commit)

@@ -3,7 +3,10 @@
 It is a `free_thread` or a `free_call` of a `_TransactionStep`, which has the name of the user's
 function, and its parameters without the session. No interpreter knows more than that.
 
-Invariant: an attempt whose program has stopped waiting does not begin to commit.
+Invariants:
+
+* An attempt whose program has stopped waiting does not begin to commit.
+* Inside of another step, too, a call that has not returned leaves its key to the next equal call.
 
 Rejected:
 
@@ -20,17 +23,19 @@ import inspect
 import pkgutil
 import threading
 import time
-from collections.abc import Awaitable, Callable
-from typing import Any, Concatenate, ParamSpec, Protocol, TypeVar, final, overload
+from collections.abc import Awaitable, Callable, Generator
+from contextlib import contextmanager
+from dataclasses import dataclass
+from typing import Any, Concatenate, ParamSpec, Protocol, TypeVar, cast, final, overload
 
 from sqlalchemy.ext.asyncio import AsyncSession, async_sessionmaker
 from sqlalchemy.orm import Session, sessionmaker
 from typing_extensions import override
 
 from effactor._quoting import quoted
-from effactor.programs._call import Call, current_thread_call, free_thread
+from effactor.programs._call import Call, ThreadCall, current_thread_call, free_thread
 from effactor.programs._program import Program
-from effactor.programs._step_keys import current_scope
+from effactor.programs._step_keys import KeyScope, current_scope
 from effactor.sqlalchemy._attempts import Attempt, DurableCall, Retries
 from effactor.sqlalchemy._records import RecordKey
 from effactor_interpreters.durable.checkpoints import StepCheckpoints
@@ -177,11 +182,15 @@ class _TransactionStep:
             )
         return _load, (name,)
 
-    def _durable_call(self, args: object, kwargs: object) -> DurableCall | None:
-        """Return the record of the call that begins now; None outside of a durable run."""
+    @contextmanager
+    def _durable_call(
+        self, args: object, kwargs: object, thread_call: ThreadCall | None = None
+    ) -> Generator[DurableCall | None]:
+        """Enclose a call, and give it its record; None outside of a durable run."""
         scope = current_scope.get()
         if scope is None or scope.work.records is None:
-            return None
+            yield None
+            return
         records = scope.work.records
         if not isinstance(records, StepCheckpoints):
             raise RuntimeError(  # noqa: TRY004 - no argument is wrong
@@ -189,12 +198,42 @@ class _TransactionStep:
                 "run; call it in the durable program"
             )
         step = records.step
+        use = _KeyUse(thread_call)
+        key = scope.key
         if getattr(step.operation, "function", None) is not self:
             # A handler, or a `run_free` inside of a step, may run many under the key of that step.
             with self._counting:
-                scope = scope.inner(self.__name__, args, kwargs)
+                key = _inner_key(scope, ["transaction", self.__name__, args, kwargs], use)
         origin = origin_of(step.key)
-        return DurableCall(RecordKey(as_key(scope.key), origin.run, origin.seed), records)
+        try:
+            yield DurableCall(RecordKey(as_key(key), origin.run, origin.seed), records)
+        except BaseException:
+            use.has_raised = True
+            raise
+
+
+@final
+@dataclass
+class _KeyUse:
+    """The call that has a key inside of another step."""
+
+    thread_call: ThreadCall | None
+    has_raised: bool = False
+
+    @property
+    def has_failed(self) -> bool:
+        """Whether its caller gets no result, although it may have committed."""
+        return self.has_raised or (self.thread_call is not None and self.thread_call.is_abandoned)
+
+
+def _inner_key(scope: KeyScope, identity: object, use: _KeyUse) -> str:
+    """Return the key of an equal call that has failed, or else a new one."""
+    uses = cast("dict[str, _KeyUse]", scope.calls.setdefault(scope.work.digest(identity), {}))
+    key = next((key for key, earlier in uses.items() if earlier.has_failed), None)
+    if key is None:
+        key = scope.inner(identity).key
+    uses[key] = use
+    return key
 
 
 def _load(name: str) -> object:
@@ -204,7 +243,10 @@ def _load(name: str) -> object:
 @final
 class _InThread(_TransactionStep):
     def __call__(self, /, *args: object, **kwargs: object) -> object:
-        call = self._durable_call(args, kwargs)
+        with self._durable_call(args, kwargs, current_thread_call.get()) as call:
+            return self._commit(call, *args, **kwargs)
+
+    def _commit(self, call: DurableCall | None, /, *args: object, **kwargs: object) -> object:
         retries = Retries(call)
         while True:
             attempt = Attempt(self.__name__, call)
@@ -218,6 +260,7 @@ class _InThread(_TransactionStep):
                     attempt.commit(session)
                     return result
             except Exception as error:
+                attempt.refuse_if_misuse(error)
                 pause = retries.pause_after(error, attempt)
                 if pause is None:
                     raise
@@ -236,7 +279,10 @@ class _InThread(_TransactionStep):
 @final
 class _OnLoop(_TransactionStep):
     async def __call__(self, /, *args: object, **kwargs: object) -> object:
-        call = self._durable_call(args, kwargs)
+        with self._durable_call(args, kwargs) as call:
+            return await self._commit(call, *args, **kwargs)
+
+    async def _commit(self, call: DurableCall | None, /, *args: object, **kwargs: object) -> object:
         retries = Retries(call)
         task = asyncio.current_task()
         assert task is not None
@@ -256,6 +302,7 @@ class _OnLoop(_TransactionStep):
                     await session.run_sync(attempt.commit)
                     return result
             except Exception as error:
+                attempt.refuse_if_misuse(error)
                 pause = retries.pause_after(error, attempt)
                 if pause is None or task.cancelling() > cancellations:
                     raise

@@ -41,6 +41,7 @@ from effactor import (
 )
 from effactor.errors import RunStuck
 from effactor.programs import Again
+from effactor.programs._call import current_thread_call
 from effactor.sqlalchemy import _attempts, prune_transactions
 from effactor_interpreters.durable.performer import Performer
 
@@ -105,6 +106,40 @@ async def test_transactions_inside_of_one_step_have_a_record_each(
 
     await crash_after_first_step(free_call(deposit_twice), journal)
     assert await life(free_call(deposit_twice), path=journal) == [1, 2]
+    assert await bank.cents() == 2
+
+
+@pytest.mark.parametrize("url", SQLITE, indirect=True)
+@pytest.mark.parametrize("is_interrupted", [False, True])
+async def test_a_retry_inside_of_one_step_finds_the_commit_of_its_first_attempt(
+    bank: Bank, journal: Path, is_interrupted: bool
+) -> None:
+    gate = Gate()
+
+    def lose_first_answer(_: Session) -> None:
+        if is_interrupted:
+            gate.wait()
+        elif not gate.is_reached.is_set():
+            gate.is_reached.set()
+            raise ConnectionError
+
+    def deposit(session: Session) -> int:
+        event.listen(session, "after_commit", lose_first_answer)
+        return add(session)
+
+    step = bank.transaction(deposit)
+    first = step()
+    if is_interrupted:
+        late = free_call(until, gate.is_reached.is_set).then(pure(ConnectionError()))
+        first = race(first, late).bind(fail)
+    attempts = [first, step()]
+    retried = pure(0).bind(attempts.pop).retry(1, on=ConnectionError)
+
+    async def deposit_twice() -> list[int]:
+        return [await in_a_system(retried), await in_a_system(step())]
+
+    assert await life(free_call(deposit_twice), path=journal) == [1, 2]
+    gate.is_open.set()
     assert await bank.cents() == 2
 
 
@@ -177,6 +212,56 @@ async def test_an_exception_rolls_back_and_resume_commits_once(bank: Bank, journ
     assert await bank.cents() == 1
 
 
+@on_one
+async def test_the_first_attempt_returns_the_stored_copy_too(bank: Bank, journal: Path) -> None:
+    original = [1]
+
+    async def is_a_copy() -> bool:
+        result = await in_a_system(bank.transaction(lambda _: original)())
+        return result == original and result is not original
+
+    assert await life(free_call(is_a_copy), path=journal)
+
+
+@on_one
+async def test_a_part_that_the_driver_has_committed_is_not_repeated(
+    bank: Bank, journal: Path
+) -> None:
+    def deposit(session: Session) -> None:
+        add(session)
+        session.connection().connection.commit()
+        raise KeyError("a bug")
+
+    main = as_main(bank.transaction(deposit)())
+    async with process(main, path=journal) as durable:
+        with pytest.raises(RunStuck, match="a bug"):
+            await durable.run(main(), id="r")
+        await durable.resume("r")
+        with pytest.raises(RunStuck, match="has committed a part of its changes"):
+            await durable.result("r")
+    assert await bank.cents() == 1
+
+
+@on_one
+async def test_the_step_of_a_terminated_run_does_not_commit(bank: Bank, journal: Path) -> None:
+    gate = Gate()
+    calls: list[Any] = []
+
+    def deposit(session: Session) -> None:
+        calls.append(current_thread_call.get())
+        add(session)
+        gate.wait()
+
+    main = as_main(bank.transaction(deposit)())
+    async with process(main, path=journal) as durable:
+        await durable.start(main(), id="r")
+        await until(gate.is_reached.is_set)
+        await durable.terminate("r")
+        await until(lambda: calls[0].is_abandoned)
+        gate.is_open.set()
+        assert await bank.cents() == 0
+
+
 async def test_a_paused_attempt_neither_commits_twice_nor_stops_its_successor(
     bank: Bank, journal: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -205,6 +290,30 @@ async def test_a_paused_attempt_neither_commits_twice_nor_stops_its_successor(
         assert await successor == 1
         assert await durable.result("r") == 1
     assert await bank.cents() == 1
+
+
+@pytest.mark.parametrize("url", POSTGRES[:1], indirect=True)
+async def test_a_retry_ends_the_transaction_of_an_earlier_attempt_at_once(
+    bank: Bank, journal: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(_attempts, "TAKEOVER_TIME", 3600)  # longer than the timeout of an attempt
+    gate = Gate()
+
+    def deposit(session: Session) -> int:
+        cents = add(session)
+        gate.wait()
+        return cents
+
+    main = as_main(until_signal(bank.transaction(deposit)()).retry(recurs(1)))
+    async with process(main, path=journal) as durable:
+        await durable.start(main(), id="r")
+        await until(gate.is_reached.is_set)
+        await durable.signal("r", "late")
+        try:
+            assert await asyncio.wait_for(durable.result("r"), 20) == 1
+        finally:
+            gate.is_open.set()
+        assert await bank.cents() == 1
 
 
 @on_postgres
@@ -391,6 +500,21 @@ async def test_pruning_keeps_the_records_that_a_run_may_need(
         await durable.result("waits")
         assert await prune_transactions(durable, bank.sessions, 0) == 1
     assert await life(deposit(), path=tmp_path / "of another service.db") == 1
+
+
+@on_one
+async def test_pruning_keeps_the_record_of_a_stuck_run(bank: Bank, journal: Path) -> None:
+    def deposit(session: Session) -> int:
+        event.listen(session, "after_commit", lambda _: 1 / 0)
+        return add(session)
+
+    main = as_main(bank.transaction(deposit)())
+    async with process(main, path=journal) as durable:
+        with pytest.raises(RunStuck):
+            await durable.run(main(), id="r")
+        assert await prune_transactions(durable, bank.sessions, 0) == 0
+        await durable.resume("r")
+        assert await durable.result("r") == 1
 
 
 async def _waits_for_signal(durable: Any) -> bool:

@@ -81,6 +81,16 @@ async def test_a_function_that_ends_its_transaction_commits_nothing(
         assert await bank.cents() == 0
 
 
+@pytest.mark.parametrize("url", SQLITE, indirect=True)
+async def test_a_function_that_begins_a_transaction_is_told_to_remove_that(bank: Bank) -> None:
+    def deposit(session: Session) -> None:
+        with session.begin():
+            add(session)
+
+    with pytest.raises(RuntimeError, match=r'deposit: nothing .* remove "with session.begin\(\)"'):
+        await in_a_system(bank.transaction(deposit)())
+
+
 async def test_a_rollback_behind_the_session_is_noticed(bank: Bank, journal: Path) -> None:
     def deposit(session: Session) -> None:
         session.connection().connection.rollback()
