@@ -141,6 +141,34 @@ def test_no_finally_of_a_dead_process_writes_to_sqlite(
     assert crash_sweep(main(), reset=look_and_reset, cancel=False, max_downtime=0).ok
 
 
+def test_the_release_of_the_outermost_savepoint_of_sqlite_is_a_commit(tmp_path: Path) -> None:
+    def run(*statements: str) -> list[Any]:
+        with closing(sqlite3.connect(tmp_path / "shop.db", isolation_level=None)) as db:
+            return [db.execute(sql).fetchall() for sql in statements]
+
+    step = free_call(run, "SAVEPOINT a", "INSERT INTO t VALUES (1)", "RELEASE a")
+    failure = crash_sweep(
+        as_main(step)(),
+        lambda: run("SELECT * FROM t") == [[(1,)]],
+        reset=partial(run, "DROP TABLE IF EXISTS t", "CREATE TABLE t (n)"),
+    ).failure
+    assert failure is not None
+    assert failure.deviations[0].startswith("the process died after its `RELEASE`")
+
+
+def test_the_check_sees_the_late_effect_of_a_thread_that_has_timed_out() -> None:
+    charges: list[str] = []
+
+    def charge() -> None:
+        time.sleep(10)
+        charges.append("late")
+
+    main = as_main(free_thread(charge).timeout(1))
+    failure = crash_sweep(main(), lambda: not charges, setup=charges.clear).failure
+    assert failure is not None
+    assert "it fails without a crash" in failure.deviations
+
+
 @with_asyncpg
 def test_a_statement_outside_of_a_transaction_is_a_commit(shop: Bank) -> None:
     pools: list[Any] = []
