@@ -45,7 +45,7 @@ _FIRST_PAUSE: Final = 0.005  # seconds
 _LONGEST_PAUSE: Final = 0.5
 
 _CONFLICTS: Final = frozenset({"40001", "40P01"})  # a serialization failure, a deadlock
-_COMMIT: Final = re.compile(r"(?i)\s*(?:commit|end)\b")
+_COMMIT: Final = re.compile(r"(?i)^\s*(?:commit|end)\b|;\s*commit[\s;]*$")
 _ATOMS: Final = frozenset({str, bytes, int, float, bool, type(None)})
 
 _HAS_COMMITTED: Final = (
@@ -268,7 +268,7 @@ class Attempt:
             self._refuse(_HAS_COMMITTED)
 
     def _check_statement(self, _connection: object, _cursor: object, sql: str, *_: object) -> None:
-        if self._is_guarding and _COMMIT.match(sql):
+        if self._is_guarding and _COMMIT.search(sql):
             self._refuse(_HAS_COMMITTED)
 
     def _refuse_other_connection(self, session: Session, _: object, connection: Connection) -> None:

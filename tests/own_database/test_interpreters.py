@@ -128,7 +128,7 @@ def test_each_schedule_of_a_search_begins_without_records(url: str) -> None:
         asyncio.run(bank.close())
 
 
-@on_one
+@pytest.mark.parametrize("url", [POSTGRES[0], SQLITE[0]], indirect=True)
 def test_a_retry_after_a_timeout_commits_once(url: str) -> None:
     bank = Bank(url)
     delays = [0, 10]
@@ -145,7 +145,7 @@ def test_a_retry_after_a_timeout_commits_once(url: str) -> None:
             await durable.run(main(), id="r")
         return await bank.value("SELECT sum(cents) FROM account")
 
-    run = simulate(scenario, reset=lambda: bank.commit(reset))
+    run = simulate(scenario, servers=servers_of(url), reset=lambda: bank.commit(reset))
     asyncio.run(bank.close())
     assert run.error is None
     assert run.value == 1

@@ -58,6 +58,7 @@ MISUSES: list[tuple[Callable[[Session], object], str]] = [
     (Session.commit, "has tried to commit"),
     (lambda session: session.connection().commit(), "has tried to commit"),
     (lambda session: session.execute(text("commit")), "has tried to commit"),
+    (lambda session: session.execute(text("SELECT 1; COMMIT;")), "has tried to commit"),
     (commit_and_go_on, "has tried to commit"),
     (Session.rollback, "has ended its transaction"),
     (Session.close, "has ended its transaction"),
