@@ -17,6 +17,7 @@ from contextlib import closing, suppress
 from http.client import HTTPConnection
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
+from unittest.mock import Mock
 from zoneinfo import ZoneInfo
 
 import httpx
@@ -92,8 +93,8 @@ def spawn() -> None:
 
 def start_worker() -> None:
     worker = multiprocessing.get_context("spawn").Process(target=int)
-    with pytest.MonkeyPatch.context() as patch, suppress(ZeroDivisionError):
-        patch.setattr(worker, "_Popen", lambda _: 1 / 0)  # a new Python takes long
+    with pytest.MonkeyPatch.context() as patch, suppress(OSError):
+        patch.setattr(worker, "_Popen", Mock(side_effect=OSError))  # a new Python takes long
         worker.start()
 
 
