@@ -58,6 +58,7 @@ MISUSES: list[tuple[Callable[[Session], object], str]] = [
     (Session.commit, "has tried to commit"),
     (lambda session: session.connection().commit(), "has tried to commit"),
     (lambda session: session.execute(text("commit")), "has tried to commit"),
+    (lambda session: session.execute(text("SELECT 1; COMMIT;")), "has tried to commit"),
     (commit_and_go_on, "has tried to commit"),
     (Session.rollback, "has ended its transaction"),
     (Session.close, "has ended its transaction"),
@@ -79,6 +80,16 @@ async def test_a_function_that_ends_its_transaction_commits_nothing(
         with pytest.raises(RuntimeError, match=words):
             await in_a_system(step(number))
         assert await bank.cents() == 0
+
+
+@pytest.mark.parametrize("url", SQLITE, indirect=True)
+async def test_a_function_that_begins_a_transaction_is_told_to_remove_that(bank: Bank) -> None:
+    def deposit(session: Session) -> None:
+        with session.begin():
+            add(session)
+
+    with pytest.raises(RuntimeError, match=r'deposit: nothing .* remove "with session.begin\(\)"'):
+        await in_a_system(bank.transaction(deposit)())
 
 
 async def test_a_rollback_behind_the_session_is_noticed(bank: Bank, journal: Path) -> None:
