@@ -161,7 +161,7 @@ demo-kafka: venv kafka ## run the bank as two workers over Kafka, and kill one o
 
 # With EFFACTOR_STORE=postgresql://..., it needs no server of its own. CUSTOMERS=300 makes it quicker.
 demo-postgres: venv $(if $(EFFACTOR_STORE),,postgres) ## bill 5,000 customers on two replicas, and kill one
-	@$(INSTALL) -e ".[cli,cron,postgres]" --group examples
+	@$(INSTALL) -e ".[cli,cron,postgres,sqlalchemy]" --group examples
 	@$(if $(EFFACTOR_STORE),,python tests/support/postgres_node.py) \
 		python docs/examples/billing/demo_postgres.py
 

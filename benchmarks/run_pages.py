@@ -1,6 +1,6 @@
 """The views of `effactor ui` with 100,000 runs and as many actors, on SQLite and on Postgres.
 
-The runs are copies of those of the billing and tickets examples: 70 % have succeeded, 20 % wait,
+The runs are copies of those of `tests/support/sample_runs.py`: 70 % have succeeded, 20 % wait,
 7 % have failed, 2 % retry and 1 % are stuck. Processor time is that of the page, its client and the
 server together. `--quick` does not change the number of runs, because the aim names it.
 """

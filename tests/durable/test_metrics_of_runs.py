@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import re
+import threading
 from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass
 from datetime import timedelta
@@ -20,7 +21,7 @@ from opentelemetry.exporter.prometheus import PrometheusMetricReader
 from opentelemetry.sdk.metrics import MeterProvider
 from prometheus_client import REGISTRY, generate_latest
 from prometheus_client.parser import text_string_to_metric_families
-from waiting import until
+from waiting import TIMEOUT, until
 
 from effactor import (
     ActorSystem,
@@ -29,6 +30,7 @@ from effactor import (
     free_ask,
     free_call,
     free_signal,
+    free_thread,
     gather,
     program,
     race,
@@ -164,6 +166,41 @@ async def test_errors_and_timeouts_are_failures_and_a_lost_race_is_none(engine: 
         "s ask Knock failed": 1,
         "s hang interrupted": 1,
         "s sleep interrupted": 1,
+    }
+
+
+_MAY_RETURN = threading.Event()
+
+
+def block() -> None:
+    _MAY_RETURN.wait(TIMEOUT)
+
+
+@program
+def blocking() -> Do[None]:
+    yield from free_thread(reserve)
+    yield from free_thread(charge).retry(1, on=ConnectionError).exit()
+    yield from race(free_thread(block), free_signal("win"))
+
+
+@on_real_engines
+async def test_a_step_in_a_thread_is_measured_by_its_function_until_its_wait_ends(
+    engine: Engine, request: pytest.FixtureRequest
+) -> None:
+    _MAY_RETURN.clear()
+    request.addfinalizer(_MAY_RETURN.set)
+    meters = Meters()
+    async with measured(engine, meters.provider, blocking) as durable:
+        await durable.start(blocking(), id="r")
+        await until(lambda: "s block" in meters.values("step.age"))
+        await durable.signal("r", "win")
+        await durable.result("r")
+        await meters.until("step.failures", {"s charge ConnectionError": 2})
+        await until(lambda: not meters.values("step.age"))  # although the thread still runs
+    assert steps(meters) == {
+        "s reserve succeeded": 1,
+        "s charge failed": 2,
+        "s block interrupted": 1,
     }
 
 

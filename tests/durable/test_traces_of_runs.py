@@ -14,7 +14,17 @@ from opentelemetry.context import attach, detach
 from opentelemetry.trace import get_current_span
 from traced import Traced
 
-from effactor import ActorSystem, Do, free_ask, free_call, free_signal, gather, program, virtual
+from effactor import (
+    ActorSystem,
+    Do,
+    free_ask,
+    free_call,
+    free_signal,
+    free_thread,
+    gather,
+    program,
+    virtual,
+)
 from effactor.errors import RunStuck
 from effactor.interpreters import Durable, trace_messages
 from effactor.programs import Again, free_run
@@ -100,6 +110,24 @@ async def test_a_replay_finds_the_link_of_a_signal_that_an_earlier_process_has_r
         await durable.signal("r", "b")
         await durable.result("r")
     assert links(traced) == {"call pay": ["signal a", "signal b"]}
+
+
+@on_every_engine
+async def test_a_step_in_a_thread_continues_the_trace_and_its_replay_has_no_span(
+    engine: Engine,
+) -> None:
+    traced = Traced()
+    main = as_main(free_thread(reserve).then(free_signal("go")).then(free_thread(pay)))
+    async with worker(engine, traced, main) as durable:
+        await durable.start(main(), id="r")
+        await waits(durable, "r", "signal 'go'")
+    async with worker(engine, traced, main) as durable:
+        await durable.signal("r", "go")
+        await durable.result("r")
+    calls = [path for path in traced.paths() if "call " in path]
+    assert sorted(path.split(" > ")[-1] for path in calls) == ["call pay", "call reserve"]
+    assert all(path.startswith("start main > ") for path in calls)
+    assert links(traced) == {"call pay": ["signal go"]}
 
 
 @pytest.mark.search

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import sys
+import threading
 from collections.abc import AsyncIterator
 from dataclasses import dataclass
 from typing import Any
@@ -13,6 +14,7 @@ from common import NoStock
 from opentelemetry import baggage, context
 from traced import Traced
 from typing_extensions import override
+from waiting import TIMEOUT, until
 from worlds import World, in_one_world
 
 from effactor import (
@@ -28,6 +30,7 @@ from effactor import (
     free_call,
     free_sleep,
     free_tell,
+    free_thread,
     gather,
     handler,
     pool,
@@ -292,6 +295,43 @@ def test_each_attempt_has_a_span_and_only_defects_and_timeouts_are_errors(world:
     ]
     numbers = [(it.attributes or {}).get("effactor.attempt") for it in traced.spans[:4]]
     assert numbers == [1, None, 2, 3]
+
+
+def test_a_thread_has_the_span_of_its_call_as_parent(world: World) -> None:
+    async def body(system: ActorSystem, traced: Traced) -> None:
+        def pay(name: str) -> None:
+            traced.mark(name)
+
+        await system.run_free(gather([free_thread(pay, n).named(n) for n in "ab"]).named("all"))
+
+    assert traced_in(world, body).paths() == [f"request > all > {n} > call pay > {n}" for n in "ab"]
+
+
+def test_the_span_of_a_thread_that_raises_has_the_error(world: World) -> None:
+    async def body(system: ActorSystem, _traced: Traced) -> None:
+        await system.run_free(free_thread(int, "x").exit())
+
+    traced = traced_in(world, body)
+    assert traced.outcomes()[0] == ("call int", "ERROR", "raised")
+    assert [event.name for event in traced.first("call int").events] == ["exception"]
+
+
+async def test_the_span_of_a_thread_ends_with_the_wait_and_its_later_spans_belong_to_it() -> None:
+    traced = Traced()
+    has_begun = threading.Event()
+    may_end = threading.Event()
+
+    def pay() -> None:
+        has_begun.set()
+        may_end.wait(TIMEOUT)
+        traced.mark("late")
+
+    async with ActorSystem() as system:
+        trace_messages(system, traced.provider)
+        await system.run_free(race(free_thread(pay), free_call(until, has_begun.is_set)))
+        assert ("call pay", "UNSET", "interrupted") in traced.outcomes()
+        may_end.set()
+        await until(lambda: "late < call pay" in traced.tree())
 
 
 class Sleeper(Actor[str]):

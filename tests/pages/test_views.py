@@ -1,4 +1,4 @@
-"""What the views of `effactor ui` show of the billing and tickets examples, on both databases."""
+"""What the views of `effactor ui` show of `sample_runs`, on both databases."""
 
 from __future__ import annotations
 

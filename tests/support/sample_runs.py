@@ -1,4 +1,4 @@
-"""A week of the billing and tickets examples, with all that can go wrong, for the page of runs.
+"""A week of billing and of the tickets example, with all that can go wrong, for the page of runs.
 
 The runs are real: the simulator performs them up to the present time, and `fill` copies its tables.
 """
@@ -16,9 +16,9 @@ from functools import cache, partial
 from typing import TYPE_CHECKING, Any
 
 import httpx
+import sample_billing
 from typing_extensions import override
 
-import invoices
 from effactor import ActorSystem, Do, free_call, free_signal, program
 from effactor.coordination import Limit
 from effactor.interpreters import Durable, simulate
@@ -28,7 +28,6 @@ from effactor_interpreters.storage.database import schema
 from effactor_interpreters.storage.sqlite import SqliteDatabase, run_transaction
 from effactor_interpreters.storage.transactions import execute, execute_many
 from gateway import Charge, NoAnswer, Outcome
-from gateway import Gateway as RealGateway
 from payments import Declined
 from payments import NoAnswer as NoPaymentAnswer
 from payments import Payments as RealPayments
@@ -53,7 +52,7 @@ async def _latency() -> None:
     await asyncio.sleep(random.uniform(0.05, 0.4))
 
 
-class Gateway(RealGateway):
+class Gateway(sample_billing.Gateway):
     """Eve's requests are refused, and Fay's and Gus's cards are declined."""
 
     def __init__(self) -> None:
@@ -77,7 +76,7 @@ class Gateway(RealGateway):
             raise httpx.HTTPStatusError(text, request=request, response=httpx.Response(400))
         if charge.customer != "gus":  # whose webhooks are lost
             assert self.durable is not None
-            name = invoices.outcome_signal(charge)
+            name = sample_billing.outcome_signal(charge)
             await self.durable.signal(charge.invoice, name, await self.outcome(charge))
 
     @override
@@ -130,10 +129,11 @@ def export(month: str) -> Do[None]:
 
 @program
 def collect(gateway: Gateway, invoice: str, customer: str) -> Do[Outcome, NoAnswer]:
-    """A bad deployment of `invoices.collect`: it counts the attempts from 0."""
+    """A bad deployment of `sample_billing.collect`: it counts the attempts from 0."""
     if customer == "eve":  # her runs stay stuck at their exception
-        return (yield from invoices.collect(gateway, invoice, customer))
-    yield from invoices.answered(free_call(gateway.charge, Charge(invoice, 0, customer)))
+        return (yield from sample_billing.collect(gateway, invoice, customer))
+    charge = Charge(invoice, 0, customer, sample_billing.CENTS)
+    yield from sample_billing.answered(free_call(gateway.charge, charge))
     return Outcome.PAID
 
 
@@ -167,10 +167,10 @@ async def _a_week(end: float) -> Tables:
     payments = Payments()
     options: dict[str, Any] = {"shared": {"gateway": gateway, "payments": payments}}
     options["actors"] = [Seat]
-    programs: list[Any] = [*invoices.PROGRAMS, buy, export]
+    programs: list[Any] = [*sample_billing.PROGRAMS, buy, export]
     async with ActorSystem() as system, Durable(system, "shop.db", programs, **options) as durable:
         gateway.durable = durable
-        await durable.start(invoices.nightly(gateway), id="nightly")
+        await durable.start(sample_billing.nightly(gateway), id="nightly")
         await asyncio.sleep(5 * DAY - 60 * MINUTE)
         for month in ("09", "10", "11"):
             await durable.start(export(month), id=f"export/{month}")
@@ -178,7 +178,7 @@ async def _a_week(end: float) -> Tables:
         await durable.signal("export/09", "aproved", {"by": "ada"})
         await asyncio.sleep(43 * MINUTE)
         await _sell_tickets(durable, payments)
-    programs = [invoices.nightly, invoices.bill_day, collect, buy, export]
+    programs = [sample_billing.nightly, sample_billing.bill_day, collect, buy, export]
     async with ActorSystem() as system, Durable(system, "shop.db", programs, **options) as durable:
         waiting = await durable.runs("running", program="collect")
         for run in waiting[:3]:

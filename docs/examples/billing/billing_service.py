@@ -10,12 +10,15 @@ from typing import Annotated
 import httpx
 from fastapi import APIRouter, Depends, FastAPI, HTTPException, Request
 from fastapi.responses import JSONResponse
+from pydantic import BaseModel, Field
+from sqlalchemy import func, select
 
 from effactor import ActorSystem
 from effactor.errors import StoreFailed
 from effactor.interpreters import Durable, RunStatus
 from gateway import Gateway, Webhook
 from invoices import PROGRAMS, bill_day, day_id, nightly, outcome_signal
+from models import Customer, Invoice, connect, database_url, sessions
 
 
 @dataclass(frozen=True)
@@ -33,6 +36,17 @@ BackendDep = Annotated[Backend, Depends(get_backend)]
 router = APIRouter()
 
 
+class Subscription(BaseModel):
+    renews_on: int = Field(ge=1, le=28)
+    cents: int = Field(gt=0)
+
+
+@router.put("/customers/{name}")
+async def put_customer(name: str, plan: Subscription) -> None:
+    async with sessions.begin() as session:
+        await session.merge(Customer(name=name, renews_on=plan.renews_on, cents=plan.cents))
+
+
 @router.post("/webhooks")
 async def post_webhook(webhook: Webhook, backend: BackendDep) -> None:
     await deliver(backend.durable, webhook)
@@ -40,7 +54,7 @@ async def post_webhook(webhook: Webhook, backend: BackendDep) -> None:
 
 async def deliver(durable: Durable, webhook: Webhook) -> None:
     charge = webhook.charge
-    with suppress(LookupError):  # the run has asked for the outcome, and has ended
+    with suppress(LookupError):  # the run has its outcome already, and has ended
         await durable.signal(
             charge.invoice, outcome_signal(charge), webhook.outcome, key=webhook.id
         )
@@ -51,6 +65,14 @@ async def put_day(day: date, backend: BackendDep) -> RunStatus:
     """Bill a day now. The schedule uses the same id, so no day is billed twice."""
     await backend.durable.start(bill_day(backend.gateway, day), id=day_id(day))
     return await backend.durable.status(day_id(day))
+
+
+@router.get("/days/{day}")
+async def get_day(day: date) -> dict[str, int]:
+    """Count the invoices of a day by their state."""
+    counts = select(Invoice.state, func.count()).where(Invoice.day == day).group_by(Invoice.state)
+    async with sessions() as session:
+        return dict((await session.execute(counts)).all())
 
 
 @router.get("/runs/{run:path}")
@@ -66,20 +88,23 @@ async def show_unavailable(_request: Request, _error: Exception) -> JSONResponse
     return JSONResponse({"detail": "the database is unavailable"}, 503)
 
 
-def create_app(transport: httpx.AsyncBaseTransport | None = None) -> FastAPI:
-    database = os.environ.get("DATABASE", "billing.db")  # or postgresql://...
+def create_app(transport: httpx.BaseTransport | None = None) -> FastAPI:
+    url = database_url()
+    # On Postgres the runs are in the same database. On SQLite they need a file of their own.
+    runs = "billing-runs.db" if url.startswith("sqlite") else url
     gateway_url = os.environ.get("GATEWAY", "http://127.0.0.1:9000")
     lease = float(os.environ.get("LEASE", "10"))
 
     @asynccontextmanager
     async def lifespan(app: FastAPI) -> AsyncGenerator[None]:
-        async with (
-            httpx.AsyncClient(base_url=gateway_url, transport=transport) as client,
-            ActorSystem("billing") as system,
-        ):
+        with httpx.Client(base_url=gateway_url, transport=transport, timeout=10) as client:
             gateway = Gateway(client)
-            durable = Durable(system, database, PROGRAMS, shared={"gateway": gateway}, lease=lease)
-            async with durable:
+            shared = {"gateway": gateway}
+            async with (
+                connect(url),
+                ActorSystem("billing") as system,
+                Durable(system, runs, PROGRAMS, shared=shared, lease=lease) as durable,
+            ):
                 await durable.start(nightly(gateway), id="nightly")  # one run for all replicas
                 app.state.backend = Backend(durable, gateway)
                 yield

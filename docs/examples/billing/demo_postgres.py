@@ -1,8 +1,9 @@
 """Bills 5,000 customers on two replicas, kills one, and audits the payments.
 
 `make demo-postgres` runs this script. EFFACTOR_STORE is the URL of Postgres, where the demo creates
-a schema and drops it; without a URL it uses SQLite. CUSTOMERS is their number, and LEASE the
-seconds until the takeover. The exit status is 1 unless each customer has paid once.
+a database and drops it; without a URL it uses SQLite. CUSTOMERS is their number, and LEASE the
+seconds until the takeover. The exit status is 1 unless each customer has paid once, according to
+both the gateway and the service's tables.
 """
 
 import asyncio
@@ -11,9 +12,8 @@ import socket
 import subprocess
 import sys
 import time
-from collections.abc import AsyncGenerator, Awaitable, Callable, Generator
+from collections.abc import AsyncGenerator, Generator
 from contextlib import AsyncExitStack, asynccontextmanager, contextmanager, suppress
-from importlib import import_module
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from uuid import uuid4
@@ -21,8 +21,11 @@ from uuid import uuid4
 import httpx
 import uvicorn
 from fastapi import FastAPI, Request, Response
+from sqlalchemy import make_url, select, text
+from sqlalchemy.ext.asyncio import create_async_engine
 
-from fake_gateway import Customer, FakeGateway
+from fake_gateway import Card, FakeGateway
+from models import Customer, connect, create_tables, sessions
 
 CUSTOMERS = int(os.environ.get("CUSTOMERS", "5000"))
 DAY = "2030-01-01"
@@ -36,30 +39,30 @@ WEBHOOK_SENDERS = 32
 Process = subprocess.Popen[bytes]
 
 
-def new_customer(number: int) -> Customer:
+def new_card(number: int) -> Card:
     declines = 1 if number % 10 == 9 else 0
     webhooks = (1, 1, 1, 1, 2, 2, 0)[number % 7]
-    return Customer(f"customer-{number}", renews_on=1, declines=declines, webhooks=webhooks)
+    return Card(declines, webhooks)
 
 
 @asynccontextmanager
-async def empty_database() -> AsyncGenerator[str]:
-    url = os.environ.get("EFFACTOR_STORE")
-    if not url:
-        with TemporaryDirectory() as folder:
-            yield f"{folder}/billing.db"
+async def empty_database(folder: str) -> AsyncGenerator[str]:
+    store = os.environ.get("EFFACTOR_STORE")
+    if not store:
+        yield f"sqlite+aiosqlite:///{folder}/billing.db"
         return
-    schema = f"billing_demo_{uuid4().hex[:12]}"
-    asyncpg = import_module("asyncpg")  # it has no types, and SQLite does not need it
-    connection = await asyncpg.connect(url)
+    url = make_url(store).set(drivername="postgresql+asyncpg")
+    name = f"billing_demo_{uuid4().hex[:12]}"
+    engine = create_async_engine(url, isolation_level="AUTOCOMMIT")
     try:
-        await connection.execute(f"CREATE SCHEMA {schema}")
-        try:
-            yield f"{url}{'&' if '?' in url else '?'}schema={schema}"
-        finally:
-            await connection.execute(f"DROP SCHEMA {schema} CASCADE")
+        async with engine.connect() as connection:
+            await connection.execute(text(f"CREATE DATABASE {name}"))
+            try:
+                yield url.set(database=name).render_as_string(hide_password=False)
+            finally:
+                await connection.execute(text(f"DROP DATABASE {name} WITH (FORCE)"))
     finally:
-        await connection.close()
+        await engine.dispose()
 
 
 def listen() -> socket.socket:
@@ -73,13 +76,16 @@ def url_of(listener: socket.socket) -> str:
 
 
 @contextmanager
-def replica(front: socket.socket, database: str, gateway_url: str) -> Generator[Process]:
+def replica(
+    front: socket.socket, folder: str, database: str, gateway_url: str
+) -> Generator[Process]:
     """Run the service. All replicas accept from one socket, as the workers of uvicorn do."""
     options = ["--factory", "--fd", str(front.fileno()), "--log-level", "warning"]
+    options += ["--app-dir", str(Path(__file__).resolve().parent)]
     with subprocess.Popen(  # noqa: S603
         [sys.executable, "-m", "uvicorn", "billing_service:create_app", *options],
-        cwd=Path(__file__).parent,
-        env=os.environ | SETTINGS | {"DATABASE": database, "GATEWAY": gateway_url},
+        cwd=folder,
+        env=os.environ | SETTINGS | {"DATABASE_URL": database, "GATEWAY": gateway_url},
         pass_fds=[front.fileno()],
     ) as process:
         try:
@@ -96,16 +102,17 @@ class Killer:
         self.replicas: dict[str, Process] = {}  # by the URL under which each knows the gateway
         self.victim: Process | None = None
 
-    async def intercept(
-        self, request: Request, respond: Callable[[Request], Awaitable[Response]]
-    ) -> Response:
-        response = await respond(request)
+    async def respond(self, request: Request) -> Response:
+        content = await request.body()
+        answer = self.gateway.respond(
+            httpx.Request(request.method, str(request.url), content=content)
+        )
         paid = len(self.gateway.payments)
         if self.victim is None and request.method == "PUT" and paid > CUSTOMERS // 3:
             self.victim = self.replicas[str(request.base_url).removesuffix("/")]
             self.victim.kill()
             print(f"$ kill -9 {self.victim.pid}   # {paid:,} customers have paid", flush=True)
-        return response
+        return Response(answer.content, answer.status_code)
 
     def check_the_others(self) -> None:
         for process in self.replicas.values():
@@ -126,49 +133,57 @@ async def serving(app: FastAPI, listeners: list[socket.socket]) -> AsyncGenerato
 
 
 async def bill(service: httpx.AsyncClient, killer: Killer) -> dict[str, int]:
-    """Start the day, and return its progress at the end."""
+    """Start the day, and count its invoices at the end."""
     next_report = 0.0
     while True:
         killer.check_the_others()
-        with suppress(httpx.TransportError):  # the request may meet the kill
-            response = await service.put(f"/days/{DAY}")
-            status = response.raise_for_status().json()
-            if status["state"] != "running" or time.monotonic() > next_report:
-                print(f"{status['id']}: {status['state']}, {status['progress']}", flush=True)
+        with suppress(httpx.TransportError):  # a request may meet the kill
+            state = (await service.put(f"/days/{DAY}")).raise_for_status().json()["state"]
+            counts: dict[str, int] = (await service.get(f"/days/{DAY}")).raise_for_status().json()
+            if state != "running" or time.monotonic() > next_report:
+                print(f"day/{DAY}: {state}, {counts}", flush=True)
                 next_report = time.monotonic() + 10
-            if status["state"] != "running":
-                counts: dict[str, int] = status["progress"]
+            if state != "running":
                 return counts
         await asyncio.sleep(0.5)
 
 
+async def months_paid(database: str) -> dict[str, int]:
+    async with connect(database), sessions() as session:
+        return {each.name: each.months_paid for each in await session.scalars(select(Customer))}
+
+
 async def main() -> bool:
-    gateway = FakeGateway(map(new_customer, range(CUSTOMERS)))
+    gateway = FakeGateway({f"customer-{number}": new_card(number) for number in range(CUSTOMERS)})
     killer = Killer(gateway)
-    app = gateway.create_app()
-    app.middleware("http")(killer.intercept)
+    app = FastAPI()
+    app.add_api_route("/charges/{key:path}", killer.respond, methods=["GET", "PUT"])
 
     async with AsyncExitStack() as stack:
-        database = await stack.enter_async_context(empty_database())
+        folder = stack.enter_context(TemporaryDirectory())
+        database = await stack.enter_async_context(empty_database(folder))
+        customers = [Customer(name=name, renews_on=1, cents=900) for name in gateway.cards]
+        await create_tables(database, *customers)
         engine = "Postgres" if database.startswith("postgres") else "SQLite"
         print(f"Two replicas on {engine} bill {CUSTOMERS:,} customers.", flush=True)
         front = stack.enter_context(listen())
         backs = [stack.enter_context(listen()) for _ in range(2)]
         await stack.enter_async_context(serving(app, backs))
         for url in map(url_of, backs):
-            killer.replicas[url] = stack.enter_context(replica(front, database, url))
+            killer.replicas[url] = stack.enter_context(replica(front, folder, database, url))
         service = httpx.AsyncClient(base_url=url_of(front), trust_env=False)
         await stack.enter_async_context(service)
         for _ in range(WEBHOOK_SENDERS):
             sender = asyncio.create_task(gateway.send_webhooks(service))
             stack.callback(sender.cancel)
         counts = await bill(service, killer)
+        months = await months_paid(database)
 
     repeated = gateway.requests.total() - len(gateway.requests)
     print(f"{len(gateway.requests):,} charges, and {repeated} repetitions with the same key")
-    wrong = [name for name in gateway.customers if gateway.payments[name] != 1]
+    wrong = [name for name in gateway.cards if gateway.payments[name] != 1 or months[name] != 1]
     for name in wrong[:20]:
-        print(f"{name} has paid {gateway.payments[name]} times")
+        print(f"{name} has paid {gateway.payments[name]} times, for {months[name]} months")
     return not wrong and killer.victim is not None and counts.get("paid") == CUSTOMERS
 
 

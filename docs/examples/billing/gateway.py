@@ -1,7 +1,6 @@
-"""The client of the payment gateway, which also knows the subscriptions."""
+"""The client of the payment gateway. It blocks, as the SDKs of most providers do."""
 
 from dataclasses import asdict, dataclass
-from datetime import date
 from enum import StrEnum
 from http import HTTPStatus
 
@@ -22,6 +21,7 @@ class Charge:
     invoice: str
     attempt: int
     customer: str
+    cents: int
 
     @property
     def key(self) -> str:
@@ -39,26 +39,20 @@ class Webhook:
 
 
 class Gateway:
-    def __init__(self, client: httpx.AsyncClient) -> None:
+    def __init__(self, client: httpx.Client) -> None:
         self.client = client
 
-    async def customers_due(self, day: date) -> list[str]:
-        response = await self.request("GET", f"/renewals/{day}")
-        customers: list[str] = response.json()
-        return customers
+    def charge(self, charge: Charge) -> None:
+        self.request("PUT", f"/charges/{charge.key}", asdict(charge))
 
-    async def charge(self, charge: Charge) -> None:
-        await self.request("PUT", f"/charges/{charge.key}", asdict(charge))
-
-    async def outcome(self, charge: Charge) -> Outcome | None:
+    def outcome(self, charge: Charge) -> Outcome | None:
         """Return None while the charge is not decided."""
-        response = await self.request("GET", f"/charges/{charge.key}")
-        outcome = response.json()
+        outcome = self.request("GET", f"/charges/{charge.key}").json()
         return None if outcome is None else Outcome(outcome)
 
-    async def request(self, method: str, path: str, body: object = None) -> httpx.Response:
+    def request(self, method: str, path: str, body: object = None) -> httpx.Response:
         try:
-            response = await self.client.request(method, path, json=body)
+            response = self.client.request(method, path, json=body)
         except httpx.TransportError as error:
             raise NoAnswer(repr(error)) from error
         if response.is_server_error or response.status_code == HTTPStatus.TOO_MANY_REQUESTS:

@@ -1,26 +1,29 @@
-"""The workflows: a schedule starts a run for each day, which has a child for each customer."""
+"""The workflows: a schedule starts a run for each day, which has a child for each invoice."""
 
 import os
-from collections import Counter
 from datetime import date, datetime, timedelta
 from typing import TypeVar
+
+from sqlalchemy import select
+from sqlalchemy.ext.asyncio import AsyncSession
 
 from effactor import (
     Do,
     Program,
-    Succeeded,
-    free_call,
     free_run,
     free_signal,
     free_sleep,
     free_start,
+    free_thread,
+    gather,
     program,
-    traverse,
 )
 from effactor.coordination import Limit
-from effactor.programs import Again, free_cron, free_progress
+from effactor.programs import Again, free_cron
 from effactor.schedules import exponential
+from effactor.sqlalchemy import transaction
 from gateway import Charge, Gateway, NoAnswer, Outcome
+from models import Customer, Invoice, sessions
 
 A = TypeVar("A")
 
@@ -36,13 +39,39 @@ def day_id(day: date) -> str:
     return f"day/{day}"
 
 
-def invoice_id(day: date, customer: str) -> str:
-    return f"invoice/{day}/{customer}"
-
-
 def outcome_signal(charge: Charge) -> str:
     """Each attempt has its own signal, so a late webhook cannot answer for the next attempt."""
     return f"outcome {charge.attempt}"
+
+
+# Each of these steps commits exactly once, so none has to check whether it has run before.
+
+
+@transaction(sessions)
+async def open_invoices(session: AsyncSession, day: date) -> list[str]:
+    due = await session.scalars(select(Customer).where(Customer.renews_on == day.day))
+    invoices = [
+        Invoice(id=f"invoice/{day}/{each.name}", day=day, customer=each.name, cents=each.cents)
+        for each in due
+    ]
+    session.add_all(invoices)
+    return [invoice.id for invoice in invoices]
+
+
+@transaction(sessions)
+async def begin_attempt(session: AsyncSession, invoice_id: str) -> Charge:
+    invoice = await session.get_one(Invoice, invoice_id)
+    invoice.attempts += 1
+    return Charge(invoice.id, invoice.attempts, invoice.customer, invoice.cents)
+
+
+@transaction(sessions)
+async def close_invoice(session: AsyncSession, invoice_id: str, outcome: Outcome) -> None:
+    invoice = await session.get_one(Invoice, invoice_id)
+    invoice.state = outcome.value
+    if outcome is Outcome.PAID:
+        customer = await session.get_one(Customer, invoice.customer, with_for_update=True)
+        customer.months_paid += 1
 
 
 @program
@@ -55,51 +84,38 @@ def nightly(gateway: Gateway, after: datetime | None = None) -> Do[Again]:
 
 
 @program
-def bill_day(gateway: Gateway, day: date) -> Do[dict[str, int], NoAnswer]:
-    customers = yield from answered(free_call(gateway.customers_due, day))
-    counts = Counter(due=len(customers))
-
-    @program
-    def bill(customer: str) -> Do[None]:
-        invoice = invoice_id(day, customer)
-        # With `exit`, an invoice that fails or is cancelled does not cancel the others.
-        end = yield from free_run(collect(gateway, invoice, customer), id=invoice).exit()
-        counts[end.value.value if isinstance(end, Succeeded) else "failed"] += 1
-        yield from free_progress(dict(counts))
-
-    yield from free_progress(dict(counts))
-    yield from traverse(customers, bill)
-    return dict(counts)
+def bill_day(gateway: Gateway, day: date) -> Do[None]:
+    invoices = yield from open_invoices(day)
+    # With `exit`, an invoice that fails or is cancelled does not cancel the others.
+    yield from gather([free_run(collect(gateway, each), id=each).exit() for each in invoices])
 
 
 @program
-def collect(gateway: Gateway, invoice: str, customer: str) -> Do[Outcome, NoAnswer]:
-    for attempt in range(1, MAX_ATTEMPTS + 1):
-        if attempt > 1:
-            yield from free_sleep(RETRY_AFTER)
-        yield from free_progress({"attempt": attempt})
-        charge = Charge(invoice, attempt, customer)
-        yield from answered(free_call(gateway.charge, charge))
+def collect(gateway: Gateway, invoice_id: str) -> Do[None]:
+    while True:
+        charge = yield from begin_attempt(invoice_id)
+        yield from answered(free_thread(gateway.charge, charge))
         outcome = yield from wait_for_outcome(gateway, charge)
-        if outcome is Outcome.PAID:
-            return outcome
-    return Outcome.DECLINED
+        if outcome is Outcome.PAID or charge.attempt >= MAX_ATTEMPTS:
+            break
+        yield from free_sleep(RETRY_AFTER)
+    yield from close_invoice(invoice_id, outcome)
 
 
 @program
-def wait_for_outcome(gateway: Gateway, charge: Charge) -> Do[Outcome, NoAnswer]:
+def wait_for_outcome(gateway: Gateway, charge: Charge) -> Do[Outcome]:
     """Wait for the webhook, and ask if none comes. Silence is no reason to charge again."""
     webhook = free_signal(outcome_signal(charge), Outcome).timeout(WEBHOOK_TIMEOUT)
-    question = answered(free_call(gateway.outcome, charge))
+    question = answered(free_thread(gateway.outcome, charge))
     while True:
         outcome = yield from webhook.or_else(question)
         if outcome is not None:
             return outcome
 
 
-def answered(request: Program[A]) -> Program[A, NoAnswer]:
+def answered(request: Program[A]) -> Program[A]:
     """Send a request within the gateway's rate, and repeat it until it is answered."""
-    return GATEWAY_RATE.with_permit(request.refine(NoAnswer)).retry(UNTIL_ANSWERED)
+    return GATEWAY_RATE.with_permit(request).retry(UNTIL_ANSWERED, on=NoAnswer)
 
 
 PROGRAMS = (nightly, bill_day, collect)

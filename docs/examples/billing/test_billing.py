@@ -1,37 +1,53 @@
-"""Tests the service in the simulator: a month on two replicas, and a crash at each step."""
+"""Tests the service in the simulator, with its real database: a month, and each crash."""
 
 import asyncio
 from collections.abc import AsyncGenerator, Callable, Coroutine
 from contextlib import asynccontextmanager
 from datetime import date
+from functools import partial
+from pathlib import Path
 
 import httpx
 import pytest
-from typing_extensions import override
+from sqlalchemy import delete, select
+from sqlalchemy.ext.asyncio import create_async_engine
 
 from billing_repair import story
 from billing_service import create_app, deliver
-from effactor import Succeeded
 from effactor.interpreters import Durable, Verdict, crash_sweep, simulate
-from fake_gateway import Customer, FakeGateway
-from gateway import Charge, Gateway, Outcome
+from fake_gateway import Card, FakeGateway
+from gateway import Gateway
 from invoices import PROGRAMS, bill_day, day_id
-
-pytestmark = pytest.mark.search
+from models import Customer, Invoice, create_tables, sessions
 
 HOUR = 3600
 DAY = 24 * HOUR
 
 
-@pytest.fixture(autouse=True)
-def _on_postgres(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setenv("DATABASE", "postgresql://db/billing")  # a simulation has it in memory
+@pytest.fixture(params=["sqlite", pytest.param("postgres", marks=pytest.mark.process)])
+def url(request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> str:
+    """A real database with empty tables. The simulator keeps only the runs in memory."""
+    url = f"sqlite+aiosqlite:///{tmp_path}/billing.db"
+    if request.param == "postgres":
+        url = request.getfixturevalue("postgres_url").replace("postgresql", "postgresql+asyncpg", 1)
+    monkeypatch.setenv("DATABASE_URL", url)
+    asyncio.run(create_tables(url))
+    return url
+
+
+def servers(url: str) -> list[str]:
+    return [url] if url.startswith("postgres") else []
+
+
+def in_the_simulator(scenario: Callable[[], Coroutine[None, None, None]], url: str) -> None:
+    run = simulate(scenario, servers=servers(url))
+    assert run.ok, run.error
 
 
 @asynccontextmanager
 async def replica(gateway: FakeGateway) -> AsyncGenerator[httpx.AsyncClient]:
     """Run the service, send it webhooks, and return a client of it."""
-    app = create_app(httpx.ASGITransport(gateway.create_app()))
+    app = create_app(httpx.MockTransport(gateway.respond))
     async with (
         app.router.lifespan_context(app),
         httpx.AsyncClient(transport=httpx.ASGITransport(app), base_url="http://billing") as client,
@@ -43,100 +59,97 @@ async def replica(gateway: FakeGateway) -> AsyncGenerator[httpx.AsyncClient]:
             sender.cancel()
 
 
-def in_the_simulator(scenario: Callable[[], Coroutine[None, None, None]]) -> None:
-    run = simulate(scenario)
-    assert run.ok, run.error
+async def subscribe(client: httpx.AsyncClient, name: str, renews_on: int) -> None:
+    response = await client.put(f"/customers/{name}", json={"renews_on": renews_on, "cents": 900})
+    response.raise_for_status()
 
 
-def test_each_customer_pays_once_in_a_month_with_a_downtime() -> None:
-    paying = [
-        Customer(f"customer-{n}", renews_on=2 + n % 7 * 2, declines=n % 3, webhooks=n // 3)
-        for n in range(9)
-    ]
-    broke = Customer("broke", renews_on=2, declines=3)
-    gateway = FakeGateway([*paying, broke])
+async def months_paid() -> dict[str, int]:
+    async with sessions() as session:
+        return {each.name: each.months_paid for each in await session.scalars(select(Customer))}
+
+
+@pytest.mark.search
+def test_each_customer_pays_once_in_a_month_with_a_downtime(url: str) -> None:
+    paying = {f"customer-{n}": Card(n % 3, webhooks=n // 3, errors=n % 2) for n in range(9)}
 
     async def scenario() -> None:  # it begins on 1 January 2000
-        async with replica(gateway), replica(gateway):
+        gateway = FakeGateway({**paying, "broke": Card(declines=3)})
+        async with replica(gateway) as client, replica(gateway):
+            await subscribe(client, "broke", renews_on=2)
+            for number, name in enumerate(paying):
+                await subscribe(client, name, renews_on=2 + number % 7 * 2)
             await asyncio.sleep(7 * DAY)
         await asyncio.sleep(3 * DAY)
         async with replica(gateway) as client, replica(gateway):
             await asyncio.sleep(20 * DAY)
-            day = (await client.get("/runs/day/2000-01-02")).json()
-        assert day["state"] == "succeeded"
-        assert day["progress"] == {"due": 3, "paid": 2, "declined": 1}
+            assert (await client.get("/runs/day/2000-01-02")).json()["state"] == "succeeded"
+            assert (await client.get("/days/2000-01-02")).json() == {"paid": 2, "declined": 1}
+            assert await months_paid() == {**dict.fromkeys(paying, 1), "broke": 0}
+        assert gateway.payments == dict.fromkeys(paying, 1)
 
-    in_the_simulator(scenario)
-    assert gateway.payments == {customer.name: 1 for customer in paying}
+    in_the_simulator(scenario, url)
 
 
-def test_a_late_webhook_does_not_answer_for_the_next_attempt() -> None:
-    gateway = FakeGateway([Customer("ada", renews_on=20, declines=1, webhooks=0)])
+@pytest.mark.search
+def test_a_late_webhook_does_not_answer_for_the_next_attempt(url: str) -> None:
     invoice = "invoice/2030-01-20/ada"
-    charge = {"invoice": invoice, "attempt": 1, "customer": "ada"}
+    charge = {"invoice": invoice, "attempt": 1, "customer": "ada", "cents": 900}
     webhook = {"id": "event-1", "charge": charge, "outcome": "declined"}
 
     async def scenario() -> None:
+        gateway = FakeGateway({"ada": Card(declines=1, webhooks=0)})
         async with replica(gateway) as client:
+            await subscribe(client, "ada", renews_on=20)
             await client.put("/days/2030-01-20")
             await asyncio.sleep(3 * DAY + 1.5 * HOUR)  # the second attempt waits for its webhook
             for _ in range(2):
                 assert (await client.post("/webhooks", json=webhook)).status_code == 200
-            status = (await client.get(f"/runs/{invoice}")).json()
-            assert status["progress"] == {"attempt": 2}
-            assert status["unread_signals"] == ["outcome 1"]
+            assert (await client.get(f"/runs/{invoice}")).json()["unread_signals"] == ["outcome 1"]
             await asyncio.sleep(4 * DAY)
+            assert (await client.get("/days/2030-01-20")).json() == {"paid": 1}
             assert (await client.post("/webhooks", json=webhook)).status_code == 200
             assert (await client.get("/runs/invoice/2030-01-20/bob")).status_code == 404
+        assert gateway.payments == {"ada": 1}
 
-    in_the_simulator(scenario)
-    assert gateway.payments == {"ada": 1}
+    in_the_simulator(scenario, url)
 
 
 def test_after_a_bug_and_its_repair_each_customer_has_paid_once(
-    capsys: pytest.CaptureFixture[str],
+    url: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    in_the_simulator(story)
+    in_the_simulator(partial(story, url), url)
     stuck, *rest = capsys.readouterr().out.splitlines()
     assert stuck.startswith("3 invoices are stuck: its step `GatewayWithBug.charge` has raised Key")
     assert rest == [
         "unread signals: outcome 1",
-        "after the fix: {'due': 3, 'paid': 3}",
+        "before the fix: {'open': 3}",
+        "after the fix: {'paid': 3}",
         "payments: {'ada': 1, 'bob': 1, 'eve': 1}",
     ]
 
 
-class DirectGateway(Gateway):
-    """Calls the fake without HTTP, which makes each trial of a sweep quicker."""
-
-    def __init__(self, *customers: Customer) -> None:
-        self.customers = customers
-        self.fake = FakeGateway(customers)
-
-    def reset(self) -> None:
-        self.fake = FakeGateway(self.customers)
-
-    @override
-    async def customers_due(self, day: date) -> list[str]:
-        return await self.fake.customers_due(day)
-
-    @override
-    async def charge(self, charge: Charge) -> None:
-        await self.fake.charge(charge.key, charge)
-
-    @override
-    async def outcome(self, charge: Charge) -> Outcome | None:
-        return await self.fake.outcome(charge.key)
-
-
-def sweep(*customers: Customer) -> Verdict:
-    """Crash at each point from the start of a day to its last retry."""
-    gateway = DirectGateway(*customers)
+def sweep(url: str, card: Card) -> Verdict:
+    """Crash at each point from the start of a day to its last commit."""
     day = date(2000, 1, 1)
+    fake: FakeGateway
+    transport = httpx.MockTransport(lambda request: fake.respond(request))  # noqa: PLW0108
+    gateway = Gateway(httpx.Client(transport=transport, base_url="http://gateway"))
+    sessions.configure(bind=create_async_engine(url))
+
+    async def reset_tables() -> None:
+        async with sessions.begin() as session:
+            await session.execute(delete(Invoice))
+            await session.execute(delete(Customer))
+            session.add(Customer(name="ada", renews_on=1, cents=900))
+
+    async def new_fake() -> None:
+        nonlocal fake
+        fake = FakeGateway({"ada": card})
 
     async def send_webhooks(durable: Durable) -> None:
         while True:
-            await deliver(durable, await gateway.fake.webhooks.get())
+            await deliver(durable, await fake.webhooks.get())
 
     async def client(durable: Durable) -> None:
         sender = asyncio.create_task(send_webhooks(durable))
@@ -145,23 +158,35 @@ def sweep(*customers: Customer) -> Verdict:
         finally:
             sender.cancel()
 
-    def each_has_paid_once(exits: dict[str, object]) -> None:
-        assert gateway.fake.payments == {customer.name: 1 for customer in customers}
-        assert exits[day_id(day)] == Succeeded({"due": len(customers), "paid": len(customers)})
+    async def has_paid_once() -> None:
+        assert fake.payments == {"ada": 1}
+        assert await months_paid() == {"ada": 1}
+        async with sessions() as session:
+            invoice = (await session.scalars(select(Invoice))).one()
+        assert invoice.state == "paid"
+        assert invoice.attempts == card.declines + 1
 
     return crash_sweep(
         client,
-        each_has_paid_once,
+        has_paid_once,
         programs=PROGRAMS,
         shared={"gateway": gateway},
-        setup=gateway.reset,
+        servers=servers(url),
+        reset=reset_tables,
+        setup=new_fake,
         orders=1,
     )
 
 
-@pytest.mark.campaign
-@pytest.mark.parametrize(("declines", "webhooks"), [(0, 2), (1, 0)])
-def test_a_customer_pays_once_wherever_the_process_dies(declines: int, webhooks: int) -> None:
-    verdict = sweep(Customer("ada", renews_on=1, declines=declines, webhooks=webhooks))
+@pytest.mark.parametrize(
+    "card",
+    [
+        pytest.param(Card(), id="paid"),
+        pytest.param(Card(webhooks=2, errors=1), id="repeated", marks=pytest.mark.campaign),
+        pytest.param(Card(declines=1, webhooks=0), id="declined", marks=pytest.mark.campaign),
+    ],
+)
+def test_a_customer_pays_once_wherever_the_process_dies(url: str, card: Card) -> None:
+    verdict = sweep(url, card)
     print(verdict)
     assert verdict.ok, str(verdict)
