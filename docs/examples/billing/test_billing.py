@@ -14,14 +14,17 @@ from sqlalchemy.ext.asyncio import create_async_engine
 
 from billing_repair import story
 from billing_service import create_app, deliver
+from effactor import Program
 from effactor.interpreters import Durable, Verdict, crash_sweep, simulate
 from fake_gateway import Card, FakeGateway
 from gateway import Gateway
-from invoices import PROGRAMS, bill_day, day_id
+from invoices import PROGRAMS, bill_day, collect
 from models import Customer, Invoice, create_tables, sessions
 
 HOUR = 3600
 DAY = 24 * HOUR
+NEW_YEAR = date(2000, 1, 1)
+INVOICE = "invoice/2000-01-01/ada"
 
 
 @pytest.fixture(params=["sqlite", pytest.param("postgres", marks=pytest.mark.process)])
@@ -129,9 +132,10 @@ def test_after_a_bug_and_its_repair_each_customer_has_paid_once(
     ]
 
 
-def sweep(url: str, card: Card) -> Verdict:
-    """Crash at each point from the start of a day to its last commit."""
-    day = date(2000, 1, 1)
+def sweep(
+    url: str, card: Card, workflow: Callable[[Gateway], Program[None]], *, has_invoice: bool
+) -> Verdict:
+    """Kill the process at each point of a workflow that bills Ada."""
     fake: FakeGateway
     transport = httpx.MockTransport(lambda request: fake.respond(request))  # noqa: PLW0108
     gateway = Gateway(httpx.Client(transport=transport, base_url="http://gateway"))
@@ -142,6 +146,9 @@ def sweep(url: str, card: Card) -> Verdict:
             await session.execute(delete(Invoice))
             await session.execute(delete(Customer))
             session.add(Customer(name="ada", renews_on=1, cents=900))
+            if has_invoice:
+                await session.flush()
+                session.add(Invoice(id=INVOICE, day=NEW_YEAR, customer="ada", cents=900))
 
     async def new_fake() -> None:
         nonlocal fake
@@ -154,7 +161,7 @@ def sweep(url: str, card: Card) -> Verdict:
     async def client(durable: Durable) -> None:
         sender = asyncio.create_task(send_webhooks(durable))
         try:
-            await durable.run(bill_day(gateway, day), id=day_id(day))
+            await durable.run(workflow(gateway), id=INVOICE if has_invoice else "day")
         finally:
             sender.cancel()
 
@@ -178,6 +185,14 @@ def sweep(url: str, card: Card) -> Verdict:
     )
 
 
+@pytest.mark.parametrize("url", ["sqlite"], indirect=True)
+def test_an_invoice_is_paid_once_wherever_the_process_dies(url: str) -> None:
+    verdict = sweep(url, Card(), lambda gateway: collect(gateway, INVOICE), has_invoice=True)
+    assert verdict.ok, str(verdict)
+
+
+@pytest.mark.process
+@pytest.mark.parametrize("url", ["postgres"], indirect=True)
 @pytest.mark.parametrize(
     "card",
     [
@@ -186,7 +201,7 @@ def sweep(url: str, card: Card) -> Verdict:
         pytest.param(Card(declines=1, webhooks=0), id="declined", marks=pytest.mark.campaign),
     ],
 )
-def test_a_customer_pays_once_wherever_the_process_dies(url: str, card: Card) -> None:
-    verdict = sweep(url, card)
+def test_a_day_is_billed_once_wherever_the_process_dies(url: str, card: Card) -> None:
+    verdict = sweep(url, card, lambda gateway: bill_day(gateway, NEW_YEAR), has_invoice=False)
     print(verdict)
     assert verdict.ok, str(verdict)
