@@ -185,10 +185,9 @@ def blocking() -> Do[None]:
 
 @on_real_engines
 async def test_a_step_in_a_thread_is_measured_by_its_function_until_its_wait_ends(
-    engine: Engine, request: pytest.FixtureRequest
+    engine: Engine,
 ) -> None:
     _MAY_RETURN.clear()
-    request.addfinalizer(_MAY_RETURN.set)
     meters = Meters()
     async with measured(engine, meters.provider, blocking) as durable:
         await durable.start(blocking(), id="r")
@@ -197,6 +196,7 @@ async def test_a_step_in_a_thread_is_measured_by_its_function_until_its_wait_end
         await durable.result("r")
         await meters.until("step.failures", {"s charge ConnectionError": 2})
         await until(lambda: not meters.values("step.age"))  # although the thread still runs
+        _MAY_RETURN.set()
     assert steps(meters) == {
         "s reserve succeeded": 1,
         "s charge failed": 2,
