@@ -188,6 +188,6 @@ async def main() -> bool:
 
 
 if __name__ == "__main__":
-    if not asyncio.run(asyncio.wait_for(main(), 180 + CUSTOMERS / 5)):
+    if not asyncio.run(asyncio.wait_for(main(), 180 + CUSTOMERS / 2)):
         sys.exit("the demo failed")
     print("Each customer has paid once.")
