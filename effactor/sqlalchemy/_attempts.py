@@ -21,6 +21,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, NoReturn, cast, final
 
 from sqlalchemy import Connection, Row, event
 from sqlalchemy.exc import DBAPIError, UnboundExecutionError
+from sqlalchemy.exc import TimeoutError as PoolTimeout
 
 from effactor._fields import fields
 from effactor.errors import Undecodable, Unencodable
@@ -121,6 +122,8 @@ class Retries:
             return True
         if self._call is None:
             return False  # without a record, nobody knows whether a lost commit has happened
+        if isinstance(error, PoolTimeout) and not attempt.has_connected:
+            return True  # a thousand runs may begin a step at once, and a pool has 15 connections
         if isinstance(error, DBAPIError) and error.connection_invalidated:
             self._has_lost_connection = True
             return True

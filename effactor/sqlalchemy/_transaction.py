@@ -70,7 +70,8 @@ def transaction(sessions: sessionmaker[Any] | async_sessionmaker[Any]) -> Callab
     In a durable run, the key and the result of the step are written in the same transaction, to the
     table `effactor_transactions`. A repeated step finds them, and returns that result. So the
     changes are committed exactly once, after any crash, `retry`, `resume` or paused process. A lost
-    connection is then tried again, too. The database must be Postgres or SQLite.
+    connection is then tried again, too, as is a timeout of the engine's pool. The database must be
+    Postgres or SQLite.
 
     After a timeout or an interrupt, the transaction does not begin to commit. But it may have
     committed just before, as it may if the database stays out of reach. A `retry` finds that out.

@@ -225,6 +225,20 @@ def test_a_simulated_day_with_uvicorn_is_no_livelock() -> None:
     passes(scenario)
 
 
+@pytest.mark.parametrize("url", SQLITE[1:], indirect=True)
+def test_a_durable_transaction_outwaits_the_timeout_of_a_busy_pool(shop: Bank) -> None:
+    main = as_main(shop.transaction(add)())
+
+    async def scenario(sim: Simulation) -> None:
+        async with Durable(sim.system, RUNS, [main]) as durable:
+            async with shop.engine.connect():
+                await durable.start(main(), id="r")
+                await asyncio.sleep(45)  # the pool's timeout is 30 seconds
+            assert await durable.result("r") == 1
+
+    passes(scenario, **outside_of(shop))
+
+
 def test_the_verdict_names_points_that_only_the_first_run_has_passed() -> None:
     cache: list[None] = []
 
