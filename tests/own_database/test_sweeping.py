@@ -376,6 +376,21 @@ def test_a_kill_ends_a_system_that_the_replica_has_made() -> None:
     assert seen == ["begins", "begins", "ends"]
 
 
+def test_an_error_that_a_killed_replica_was_yet_to_await_is_no_failure() -> None:
+    async def refuse() -> None:
+        raise ConnectionError
+
+    async def step() -> None:
+        request = asyncio.create_task(refuse())
+        await asyncio.sleep(1)
+        await asyncio.sleep(1)  # the process dies here, when the task has ended
+        with pytest.raises(ConnectionError):
+            await request
+
+    verdict = crash_sweep(as_main(free_call(step))(), cancel=False, max_downtime=0)
+    assert verdict.ok, str(verdict)
+
+
 def test_a_kill_closes_the_sockets_of_the_replica() -> None:
     ends: list[float] = []
 
