@@ -253,6 +253,20 @@ def test_a_simulated_day_with_uvicorn_is_no_livelock() -> None:
     passes(scenario)
 
 
+@pytest.mark.parametrize("url", SQLITE[1:], indirect=True)
+def test_a_durable_transaction_outwaits_the_timeout_of_a_busy_pool(shop: Bank) -> None:
+    main = as_main(shop.transaction(add)())
+
+    async def scenario(sim: Simulation) -> None:
+        async with Durable(sim.system, RUNS, [main]) as durable:
+            async with shop.engine.connect():
+                await durable.start(main(), id="r")
+                await asyncio.sleep(45)  # the pool's timeout is 30 seconds
+            assert await durable.result("r") == 1
+
+    passes(scenario, **outside_of(shop))
+
+
 def test_the_verdict_names_points_that_only_the_first_run_has_passed() -> None:
     cache: list[None] = []
 
@@ -388,6 +402,21 @@ def test_a_kill_ends_a_system_that_the_replica_has_made() -> None:
 
     passes(scenario)
     assert seen == ["begins", "begins", "ends"]
+
+
+def test_an_error_that_a_killed_replica_was_yet_to_await_is_no_failure() -> None:
+    async def refuse() -> None:
+        raise ConnectionError
+
+    async def step() -> None:
+        request = asyncio.create_task(refuse())
+        await asyncio.sleep(1)
+        await asyncio.sleep(1)  # the process dies here, when the task has ended
+        with pytest.raises(ConnectionError):
+            await request
+
+    verdict = crash_sweep(as_main(free_call(step))(), cancel=False, max_downtime=0)
+    assert verdict.ok, str(verdict)
 
 
 def test_a_kill_closes_the_sockets_of_the_replica() -> None:
