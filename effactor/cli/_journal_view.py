@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+from collections.abc import Container, Iterator
 from contextlib import suppress
 from datetime import UTC, datetime
 from typing import Final, Literal, NamedTuple
@@ -77,11 +77,18 @@ def _step_names(events: list[JournalEvent]) -> Iterator[str]:
             by_position[step.position] = step.name
 
 
-def lines_of_events(events: list[JournalEvent]) -> list[JournalLine]:
-    """Describe the events of a journal, and mark the signals that did not fit their wait."""
+def lines_of_events(events: list[JournalEvent], unread: Container[str] = ()) -> list[JournalLine]:
+    """Describe the events of a journal, and mark the signals that no wait has received.
+
+    Args:
+        unread: The names of the run's unread signals.
+    """
+    received: set[int] = set()
     reasons: dict[str, str] = {}  # by the number of the signal's event
     for event in events:
-        reasons |= reaction_in(event.reaction).set_aside
+        reaction = reaction_in(event.reaction)
+        reasons |= reaction.set_aside
+        received.update(reaction.received.values())
     lines: list[JournalLine] = []
     for event, step_name in zip(events, _step_names(events), strict=True):
         reason = reasons.get(str(event.number))
@@ -90,6 +97,8 @@ def lines_of_events(events: list[JournalEvent]) -> list[JournalLine]:
             shown_event = event._replace(
                 kind="set aside", what=f"{event.what}, set aside: {reason}"
             )
+        elif event.kind == "signal" and event.key in unread and event.number not in received:
+            shown_event = event._replace(what=f"{event.what}, unread")
         lines.append(_line_of_event(shown_event, step_name))
     return lines
 

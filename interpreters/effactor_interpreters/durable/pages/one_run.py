@@ -257,11 +257,14 @@ async def read_run(
     waits = open_waits(record.waits) if last == record.last_number else []
 
     run_marks = await database.read(partial(marks.read, run, first, last))
+    unread = [wait.text for wait in waits_in(record.waits) if wait.kind == UNREAD]
     rows: list[TimelineRow] = []
     for depth in _SEARCH_DEPTHS:
         builder = timeline.TimelineBuilder(position, run_marks)
         await _learn_earlier_events(database, run, first, depth, builder)
         rows = builder.rows(events, waits, now)
+        if last == record.last_number:
+            builder.mark_unread(unread)
         if not builder.lacks_beginnings:
             break
     failed_row = _failed_row(rows, record, waits)
@@ -269,7 +272,6 @@ async def read_run(
     axis_start = min((row.began for row in rows), default=ends[0].at)
     latest = await database.read(partial(checkpoints.read_latest, run, EVENTS_PER_PAGE))
     tickets = await select(database, _READ_TICKETS, run, _LISTED)
-    unread = [wait.text for wait in waits_in(record.waits) if wait.kind == UNREAD]
     return RunView(
         record=record,
         now=now,

@@ -33,7 +33,7 @@ from effactor_interpreters.durable.events import (
 from effactor_interpreters.durable.pages.value_trees import ValueTree, stored_tree, text_tree
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Sequence
+    from collections.abc import Container, Iterable, Sequence
 
     from effactor_interpreters.durable.events import JournalEvent, RunWait
     from effactor_interpreters.durable.sql.marks import Mark
@@ -147,6 +147,12 @@ class TimelineBuilder:
         for row in self._rows:
             row.is_different = row.position != "" and row.position == self._different_position
         return self._rows
+
+    def mark_unread(self, names: Container[str]) -> None:
+        """Mark the signals of these names that no wait has received. No later event may exist."""
+        for row in self._signals.values():
+            if row.kind == "signal" and row.name in names and not row.position and not row.note:
+                row.note = "unread: no wait has received it"
 
     def _begun_row(self, position: str, text: str, ended: float) -> TimelineRow:
         """Make the row of what has begun at a position. Its *text* serves if that is unknown."""
