@@ -4,15 +4,21 @@ from __future__ import annotations
 
 import asyncio
 import inspect
+import threading
+from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from importlib import import_module
 from typing import TYPE_CHECKING, Any
 
+import anyio.from_thread
+import anyio.to_thread
 import pytest
 from lives import as_main, life, outsider, process
 from own_database.banks import POSTGRES, SQLITE, Bank, Base, add, on_postgres, on_sqlite, opened
 from pgbouncer_node import behind_pgbouncer
-from sqlalchemy import make_url, text
+from sqlalchemy import event, make_url, text
 from sqlalchemy.orm import scoped_session
+from waiting import until
 
 from effactor import Do, free_signal, program
 from effactor.cli._run_databases import request_of
@@ -176,3 +182,40 @@ async def test_all_works_behind_pgbouncer(
                     await durable.signal("r", "go", connection=session)
                 assert await durable.result("r") == 1
     assert await bank.value("SELECT count(*) FROM pooled.effactor_transactions") == 1
+
+
+@pytest.mark.parametrize("url", POSTGRES[:1], indirect=True)
+async def test_def_endpoints_that_wait_for_the_pool_block_neither_the_loop_nor_each_other(
+    url: str,
+) -> None:
+    asyncio.get_running_loop().set_default_executor(ThreadPoolExecutor(1))
+    threads: set[threading.Thread] = set()
+    has_the_connection = threading.Event()
+    another_waits = threading.Event()
+
+    def endpoint(run: str) -> None:
+        with bank.sessions.begin() as session:
+            if run == "first":
+                session.connection()
+                has_the_connection.set()
+                assert another_waits.wait(60)
+            anyio.from_thread.run(partial(durable.start, waiting(), id=run, connection=session))
+
+    def note_thread(*_: object) -> None:
+        threads.add(threading.current_thread())
+
+    async with (
+        opened(url, pool_size=1, max_overflow=0, pool_timeout=10) as bank,
+        outsider(waiting, path=url) as durable,
+    ):
+        event.listen(bank.engine, "before_cursor_execute", note_thread)
+        first = asyncio.create_task(anyio.to_thread.run_sync(endpoint, "first"))
+        await until(has_the_connection.is_set)
+        connect = bank.engine.connect
+        bank.engine.connect = lambda: another_waits.set() or connect()
+        others = [anyio.to_thread.run_sync(endpoint, str(number)) for number in range(5)]
+        await asyncio.gather(first, *others)
+        assert len(await durable.runs()) == 6
+        assert threading.current_thread() not in threads
+        with pytest.raises(ValueError, match="has no session in the thread of the event loop"):
+            await durable.start(waiting(), id="r", connection=scoped_session(bank.sessions))

@@ -9,6 +9,8 @@ from __future__ import annotations
 import asyncio
 import re
 import sys
+from concurrent.futures import ThreadPoolExecutor
+from contextvars import copy_context
 from typing import TYPE_CHECKING, Any, Protocol, TypeAlias, TypeVar, cast, final, runtime_checkable
 
 from effactor_interpreters.storage.postgres_schema import in_schema
@@ -31,6 +33,12 @@ def user_connection(where: str, connection: Any) -> UserConnection:
     is_of_asyncpg = type(connection).__module__.partition(".")[0] == "asyncpg"
     if is_of_asyncpg and hasattr(connection, "transaction"):  # and not a pool
         return OfAsyncpg(connection)
+    if _is_instance(connection, "orm", "scoped_session") and not connection.registry.has():
+        # The caller is probably in another thread, and would never commit a session of this one.
+        raise ValueError(
+            f"{where}: connection is a scoped_session that has no session in the thread of the "
+            "event loop; call it in your own thread, and pass the result, as in connection=Session()"
+        )
     if _is_instance(connection, "orm", "scoped_session") or _is_instance(
         connection, "ext.asyncio", "async_scoped_session"
     ):
@@ -101,8 +109,12 @@ class OfSqlAlchemy:
 
         if self._is_async:
             return await cast("AsyncSession", self._given).run_sync(with_connection)
-        # On the loop, it could wait for a lock that a task of this loop holds.
-        calling = asyncio.ensure_future(asyncio.to_thread(with_connection, self._given))
+        # On the loop, it could wait for a lock that a task of this loop holds. In a shared pool of
+        # threads, calls that wait for a lock or a connection could keep out the one that has it.
+        thread = ThreadPoolExecutor(1, "effactor-connection")
+        loop = asyncio.get_running_loop()
+        calling = loop.run_in_executor(thread, copy_context().run, with_connection, self._given)
+        thread.shutdown(wait=False)
         try:
             return await asyncio.shield(calling)
         except asyncio.CancelledError:
