@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import smtplib
 import threading
 from datetime import UTC, datetime
 from functools import wraps
@@ -11,7 +12,7 @@ from uuid import uuid4
 
 import pytest
 from every_engine import on_engines, on_every_engine
-from lives import Engine, as_main, ticking
+from lives import Engine, as_main, life, simulated, ticking
 from waiting import eventually, until
 
 from effactor import Do, Program, free_call, free_signal, free_thread, program
@@ -217,3 +218,22 @@ def test_a_block_that_only_returns_a_step_is_told_what_to_write() -> None:
 
     with pytest.raises(TypeError, match=r'write "return \(yield from free_call\(\.\.\.\)\)"'):
         program(only_returns)
+
+
+def send_mail() -> None:
+    raise smtplib.SMTPServerDisconnected("gone")
+
+
+@pytest.mark.parametrize(
+    "attempt",
+    [
+        free_call(send_mail),
+        free_call(send_mail).timeout(5),
+        free_call(send_mail).ensure(free_call(tidy)).timeout(5),
+    ],
+)
+@simulated
+async def test_a_stuck_run_says_that_on_has_not_matched(attempt: Program[None, Any]) -> None:
+    words = "on=ConnectionError does not match its class, smtplib.SMTPServerDisconnected; fix"
+    with pytest.raises(RunStuck, match=words):
+        await life(attempt.retry(2, on=ConnectionError))

@@ -55,6 +55,18 @@ def test_other_errors_are_not_retried(interpreter: Interpreter, source: Program[
 
 
 @in_every_interpreter
+def test_a_defect_that_does_not_match_gets_a_note_with_both_classes(
+    interpreter: Interpreter,
+) -> None:
+    namesake = type("ConnectionError", (OSError,), {"__module__": "client"})
+    words = r"on=ConnectionError does not match its class, client\.ConnectionError"
+    with pytest.raises(OSError, match=words):
+        run(interpreter, free_call(call).retry(5, on=ConnectionError), namesake())
+    with pytest.raises(OSError, match=r"write .retry\(..., on=client\.ConnectionError\)"):
+        run(interpreter, free_call(call).retry(5), namesake())
+
+
+@in_every_interpreter
 def test_a_failure_that_is_no_exception_is_not_retried(interpreter: Interpreter) -> None:
     retried = free_call(call).then(fail("no")).retry(5, on=Exception).exit()
     assert run(interpreter, retried) == FailedWith("no")

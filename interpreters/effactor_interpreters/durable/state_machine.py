@@ -88,7 +88,9 @@ from effactor_interpreters.fibers.catching import outwards
 from effactor_interpreters.fibers.coordination import Contents
 from effactor_interpreters.fibers.discarded_programs import DiscardWatcher
 from effactor_interpreters.fibers.fiber import Fiber
+from effactor_interpreters.fibers.frames import note_retries_ahead
 from effactor_interpreters.fibers.own_interpreters import Stepping, requesting_table
+from effactor_interpreters.fibers.unretried import noted_mismatch
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
@@ -762,6 +764,11 @@ class Machine:
             )
         elif uncaught.retry_position:
             held = held._replace(cause=f"its retry has ended with {shown}", way_out=_FIX_AND_RESUME)
+        for fiber in outwards(uncaught.fiber):
+            note_retries_ahead(fiber, error)
+        mismatch = noted_mismatch(error)
+        if mismatch and not uncaught.retry_position:
+            held = held._replace(way_out=f"{mismatch}; {held.way_out}")
         *_, outermost = outwards(uncaught.fiber)
         if outermost.is_fork:
             return held._replace(way_out=held.way_out + FORK_BOUNDARY)

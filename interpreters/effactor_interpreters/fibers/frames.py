@@ -61,6 +61,7 @@ from effactor_interpreters.fibers.outcomes import (
     Interruption,
 )
 from effactor_interpreters.fibers.scopes import AmongHandlers, Scope
+from effactor_interpreters.fibers.unretried import note_not_retried
 from effactor_interpreters.fibers.yield_from_errors import check_yielded, explain, not_a_program
 
 if TYPE_CHECKING:
@@ -393,8 +394,8 @@ def unwind(fiber: Fiber, kind: int, error: Any) -> Any:
                     _note_caught(judge, error)
                     fiber.frames = frames
                     return FlatMap(Pure(DefectOfAttempt(error, payload)), payload.function)
-                if frame_kind == RETRY and not payload.on:
-                    _note_not_retried(error)
+                if frame_kind == RETRY:
+                    note_not_retried(error, payload.on)
                 elif frame_kind == EXIT:
                     _note_caught(judge, error)
                     fiber.frames = frames
@@ -468,14 +469,13 @@ def _raise(error: BaseException) -> Never:
     raise error
 
 
-def _note_not_retried(defect: BaseException) -> None:
-    if isinstance(defect, Exception):
-        name = type(defect).__name__
-        note(
-            defect,
-            f"retry repeats only failures, and this {name} is a defect; to retry it, write "
-            f".retry(..., on={name})",
-        )
+def note_retries_ahead(fiber: Fiber, defect: BaseException) -> None:
+    """Note on a defect that is held back in a fiber which of its retries would not take it."""
+    frames = fiber.frames
+    while frames is not None:
+        frame_kind, payload, frames = frames
+        if frame_kind == RETRY and payload.on and not payload.takes(defect, is_defect=True):
+            note_not_retried(defect, payload.on)
 
 
 def _unmasked(fiber: Fiber, kind: int, error: Any) -> tuple[int, Any]:
