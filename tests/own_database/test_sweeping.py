@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import signal
 import sqlite3
 import threading
 import time
@@ -223,6 +224,31 @@ def test_a_simulated_day_with_uvicorn_is_no_livelock() -> None:
         await serving
 
     passes(scenario)
+
+
+def test_ctrl_c_ends_a_sweep_in_which_uvicorn_runs() -> None:
+    kept: list[object] = []
+    handlers: list[object] = []
+
+    async def app(_scope: Any, _receive: Any, _send: Any) -> None: ...
+
+    async def start_provider() -> None:
+        server = uvicorn.Server(uvicorn.Config(app, lifespan="off", log_config=None))
+        kept.append(asyncio.create_task(server.serve()))
+        await asyncio.sleep(1)
+
+    async def step() -> None:
+        handlers.append(signal.getsignal(signal.SIGTERM))
+        signal.pthread_kill(threading.get_ident(), signal.SIGINT)
+        await asyncio.sleep(1)
+
+    before = signal.signal(signal.SIGINT, signal.default_int_handler)
+    try:
+        with pytest.raises(KeyboardInterrupt):
+            crash_sweep(as_main(free_call(step))(), setup=start_provider)
+    finally:
+        signal.signal(signal.SIGINT, before)
+    assert handlers == [signal.getsignal(signal.SIGTERM)]
 
 
 def test_the_verdict_names_points_that_only_the_first_run_has_passed() -> None:

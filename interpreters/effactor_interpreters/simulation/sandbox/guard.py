@@ -82,6 +82,14 @@ def _refuse(call: str, advice: str, /, *args: Any, **_kwargs: Any) -> NoReturn:
     raise escape(call, advice)
 
 
+def _set_handler(real: Any, _record: object, /, signalnum: int, handler: object) -> object:
+    """Keep Ctrl-C and SIGTERM for the search. A simulated server would take them for its own."""
+    is_in_main_thread = threading.current_thread() is threading.main_thread()
+    if signalnum in {signal.SIGINT, signal.SIGTERM} and is_in_main_thread:
+        return signal.getsignal(signalnum)
+    return real(signalnum, handler)
+
+
 class Campaign(NamedTuple):
     """What lasts for all runs of an `explore` or the like.
 
@@ -146,6 +154,7 @@ def _install(patches: Patches) -> None:
         refuse(os, name)
     refuse(vars(selectors)["_PollLikeSelector"], "register", "selector.register")
     refuse(signal, "raise_signal")
+    patches.put_inside(current_record, signal, "signal", partial(_set_handler, signal.signal))
     refuse(multiprocessing.process.BaseProcess, "start", "Process.start")
     refuse(subprocess.Popen, "__init__", "subprocess.Popen")
     refuse(_thread, "start_new_thread", "start_new_thread")
