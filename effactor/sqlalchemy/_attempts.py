@@ -17,6 +17,7 @@ import sqlite3
 import time
 from collections import deque
 from collections.abc import Mapping
+from contextvars import ContextVar
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, NoReturn, cast, final
 
 from sqlalchemy import Connection, Row, event
@@ -60,6 +61,10 @@ _HAS_TWO_BINDS: Final = (
     "has used a second connection, which cannot commit together with the first; write one "
     "@transaction for each database, each with a sessionmaker that has one engine"
 )
+
+
+current_attempt: Final[ContextVar[Attempt | None]] = ContextVar("current_attempt", default=None)
+"""The latest attempt of this task or thread. It may have ended."""
 
 
 class DurableCall(NamedTuple):
@@ -242,6 +247,14 @@ class Attempt:
         )
 
     # ------------------------------------------------------------ what the function must not do
+
+    def refuse_inner_step(self, name: str) -> None:
+        """Raise if the function is running. A step that it builds would never be a part of it."""
+        if self._is_guarding:
+            self._refuse(
+                f"has called {name}, which is a @transaction, too; move the shared code into a "
+                "plain function that takes the session, and call that from both"
+            )
 
     def _guard(self, connection: Connection) -> None:
         event.listen(connection, "commit", self._refuse_commit)

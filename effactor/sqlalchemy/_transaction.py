@@ -31,7 +31,7 @@ from effactor._quoting import quoted
 from effactor.programs._call import Call, current_thread_call, free_thread
 from effactor.programs._program import Program
 from effactor.programs._step_keys import current_scope
-from effactor.sqlalchemy._attempts import Attempt, DurableCall, Retries
+from effactor.sqlalchemy._attempts import Attempt, DurableCall, Retries, current_attempt
 from effactor.sqlalchemy._records import RecordKey
 from effactor_interpreters.durable.checkpoints import StepCheckpoints
 from effactor_interpreters.durable.steps import origin_of
@@ -82,7 +82,8 @@ def transaction(sessions: sessionmaker[Any] | async_sessionmaker[Any]) -> Callab
     Returns:
         The decorator. The step has the name of the function, and `sim.answer` takes the decorated
         function. It has these defects, and commits nothing then: `RuntimeError` if the function
-        commits, rolls back or uses a second engine; `TypeError` if its result has an ORM object, or
+        commits, rolls back, uses a second engine, calls another `@transaction`, or continues after
+        an error that has aborted the transaction; `TypeError` if its result has an ORM object, or
         a durable run cannot store it; `ValueError` if the engine is in AUTOCOMMIT.
 
     Raises:
@@ -97,6 +98,9 @@ def transaction(sessions: sessionmaker[Any] | async_sessionmaker[Any]) -> Callab
 
         @functools.wraps(function)
         def make_step(*args: object, **kwargs: object) -> Program[Any]:
+            outer = current_attempt.get()
+            if outer is not None:
+                outer.refuse_inner_step(function.__name__)
             if isinstance(step, _InThread):
                 return free_thread(step, *args, **kwargs)
             # `free_call` has a parameter `function`, which the user's function may have, too.
@@ -208,6 +212,7 @@ class _InThread(_TransactionStep):
         retries = Retries(call)
         while True:
             attempt = Attempt(self.__name__, call)
+            current_attempt.set(attempt)
             try:
                 with self._sessions() as session:
                     earlier = attempt.begin(session, takes_over=retries.may_take_over)
@@ -243,6 +248,7 @@ class _OnLoop(_TransactionStep):
         cancellations = task.cancelling()
         while True:
             attempt = Attempt(self.__name__, call)
+            current_attempt.set(attempt)
             try:
                 async with self._sessions() as session:
                     takes_over = retries.may_take_over

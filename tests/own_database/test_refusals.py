@@ -13,6 +13,7 @@ from own_database.banks import (
     SQLITE,
     Account,
     Bank,
+    Gate,
     add,
     in_a_system,
     on_one,
@@ -23,7 +24,9 @@ from sqlalchemy import event, select, text
 from sqlalchemy.exc import IntegrityError
 from sqlalchemy.ext.asyncio import AsyncSession, async_sessionmaker
 from sqlalchemy.orm import Session, sessionmaker
+from waiting import until
 
+from effactor import free_call
 from effactor.errors import Unencodable
 from effactor.sqlalchemy import transaction
 from effactor_interpreters.storage.values import Values
@@ -89,6 +92,47 @@ async def test_a_rollback_behind_the_session_is_noticed(bank: Bank, journal: Pat
     with pytest.raises(RuntimeError, match="has ended its transaction"):
         await durably(bank.transaction(add)(0).then(bank.transaction(deposit)()), journal)
     assert await bank.cents() == 0
+
+
+@on_sqlite
+async def test_a_transaction_inside_of_another_is_refused(bank: Bank, journal: Path) -> None:
+    inner = bank.transaction(add)
+
+    def deposit(session: Session) -> None:
+        add(session)
+        _ = inner()
+
+    words = "deposit: nothing was committed, because it has called add, .* takes the session"
+    with pytest.raises(RuntimeError, match=words):
+        await durably(bank.transaction(deposit)(), journal)
+    with pytest.raises(RuntimeError, match=words):
+        await in_a_system(bank.transaction(deposit)())
+    assert await bank.cents() == 0
+
+
+@on_sqlite
+@pytest.mark.parametrize("is_durable", [False, True])
+async def test_another_branch_may_build_a_transaction_meanwhile(
+    bank: Bank, journal: Path, is_durable: bool
+) -> None:
+    gate = Gate()
+    inner = bank.transaction(add)
+
+    def hold(_session: Session) -> None:
+        gate.wait()
+
+    async def wait_for_it() -> None:
+        await until(gate.is_reached.is_set)
+
+    def build(_: None) -> Program[Any]:
+        try:
+            return inner()
+        finally:
+            gate.is_open.set()
+
+    both = bank.transaction(hold)().zip(free_call(wait_for_it).bind(build))
+    await (durably(both, journal) if is_durable else in_a_system(both))
+    assert await bank.cents() == 1
 
 
 async def test_a_savepoint_undoes_a_part(bank: Bank, journal: Path) -> None:
