@@ -12,7 +12,7 @@ from uuid import uuid4
 
 import pytest
 from every_engine import on_engines, on_every_engine
-from lives import Engine, as_main, life, simulated, ticking
+from lives import Engine, as_main, life, process, simulated, ticking
 from waiting import eventually, until
 
 from effactor import Do, Program, free_call, free_signal, free_thread, program
@@ -237,3 +237,30 @@ async def test_a_stuck_run_says_that_on_has_not_matched(attempt: Program[None, A
     words = "on=ConnectionError does not match its class, smtplib.SMTPServerDisconnected; fix"
     with pytest.raises(RunStuck, match=words):
         await life(attempt.retry(2, on=ConnectionError))
+
+
+class Refused(Exception):
+    response: Any
+
+
+def post() -> None:
+    error = Refused("402")
+    error.response = threading.Event()
+    raise error
+
+
+@program
+def reads_the_response() -> Do[object]:
+    try:
+        return (yield from free_call(post))
+    except Refused as error:
+        return error.response.is_set()
+
+
+@simulated
+async def test_an_exception_of_an_except_block_is_not_blamed_on_the_step() -> None:
+    words = "while it handled the Refused of its step `post`, its code has raised NotStored"
+    async with process(reads_the_response) as durable:
+        with pytest.raises(RunStuck, match=words):
+            await durable.run(reads_the_response(), id="r")
+        assert "error.response.is_set()" in (await durable.status("r")).traceback

@@ -171,6 +171,13 @@ class _FailedStep(NamedTuple):
         raised = self.error.cause if isinstance(self.error, HandlerFailed) else self.error
         return any(link is raised for link in causes_of(uncaught))
 
+    def has_raised(self, caused: BaseException) -> bool:
+        """Tell whether an exception that it has caused is its own, and none of an `except` block."""
+        if self.is_declared or isinstance(caused, HandlerFailed | BaseExceptionGroup):
+            return True
+        raised = self.error.cause if isinstance(self.error, HandlerFailed) else self.error
+        return caused is raised
+
 
 @final
 class _RunContents(Contents):
@@ -754,10 +761,15 @@ class Machine:
         )
         failed = self._failed_step
         if failed is not None and failed.has_caused(error):
+            step = f"its step `{function_of(failed.step.operation)}`"
+            if failed.has_raised(error):
+                traceback = failed.traceback or held.traceback
+                held = held._replace(cause=f"{step} has raised {shown}", traceback=traceback)
+            else:
+                handled = f"while it handled the {type(failed.error).__name__} of {step}"
+                held = held._replace(cause=f"{handled}, {held.cause}")
             held = held._replace(
-                cause=f"its step `{function_of(failed.step.operation)}` has raised {shown}",
                 way_out=_FIX_AND_RESUME,
-                traceback=failed.traceback or held.traceback,
                 position=failed.step.position,
                 step=failed.step.text,
                 key=failed.step.key,
