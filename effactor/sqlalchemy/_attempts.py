@@ -46,6 +46,7 @@ _FIRST_PAUSE: Final = 0.005  # seconds
 _LONGEST_PAUSE: Final = 0.5
 
 _CONFLICTS: Final = frozenset({"40001", "40P01"})  # a serialization failure, a deadlock
+_ABORTED: Final = "25P02"  # an earlier statement of the transaction has failed
 _COMMIT: Final = re.compile(r"(?i)\s*(?:commit|end)\b")
 _ATOMS: Final = frozenset({str, bytes, int, float, bool, type(None)})
 
@@ -56,6 +57,10 @@ _HAS_COMMITTED: Final = (
 _HAS_ENDED: Final = (
     "has ended its transaction, as by session.rollback() or session.close(); raise an exception to "
     'roll back, or undo a part with "with session.begin_nested()"'
+)
+_HAS_CAUGHT: Final = (
+    "has caught an error of the database, such as an IntegrityError, which has aborted its "
+    'transaction; put the statement that may fail into "with session.begin_nested()"'
 )
 _HAS_TWO_BINDS: Final = (
     "has used a second connection, which cannot commit together with the first; write one "
@@ -140,7 +145,11 @@ def _is_conflict(error: Exception) -> bool:
     if isinstance(cause, sqlite3.OperationalError):
         # The other bits have details, such as that the snapshot is old.
         return getattr(cause, "sqlite_errorcode", 0) & 0xFF == sqlite3.SQLITE_BUSY
-    return (getattr(cause, "sqlstate", None) or getattr(cause, "pgcode", None)) in _CONFLICTS
+    return _sqlstate(error) in _CONFLICTS
+
+
+def _sqlstate(error: DBAPIError) -> str | None:
+    return getattr(error.orig, "sqlstate", None) or getattr(error.orig, "pgcode", None)
 
 
 @final
@@ -210,11 +219,24 @@ class Attempt:
         """Write all that is left, which may wait for locks. Return the result as it is stored."""
         if self._misuse or session.get_transaction() is not self._transaction:
             self._refuse(_HAS_ENDED)
+        if not session.is_active:  # a flush has failed
+            self._refuse(_HAS_CAUGHT)
+        try:
+            return self._write_rest(session, result)
+        except DBAPIError as error:
+            if _sqlstate(error) != _ABORTED:
+                raise
+        self._refuse(_HAS_CAUGHT)
+
+    def _write_rest(self, session: Session, result: object) -> object:
         mapped = _mapped_class_in(result)
         if mapped is not None:
             raise self._unstorable(why_not_mapped(mapped))
         session.flush()
         if self._call is None:
+            if self._connection.dialect.name == "postgresql":
+                # The COMMIT of an aborted transaction would roll back, and report no error.
+                self._connection.exec_driver_sql("SELECT 1")
             return result
         values = self._call.step.values
         try:

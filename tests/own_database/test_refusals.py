@@ -17,6 +17,7 @@ from own_database.banks import (
     add,
     in_a_system,
     on_one,
+    on_postgres,
     on_sqlite,
     opened,
 )
@@ -133,6 +134,28 @@ async def test_another_branch_may_build_a_transaction_meanwhile(
     both = bank.transaction(hold)().zip(free_call(wait_for_it).bind(build))
     await (durably(both, journal) if is_durable else in_a_system(both))
     assert await bank.cents() == 1
+
+
+@on_postgres
+async def test_a_swallowed_error_of_the_database_names_savepoints(
+    bank: Bank, journal: Path
+) -> None:
+    def deposit(session: Session, flushes: bool) -> None:
+        add(session)
+        with suppress(IntegrityError):
+            if flushes:
+                session.add(Account(1, 100))
+                session.flush()
+            else:
+                session.execute(text("INSERT INTO account VALUES (1, 100)"))
+
+    step = bank.transaction(deposit)
+    for flushes in (False, True):
+        with pytest.raises(RuntimeError, match=r"has caught an error .*begin_nested"):
+            await durably(step(flushes), journal, str(flushes))
+        with pytest.raises(RuntimeError, match=r"has caught an error .*begin_nested"):
+            await in_a_system(step(flushes))
+    assert await bank.cents() == 0
 
 
 async def test_a_savepoint_undoes_a_part(bank: Bank, journal: Path) -> None:

@@ -16,7 +16,7 @@ import pytest
 from lives import as_main, life, outsider, process
 from own_database.banks import POSTGRES, SQLITE, Bank, Base, add, on_postgres, on_sqlite, opened
 from pgbouncer_node import behind_pgbouncer
-from sqlalchemy import event, make_url, text
+from sqlalchemy import create_engine, event, make_url, text
 from sqlalchemy.orm import scoped_session
 from waiting import until
 
@@ -219,3 +219,21 @@ async def test_def_endpoints_that_wait_for_the_pool_block_neither_the_loop_nor_e
         assert threading.current_thread() not in threads
         with pytest.raises(ValueError, match="has no session in the thread of the event loop"):
             await durable.start(waiting(), id="r", connection=scoped_session(bank.sessions))
+
+
+async def test_an_engine_and_a_hidden_password_are_refused_with_the_way_out() -> None:
+    hidden = str(make_url("postgresql+asyncpg://ada:sesame@db/shop"))
+    with pytest.raises(ValueError, match=r"the password in where is \*\*\*, .* pass engine.url"):
+        async with outsider(waiting, path=hidden):
+            pass
+    with pytest.raises(TypeError, match=r"or a URL, got an engine of SQLAlchemy; pass engine\.url"):
+        async with outsider(waiting, path=create_engine("sqlite://")):
+            pass
+
+
+async def test_the_error_for_an_unknown_run_does_not_name_the_database(journal: Path) -> None:
+    async with process(waiting, path=journal) as durable:
+        with pytest.raises(LookupError, match=r"^the database has no run with the id 'x'"):
+            await durable.signal("x", "go")
+        with pytest.raises(LookupError, match=r"^the database has no run with the id 'x'"):
+            await durable.history("x")

@@ -251,6 +251,19 @@ def test_ctrl_c_ends_a_sweep_in_which_uvicorn_runs() -> None:
     assert handlers == [signal.getsignal(signal.SIGTERM)]
 
 
+def test_a_client_that_dies_before_its_start_is_told_of_connection() -> None:
+    main = as_main(free_call(int))
+    rows: list[str] = []
+
+    async def client(durable: Durable) -> None:
+        if not rows:
+            rows.append("r")
+            await durable.start(main(), id="r")
+
+    verdict = crash_sweep(client, programs=[main], setup=rows.clear, orders=1)
+    assert "pass its session as connection=" in str(verdict)
+
+
 def test_the_verdict_names_points_that_only_the_first_run_has_passed() -> None:
     cache: list[None] = []
 

@@ -121,6 +121,11 @@ def name_of(where: str, url: str, argument: str = "store") -> str:
             '"postgresql://user:password@host:5432/database"; write special characters in its '
             "parts as urllib.parse.quote does"
         )
+    if ":***@" in url:
+        raise ValueError(
+            f"{where}: the password in {argument} is ***, which str(engine.url) writes to hide the "
+            "real one; pass engine.url itself"
+        )
     return f"postgresql://{match[1]}"
 
 

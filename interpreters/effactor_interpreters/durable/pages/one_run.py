@@ -223,7 +223,7 @@ async def read_record(database: Database, run: str) -> RunRow:
 
 def _no_such_run(database: Database, run: str) -> NoSuchRun:
     return NoSuchRun(
-        f"{database.path} has no run with the id {quoted(run)}; it was never started, or was pruned"
+        f"the database has no run with the id {quoted(run)}; it was never started, or was pruned"
     )
 
 

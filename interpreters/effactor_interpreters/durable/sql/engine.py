@@ -516,8 +516,9 @@ class SqlEngine:
         try:
             yield
         except UnknownRun as unknown:
+            # Without the address of the database: a webhook may pass this text on.
             raise LookupError(
-                f"{self.database.path} has no run with the id {quoted(unknown.args[0])}; start it "
+                f"the database has no run with the id {quoted(unknown.args[0])}; start it "
                 'first, or list the ids with "effactor runs list"'
             ) from None
 

@@ -86,7 +86,7 @@ class TemporalConnection:
             except RPCError as error:
                 if error.status != RPCStatusCode.NOT_FOUND:
                     raise
-                missing = f"{self.path} has no run with the id {quoted(run)}; start it first"
+                missing = f"Temporal has no run with the id {quoted(run)}; start it first"
                 raise LookupError(missing) from None
 
     async def describe(

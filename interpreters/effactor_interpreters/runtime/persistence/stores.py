@@ -66,6 +66,11 @@ class Stores(Part):
         """Open a file or a database of Postgres once, so that its actors and runs share it."""
         from effactor_interpreters.storage import postgres
 
+        if hasattr(path, "dialect") and hasattr(path, "url"):
+            raise TypeError(
+                f"{where}: {argument} must be the path of a file or a URL, got an engine of "
+                "SQLAlchemy; pass engine.url"
+            )
         path = plain_address(path)
         if not is_url(path):
             return self._file(where, path, argument)
@@ -85,7 +90,7 @@ class Stores(Part):
     def _file(self, where: str, path: str | os.PathLike[str], argument: str) -> Store:
         if str(path) in {"", ":memory:"}:
             raise ValueError(f'{where}: {argument} must be the path of a file, such as "shop.db"')
-        check_type(where, argument, path, str | os.PathLike, "the path of a file")
+        check_type(where, argument, path, str | os.PathLike, "the path of a file or a URL")
         name = os.path.normpath(path)
         if name not in self._open:
             self._open[name] = _store_in(self._world.database(name))

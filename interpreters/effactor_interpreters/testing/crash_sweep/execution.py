@@ -326,7 +326,11 @@ class Execution:
         subject = self._subject
         exits = self._exits
         if not exits:
-            raise AssertionError("there is no run; let the client await durable.start(...)")
+            raise AssertionError(
+                "there is no run; if the client commits a row and then calls durable.start, a "
+                "crash between the two loses the run, so pass its session as connection=; "
+                "otherwise let the client await durable.start(...)"
+            )
         self.history.check_no_success_after_fail(exits)
         for run in exits if subject.client is not None else [RUN]:
             outcome = exits[run]
