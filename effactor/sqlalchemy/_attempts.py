@@ -226,7 +226,7 @@ class Attempt:
         except DBAPIError as error:
             if _sqlstate(error) != _ABORTED:
                 raise
-        self._refuse(_HAS_CAUGHT)
+        return self._refuse(_HAS_CAUGHT)  # out here, so that the error does not show our statement
 
     def _write_rest(self, session: Session, result: object) -> object:
         mapped = _mapped_class_in(result)

@@ -61,7 +61,7 @@ class Payouts:
 
     async def close(self, session: AsyncSession, state: int) -> bool:
         condition = f"AND cents = {OPEN}" if self.is_conditional else ""
-        update = f"UPDATE account SET cents = {state} WHERE id = 2 {condition} RETURNING 1"
+        update = f"UPDATE account SET cents = {state} WHERE id = 2 {condition} RETURNING 1"  # noqa: S608
         return await session.scalar(text(update)) is not None
 
     async def client(self, arrival: float, durable: Durable) -> None:

@@ -113,6 +113,7 @@ async def test_a_signal_that_is_not_committed_delays_no_other_run(bank: Bank) ->
 @pytest.mark.parametrize("url", POSTGRES[:1], indirect=True)
 async def test_a_scoped_session_is_that_of_the_caller(bank: Bank) -> None:
     session = scoped_session(bank.sessions)
+    add(session())
     async with outsider(waiting, path=bank.url) as durable:
         await durable.start(waiting(), id="r", connection=session)
         session.commit()

@@ -172,7 +172,7 @@ class _FailedStep(NamedTuple):
         return any(link is raised for link in causes_of(uncaught))
 
     def has_raised(self, caused: BaseException) -> bool:
-        """Tell whether an exception that it has caused is its own, and none of an `except` block."""
+        """Tell whether an exception that it has caused is its own, and not the body's."""
         if self.is_declared or isinstance(caused, HandlerFailed | BaseExceptionGroup):
             return True
         raised = self.error.cause if isinstance(self.error, HandlerFailed) else self.error

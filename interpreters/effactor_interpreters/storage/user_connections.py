@@ -37,7 +37,7 @@ def user_connection(where: str, connection: Any) -> UserConnection:
         # The caller is probably in another thread, and would never commit a session of this one.
         raise ValueError(
             f"{where}: connection is a scoped_session that has no session in the thread of the "
-            "event loop; call it in your own thread, and pass the result, as in connection=Session()"
+            "event loop; call it in your thread, and pass the result, as in connection=Session()"
         )
     if _is_instance(connection, "orm", "scoped_session") or _is_instance(
         connection, "ext.asyncio", "async_scoped_session"

@@ -217,11 +217,11 @@ async def read_record(database: Database, run: str) -> RunRow:
     """Read the row of a run, or raise `NoSuchRun`."""
     rows = await select(database, _READ_RUN, run)
     if not rows:
-        raise _no_such_run(database, run)
+        raise _no_such_run(run)
     return readable(RunRow(*rows[0]))
 
 
-def _no_such_run(database: Database, run: str) -> NoSuchRun:
+def _no_such_run(run: str) -> NoSuchRun:
     return NoSuchRun(
         f"the database has no run with the id {quoted(run)}; it was never started, or was pruned"
     )
