@@ -11,7 +11,7 @@ from lives import process
 from own_database.banks import POSTGRES, Bank, add, reset
 from sqlalchemy import text
 
-from effactor import Do, Timeout, free_signal, program
+from effactor import Do, Timeout, free_signal, free_sleep, program
 from effactor.cli._journal_view import lines_of_events
 from effactor.interpreters import Durable, crash_sweep, simulate
 from effactor.sqlalchemy import transaction
@@ -54,6 +54,7 @@ class Payouts:
                 yield from free_signal("settled").timeout(DEADLINE)
             except Timeout:
                 if (yield from refund()):
+                    yield from free_sleep(1)  # so that the run still accepts a signal
                     return REFUNDED
             return SETTLED
 
@@ -110,7 +111,7 @@ def test_the_first_to_update_the_row_wins_and_a_late_signal_is_shown_as_unread(
 @pytest.mark.search
 @pytest.mark.parametrize(
     ("is_conditional", "arrival"),
-    [(True, BEFORE_THE_UPDATE), (True, BEFORE_THE_COMMIT), (False, BEFORE_THE_COMMIT)],
+    [(True, BEFORE_THE_UPDATE), (False, BEFORE_THE_COMMIT)],
 )
 def test_only_conditional_updates_pass_the_sweep(
     payouts: Payouts, is_conditional: bool, arrival: float

@@ -27,7 +27,7 @@ from sqlalchemy.ext.asyncio import AsyncSession, async_sessionmaker
 from sqlalchemy.orm import Session, sessionmaker
 from waiting import until
 
-from effactor import free_call
+from effactor import free_call, zip_
 from effactor.errors import Unencodable
 from effactor.sqlalchemy import transaction
 from effactor_interpreters.storage.values import Values
@@ -131,7 +131,7 @@ async def test_another_branch_may_build_a_transaction_meanwhile(
         finally:
             gate.is_open.set()
 
-    both = bank.transaction(hold)().zip(free_call(wait_for_it).bind(build))
+    both = zip_(bank.transaction(hold)(), free_call(wait_for_it).bind(build))
     await (durably(both, journal) if is_durable else in_a_system(both))
     assert await bank.cents() == 1
 
