@@ -20,7 +20,7 @@ from effactor_interpreters.durable.interpreter import sql_engine_of
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from sqlalchemy.ext.asyncio import AsyncSession
+    from sqlalchemy.ext.asyncio import AsyncSession, async_sessionmaker
 
     from effactor.programs import Succeeded
 
@@ -39,7 +39,9 @@ class Payouts:
         self.is_conditional = True
         self.reset = partial(self.bank.commit, reset)
 
-        @transaction(self.bank.sessions)
+        sessions: async_sessionmaker[AsyncSession] = self.bank.sessions
+
+        @transaction(sessions)
         async def refund(session: AsyncSession) -> bool:
             await asyncio.sleep(1)
             if not await self.close(session, REFUNDED):

@@ -113,7 +113,8 @@ class OfSqlAlchemy:
         # threads, calls that wait for a lock or a connection could keep out the one that has it.
         thread = ThreadPoolExecutor(1, "effactor-connection")
         loop = asyncio.get_running_loop()
-        calling = loop.run_in_executor(thread, copy_context().run, with_connection, self._given)
+        context = copy_context()
+        calling = loop.run_in_executor(thread, lambda: context.run(with_connection, self._given))
         thread.shutdown(wait=False)
         try:
             return await asyncio.shield(calling)
