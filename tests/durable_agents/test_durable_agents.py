@@ -676,7 +676,7 @@ async def test_concurrent_runs_that_only_their_options_tell_apart_are_refused() 
 async def test_a_wait_for_a_signal_inside_of_a_step_is_refused() -> None:
     deploy(Agent(TWO))
     Scripted.body = lambda ours: ours.context.run_free(free_signal("approved"))
-    with pytest.raises(RuntimeError, match="a step of a durable run waits for 'approved'"):
+    with pytest.raises(RunStuck, match="a step of a durable run waits for 'approved'"):
         async with asyncio.timeout(20):
             await finish()
 

@@ -12,7 +12,7 @@ from typing import Any
 from uuid import uuid4
 
 import pytest
-from lives import Book, Note, as_main, simulated
+from lives import Book, Note, as_main, let_fail, simulated
 
 from effactor import (
     Actor,
@@ -76,7 +76,7 @@ async def pay_two(_actor: object) -> None:
 async def run(system: ActorSystem, step: Any, path: Any = "shop.db") -> Any:
     main = as_main(step)
     async with Durable(system, path, [main]) as durable:
-        return await durable.run(main(), id=uuid4().hex)
+        return await let_fail(durable, main(), uuid4().hex)
 
 
 # ---------------------------------------------------------------- keys

@@ -53,7 +53,7 @@ class Tables(NamedTuple):
         connection = await asyncpg.connect(with_search_path(self.url))
         try:
             async with connection.transaction():
-                await self.database.write_within(OfAsyncpg(connection), first)
+                await self.database.write_within(OfAsyncpg(connection), lambda: first)
                 running = asyncio.ensure_future(second())
 
                 async def has_ended_or_waits() -> bool:
