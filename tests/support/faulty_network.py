@@ -40,7 +40,7 @@ class FaultyNetwork:
 
     def __init__(self, url: str) -> None:
         self._server_url = url
-        self._server_port = urlsplit(url[url.index("//") :]).port  # a scheme may have a "_"
+        self._server_port = urlsplit("//" + url.partition("//")[2]).port  # a scheme may have a "_"
         self._is_whole = asyncio.Event()
         self._is_whole.set()
         self._awaited: HeldAnswer | None = None

@@ -11,12 +11,13 @@ from hypothesis import strategies as st
 from law_suite.interpreter import Interpreter
 from law_suite.law import Law
 from law_suite.suite import program_laws
-from lives import life
+from lives import as_main, process
 from worlds import ONE_OF_EACH
 
 from effactor import Program, free_call, free_log, free_now, free_random, free_self
 from effactor.interpreters import simulate
 from effactor.programs import Exit
+from effactor_interpreters.durable.interpreter import observe
 
 if TYPE_CHECKING:
     from worlds import World
@@ -37,12 +38,31 @@ def within(world: World) -> Interpreter:
     return interpret
 
 
+class AnswersFail:
+    """The operator of a run whose fork has raised. It answers at once, so there is no replay."""
+
+    def reacted(self, machine: object, event: object) -> None:
+        pass
+
+    async def before_step(self, run: str, step: object) -> None:
+        pass
+
+    async def after_step(self, machine: object, step: object, outcome: Any) -> Any:
+        return outcome
+
+    def answers_fail(self, raised: object) -> bool:
+        return True
+
+
 def durable(program: Program[Any, Any]) -> Exit[Any, Any]:
     """Run it durably. No restart: the handlers of the laws have state, which a replay changes."""
     exits: list[Exit[Any, Any]] = []
 
     async def scenario() -> None:
-        await life(program.exit().map(exits.append))
+        main = as_main(program.exit().map(exits.append))
+        async with process(main) as engine:
+            observe(engine, AnswersFail())
+            await engine.run(main(), id="r")
 
     assert simulate(scenario, jitter=0).error is None
     return exits[0]

@@ -14,7 +14,7 @@ a second time to count or to explain: a trial without a crash lists its points w
 from __future__ import annotations
 
 import asyncio
-from contextlib import ExitStack, suppress
+from contextlib import suppress
 from contextvars import copy_context
 from random import Random
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, NoReturn, TypeVar, final
@@ -39,7 +39,7 @@ from effactor_interpreters.testing.crash_sweep.points import PointCounter
 from effactor_interpreters.testing.crash_sweep.sender import Sender
 from effactor_interpreters.testing.crash_sweep.subject import FILE, RUN
 from effactor_interpreters.testing.crash_sweep.trials import BEFORE, Point, RunMoment
-from effactor_interpreters.testing.crash_sweep.world import ProcessDied, SweptWorld, without_reports
+from effactor_interpreters.testing.crash_sweep.world import ProcessDied, SweptWorld
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -129,7 +129,6 @@ class Execution:
         self._world = SweptWorld(seed, subject.max_steps, subject.servers)
         self._delays = Random(seed)
         self._context = copy_context()  # as each process finds it
-        self._unwinding = ExitStack()  # open while `ProcessDied` ends what was on the stack
         self._sender = Sender(subject.signals, trial.late, self._signal)
         self._arrival = None if trial.late is None else trial.late.arrival
         self._cancelled_at = ""  # the text of that point
@@ -161,8 +160,7 @@ class Execution:
         """
         world = self._world
         server_setup.prepare(self._subject.servers)
-        with self._unwinding:
-            run = copy_context().run(run_in, world, self._scenario, self._subject.max_steps)
+        run = copy_context().run(run_in, world, self._scenario, self._subject.max_steps)
         if world.connections.trouble is not None:
             raise world.connections.trouble.with_traceback(None)
         if self.error is not None:
@@ -186,8 +184,6 @@ class Execution:
         except BaseException as error:  # as in `run_in`
             self.error = self._explained(error)
         self._world.record.has_ended = True  # so no `finally` on the stack reaches a database
-        if self.crashes:
-            self._unwinding.enter_context(without_reports())
         raise ProcessDied
 
     async def _main(self) -> None:

@@ -62,7 +62,7 @@ from effactor_interpreters.testing.crash_sweep.subject import (
     release_of,
 )
 from effactor_interpreters.testing.crash_sweep.trials import Trial
-from effactor_interpreters.testing.crash_sweep.world import collect_remains
+from effactor_interpreters.testing.crash_sweep.world import without_reports
 
 if TYPE_CHECKING:
     from effactor_interpreters.simulation.scenario.run import Run
@@ -247,7 +247,7 @@ def crash_sweep(
 def _sweeping() -> Generator[None]:
     """Prepare for trials."""
     with guarded(), ExitStack() as cleanup:
-        cleanup.callback(collect_remains)
+        cleanup.enter_context(without_reports())
         patches = Patches()
         cleanup.callback(patches.undo)
         patches.put_inside(current_world, VirtualOwner, "out_of_fuel", _out_of_fuel)

@@ -108,20 +108,19 @@ class SweptWorld(SimulatedWorld):
         return has_moved
 
 
-def collect_remains() -> None:
-    """Finalize what closed processes have left in cycles, or a later test would get its errors."""
-    with without_reports():
-        gc.collect()
-
-
 @contextmanager
 def without_reports() -> Generator[None]:
-    """Hide the errors of clean-up after a crash: that of anyio needs its task, for example."""
+    """Hide the errors of clean-up after a crash: that of anyio needs its task, for example.
+
+    What a dead process has left in cycles is finalized at any later time. So the block ends with a
+    collection, or a later test would get those errors.
+    """
     hook = sys.unraisablehook
     sys.unraisablehook = lambda _: None
     try:
         yield
     finally:
+        gc.collect()
         sys.unraisablehook = hook
 
 
