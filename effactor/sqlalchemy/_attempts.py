@@ -73,7 +73,7 @@ _HAS_TWO_BINDS: Final = (
 )
 
 
-current_attempt: Final[ContextVar[Attempt | None]] = ContextVar("current_attempt", default=None)
+current_attempt: Final[ContextVar[Attempt | None]] = ContextVar("effactor_attempt", default=None)
 """The latest attempt of this task or thread. It may have ended."""
 
 
