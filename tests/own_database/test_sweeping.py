@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import signal
 import sqlite3
 import threading
 import time
@@ -140,6 +141,34 @@ def test_no_finally_of_a_dead_process_writes_to_sqlite(
     assert crash_sweep(main(), reset=look_and_reset, cancel=False, max_downtime=0).ok
 
 
+def test_the_release_of_the_outermost_savepoint_of_sqlite_is_a_commit(tmp_path: Path) -> None:
+    def run(*statements: str) -> list[Any]:
+        with closing(sqlite3.connect(tmp_path / "shop.db", isolation_level=None)) as db:
+            return [db.execute(sql).fetchall() for sql in statements]
+
+    step = free_call(run, "SAVEPOINT a", "INSERT INTO t VALUES (1)", "RELEASE a")
+    failure = crash_sweep(
+        as_main(step)(),
+        lambda: run("SELECT * FROM t") == [[(1,)]],
+        reset=partial(run, "DROP TABLE IF EXISTS t", "CREATE TABLE t (n)"),
+    ).failure
+    assert failure is not None
+    assert failure.deviations[0].startswith("the process died after its `RELEASE`")
+
+
+def test_the_check_sees_the_late_effect_of_a_thread_that_has_timed_out() -> None:
+    charges: list[str] = []
+
+    def charge() -> None:
+        time.sleep(10)
+        charges.append("late")
+
+    main = as_main(free_thread(charge).timeout(1))
+    failure = crash_sweep(main(), lambda: not charges, setup=charges.clear).failure
+    assert failure is not None
+    assert "it fails without a crash" in failure.deviations
+
+
 @with_asyncpg
 @pytest.mark.parametrize("arguments", [(), (1,)], ids=["simple", "extended"])
 def test_a_statement_outside_of_a_transaction_is_a_commit(
@@ -226,6 +255,58 @@ def test_a_simulated_day_with_uvicorn_is_no_livelock() -> None:
         await serving
 
     passes(scenario)
+
+
+@pytest.mark.parametrize("url", SQLITE[1:], indirect=True)
+def test_a_durable_transaction_outwaits_the_timeout_of_a_busy_pool(shop: Bank) -> None:
+    main = as_main(shop.transaction(add)())
+
+    async def scenario(sim: Simulation) -> None:
+        async with Durable(sim.system, RUNS, [main]) as durable:
+            async with shop.engine.connect():
+                await durable.start(main(), id="r")
+                await asyncio.sleep(45)  # the pool's timeout is 30 seconds
+            assert await durable.result("r") == 1
+
+    passes(scenario, **outside_of(shop))
+
+
+def test_ctrl_c_ends_a_sweep_in_which_uvicorn_runs() -> None:
+    kept: list[object] = []
+    handlers: list[object] = []
+
+    async def app(_scope: Any, _receive: Any, _send: Any) -> None: ...
+
+    async def start_provider() -> None:
+        server = uvicorn.Server(uvicorn.Config(app, lifespan="off", log_config=None))
+        kept.append(asyncio.create_task(server.serve()))
+        await asyncio.sleep(1)
+
+    async def step() -> None:
+        handlers.append(signal.getsignal(signal.SIGTERM))
+        signal.pthread_kill(threading.get_ident(), signal.SIGINT)
+        await asyncio.sleep(1)
+
+    before = signal.signal(signal.SIGINT, signal.default_int_handler)
+    try:
+        with pytest.raises(KeyboardInterrupt):
+            crash_sweep(as_main(free_call(step))(), setup=start_provider)
+    finally:
+        signal.signal(signal.SIGINT, before)
+    assert handlers == [signal.getsignal(signal.SIGTERM)]
+
+
+def test_a_client_that_dies_before_its_start_is_told_of_connection() -> None:
+    main = as_main(free_call(int))
+    rows: list[str] = []
+
+    async def client(durable: Durable) -> None:
+        if not rows:
+            rows.append("r")
+            await durable.start(main(), id="r")
+
+    verdict = crash_sweep(client, programs=[main], setup=rows.clear, orders=1)
+    assert "pass its session as connection=" in str(verdict)
 
 
 def test_the_verdict_names_points_that_only_the_first_run_has_passed() -> None:
@@ -366,6 +447,21 @@ def test_a_kill_ends_a_system_that_the_replica_has_made() -> None:
 
     passes(scenario)
     assert seen == ["begins", "begins", "ends"]
+
+
+def test_an_error_that_a_killed_replica_was_yet_to_await_is_no_failure() -> None:
+    async def refuse() -> None:
+        raise ConnectionError
+
+    async def step() -> None:
+        request = asyncio.create_task(refuse())
+        await asyncio.sleep(1)
+        await asyncio.sleep(1)  # the process dies here, when the task has ended
+        with pytest.raises(ConnectionError):
+            await request
+
+    verdict = crash_sweep(as_main(free_call(step))(), cancel=False, max_downtime=0)
+    assert verdict.ok, str(verdict)
 
 
 def test_a_kill_closes_the_sockets_of_the_replica() -> None:

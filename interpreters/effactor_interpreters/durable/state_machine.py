@@ -88,7 +88,9 @@ from effactor_interpreters.fibers.catching import outwards
 from effactor_interpreters.fibers.coordination import Contents
 from effactor_interpreters.fibers.discarded_programs import DiscardWatcher
 from effactor_interpreters.fibers.fiber import Fiber
+from effactor_interpreters.fibers.frames import note_retries_ahead
 from effactor_interpreters.fibers.own_interpreters import Stepping, requesting_table
+from effactor_interpreters.fibers.unretried import noted_mismatch
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
@@ -168,6 +170,13 @@ class _FailedStep(NamedTuple):
         # A flow fails with the cause itself, without its wrapper.
         raised = self.error.cause if isinstance(self.error, HandlerFailed) else self.error
         return any(link is raised for link in causes_of(uncaught))
+
+    def has_raised(self, caused: BaseException) -> bool:
+        """Tell whether an exception that it has caused is its own, and not the body's."""
+        if self.is_declared or isinstance(caused, HandlerFailed | BaseExceptionGroup):
+            return True
+        raised = self.error.cause if isinstance(self.error, HandlerFailed) else self.error
+        return caused is raised
 
 
 @final
@@ -752,16 +761,26 @@ class Machine:
         )
         failed = self._failed_step
         if failed is not None and failed.has_caused(error):
+            step = f"its step `{function_of(failed.step.operation)}`"
+            if failed.has_raised(error):
+                traceback = failed.traceback or held.traceback
+                held = held._replace(cause=f"{step} has raised {shown}", traceback=traceback)
+            else:
+                handled = f"while it handled the {type(failed.error).__name__} of {step}"
+                held = held._replace(cause=f"{handled}, {held.cause}")
             held = held._replace(
-                cause=f"its step `{function_of(failed.step.operation)}` has raised {shown}",
                 way_out=_FIX_AND_RESUME,
-                traceback=failed.traceback or held.traceback,
                 position=failed.step.position,
                 step=failed.step.text,
                 key=failed.step.key,
             )
         elif uncaught.retry_position:
             held = held._replace(cause=f"its retry has ended with {shown}", way_out=_FIX_AND_RESUME)
+        for fiber in outwards(uncaught.fiber):
+            note_retries_ahead(fiber, error)
+        mismatch = noted_mismatch(error)
+        if mismatch and not uncaught.retry_position:
+            held = held._replace(way_out=f"{mismatch}; {held.way_out}")
         *_, outermost = outwards(uncaught.fiber)
         if outermost.is_fork:
             return held._replace(way_out=held.way_out + FORK_BOUNDARY)

@@ -21,9 +21,10 @@ import threading
 from collections.abc import Callable
 from concurrent.futures import Future
 from contextlib import suppress
+from dataclasses import dataclass
 from queue import Empty, SimpleQueue
 from types import CodeType
-from typing import Final, NamedTuple, TypeAlias
+from typing import Final, TypeAlias
 
 from typing_extensions import override
 
@@ -56,7 +57,8 @@ class RunEnded(BaseException):
     """Unwinds a function that is still suspended when its run ends."""
 
 
-class _Interposed(NamedTuple):
+@dataclass(frozen=True, slots=True)
+class _Interposed:
     """A turn in which a thread runs something else than its job."""
 
     function: Job
