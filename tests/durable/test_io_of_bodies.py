@@ -21,7 +21,6 @@ from unittest.mock import Mock
 from zoneinfo import ZoneInfo
 
 import httpx
-import psycopg
 import pytest
 import sqlalchemy
 from every_engine import ENGINES
@@ -34,8 +33,6 @@ from effactor.streams import stream_of
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
-
-psycopg2: Any = importlib.import_module("psycopg2")
 
 CLOSED_PORT: Final = 1
 
@@ -176,14 +173,22 @@ async def test_a_line_that_connects_is_logged_once(
 
 
 @pytest.mark.process
+@pytest.mark.parametrize("name", ["psycopg", "psycopg2"])
+async def test_a_driver_that_connects_in_c_is_logged(
+    engine: Engine, caplog: pytest.LogCaptureFixture, name: str
+) -> None:
+    driver = importlib.import_module(name)  # `make test` does not install it
+    (error,) = await logged(engine, in_body, caplog, lambda: connect_in_c(driver))
+    assert "in_body opens a connection" in str(error)
+
+
+@pytest.mark.process
 @pytest.mark.parametrize(
     ("main", "action", "words"),
     [
         (in_body, start_process, "in_body starts a process"),
         (in_body, spawn, "in_body starts a process"),
         (in_body, start_worker, "in_body starts a process"),
-        (in_body, lambda: connect_in_c(psycopg), "in_body opens a connection"),
-        (in_body, lambda: connect_in_c(psycopg2), "in_body opens a connection"),
         (in_body, post, "in_body uses a connection"),
         (in_body, open_database, "in_body opens a connection"),
         (in_map, connect, "<lambda> opens a connection"),
