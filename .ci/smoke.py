@@ -14,6 +14,9 @@ import effactor_interpreters
 from effactor import Actor, ActorSystem
 from effactor.interpreters import Simulation, explore
 
+# The public modules that need an extra, each with the package that it lacks.
+NEED_EXTRAS = {("effactor.testing", "hypothesis"), ("effactor.sqlalchemy", "sqlalchemy")}
+
 
 class Counter(Actor[int]):
     def on_receive(self, message: int) -> int:
@@ -41,7 +44,7 @@ def import_all() -> None:
         try:
             module = importlib.import_module(found.name)
         except ModuleNotFoundError as error:
-            if (found.name, error.name) != ("effactor.testing", "hypothesis"):
+            if (found.name, error.name) not in NEED_EXTRAS:
                 raise
             continue
         for name in getattr(module, "__all__", ()):
