@@ -37,7 +37,7 @@ async def fails(sim: Simulation) -> None:
 
 
 def import_all() -> None:
-    """Import each public module, and each of its public names. Only one module needs an extra."""
+    """Import each public module, and each of its public names."""
     for found in pkgutil.walk_packages(effactor.__path__, "effactor."):
         if "._" in found.name:
             continue
