@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
+import threading
 from collections.abc import Callable, Generator
 from contextlib import closing, contextmanager, nullcontext
 from dataclasses import dataclass, field
 from importlib import import_module
-from threading import Lock
 from typing import Any, Final
 
 psycopg2: Any = import_module("psycopg2")
@@ -32,7 +32,8 @@ class Bank:
     is_fixed: bool
     served: list[int] = field(default_factory=list[int])
     requests: int = 0
-    lock: Lock = field(default_factory=Lock)
+    # frontrun replaces `threading.Lock` during its search, so it is looked up late.
+    lock: threading.Lock = field(default_factory=lambda: threading.Lock())  # noqa: PLW0108
 
     @contextmanager
     def transaction(self) -> Generator[Any]:

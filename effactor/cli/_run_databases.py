@@ -30,7 +30,7 @@ _TOOLS_OF_TEMPORAL: Final = (
 
 
 class StoredRuns(NamedTuple):
-    """A `Durable` that is not entered, so that it performs no runs; and its internal parts."""
+    """A `Durable` that is not entered, so that it takes no runs; and its internal parts."""
 
     durable: Durable
     engine: SqlEngine

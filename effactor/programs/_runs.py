@@ -78,7 +78,7 @@ def free_run(call: Program[A | Again, E, F], *, id: str | None = None) -> Progra
 def free_run(call: Program[Any, Any, Any], *, id: str | None = None) -> Program[Any, Any, Any]:  # noqa: A002
     """Run a program as a child run, and wait for its end.
 
-    In a durable run, the child has a journal and a status of its own, and any replica may perform
+    In a durable run, the child has a journal and a status of its own, and any replica may run
     it. Its effects go to the `handlers` of `Durable`, and not to a `handle` of its parent. All
     other interpreters run it in place.
 

@@ -56,7 +56,7 @@ class CheckpointId(NamedTuple):
 
 
 class CheckpointRecords(Protocol):
-    """The stored checkpoints of a step, while it is performed once.
+    """The stored checkpoints of a step, during one attempt.
 
     The methods wait while the store fails. They raise `CancelledError` if the step must not
     continue, so that its code does not catch that.

@@ -434,7 +434,7 @@ async def test_the_program_gets_the_decoded_value_in_the_first_run_too() -> None
         (free_spawn(Echo), NoInterpreter, r"virtual\(Class, id\)"),
         (stream_of({1}).to_list(), NoInterpreter, "make a stream from a list"),
         (stream_of(iter([1])).to_list(), NoInterpreter, "make a stream from a list"),
-        (free_watch(BOOK), NoInterpreter, "durable run cannot perform watch"),
+        (free_watch(BOOK), NoInterpreter, "durable run does not support watch"),
         (free_ask_stream(BOOK, Read()), NoInterpreter, r"free_ask\(Class, message\)"),
     ],
 )

@@ -112,9 +112,9 @@ def test_effects_and_operations_are_answered_by_functions() -> None:
 def test_what_nobody_answers_says_what_to_do() -> None:
     with pytest.raises(UnhandledEffect, match="handle"):
         run_free(perform(Draw()))  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
-    with pytest.raises(NoInterpreter, match=r"cannot perform now: use .*run_free"):
+    with pytest.raises(NoInterpreter, match=r"does not support now: use .*run_free"):
         run_free(free_now())
-    with pytest.raises(NoInterpreter, match=r"cannot perform ask /a 'm'"):
+    with pytest.raises(NoInterpreter, match=r"does not support ask /a 'm'"):
         run_free(free_ask(ActorRef.at("/a"), "m"))
     with pytest.raises(TypeError, match="maps classes of effects to functions, got the key 'x'"):
         run_free(pure(1), {"x": len})  # type: ignore[dict-item]  # pyright: ignore[reportArgumentType, reportCallIssue]

@@ -100,7 +100,7 @@ async def test_a_run_is_cancelled_once_although_it_has_continued_since_the_confi
 ) -> None:
     await durable.start(approval(), id="a")
     page = await web.get("cancel?id=a")
-    assert "its finalizers run" in text_of(page)
+    assert "its cleanup runs" in text_of(page)
     await durable.signal("a", "approved")
     assert (await post(web, "cancel?id=a", hidden_fields(page))).status_code == 303
     async with mounted(durable) as other:
@@ -117,7 +117,7 @@ async def test_a_run_that_the_code_does_not_fit_is_terminated(where: str) -> Non
             with pytest.raises(RunStuck):
                 await durable.result("a")
             page = await web.get("terminate?id=a")
-            assert "without its finalizers" in text_of(page)
+            assert "without its cleanup" in text_of(page)
             await post(web, "terminate?id=a", hidden_fields(page))
             assert (await durable.status("a")).state == "cancelled"
 

@@ -160,7 +160,7 @@ async def test_actors_are_read_from_their_own_store(sample: str, tmp_path: Path)
 
 async def test_each_view_warns_if_no_replica_lives(web: httpx.AsyncClient) -> None:
     for path in VIEWS:
-        assert "No process performs these runs" in await read(web, path)
+        assert "No worker is running" in await read(web, path)
 
 
 async def test_a_living_replica_is_listed(durable: Durable, where: str) -> None:
@@ -190,7 +190,7 @@ async def test_the_killed_owner_of_a_file_is_dead_although_its_row_stays(killed:
     async with viewing(killed) as web:
         text = await read(web, "replicas")
     assert "dead killed" in text
-    assert "No process performs these runs" in text
+    assert "No worker is running" in text
 
 
 @pytest.fixture

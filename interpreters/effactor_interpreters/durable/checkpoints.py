@@ -1,4 +1,4 @@
-"""`StepCheckpoints`: the stored checkpoints of a step, while it is performed once.
+"""`StepCheckpoints`: the stored checkpoints of a step, during one attempt.
 
 A step and each message in it list their checkpoints once, and then read only those that exist. So a
 new checkpoint is one statement, as a step is.

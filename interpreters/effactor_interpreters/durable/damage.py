@@ -44,7 +44,7 @@ EARLIEST_TIME: Final = -60_000_000_000.0  # seconds since 1970, near the earlies
 
 _MAX_WAITS: Final = 100  # more than a run ever stores
 _DAMAGED_TEXT: Final = "<damaged>"
-_STAND_INS: Final[dict[object, object]] = {int: 0, float: 0.0, bool: False, State: "stuck"}
+_PLACEHOLDERS: Final[dict[object, object]] = {int: 0, float: 0.0, bool: False, State: "stuck"}
 
 
 def is_time(value: Any) -> bool:
@@ -69,22 +69,22 @@ def damaged_fields(record: NamedTuple) -> list[str]:
 
 
 def readable(record: R) -> R:
-    """Return a record with a stand-in for each damaged field. An unknown state is "stuck"."""
+    """Return a record with a placeholder for each damaged field. An unknown state is "stuck"."""
     damaged = damaged_fields(record)
     if not damaged:
         return record
     hints = _hints_of(class_of(record))
-    stand_ins = {name: _stand_in(getattr(record, name), hints[name]) for name in damaged}
-    return record._replace(**stand_ins)
+    placeholders = {name: _placeholder(getattr(record, name), hints[name]) for name in damaged}
+    return record._replace(**placeholders)
 
 
-def _stand_in(value: Any, hint: Any) -> object:
+def _placeholder(value: Any, hint: Any) -> object:
     options = get_args(hint)
     if float in (hint, *options) and class_of(value) in {float, int} and value > LATEST_TIME:
         return LATEST_TIME  # a timer may really be due so late
     if NoneType in options:
         return None
-    return _STAND_INS.get(hint, _DAMAGED_TEXT)
+    return _PLACEHOLDERS.get(hint, _DAMAGED_TEXT)
 
 
 # ---------------------------------------------------------------- columns with JSON

@@ -53,7 +53,7 @@ class Difference(NamedTuple):
         """Say it in a sentence, with the way out."""
         way_out = f"{_AFTER_A_CHANGE}; {_WITHOUT_A_CHANGE}"
         if suspect is not None:
-            way_out = f"{suspect.describe()}; if the cause is a deployment, {_AFTER_A_CHANGE}"
+            way_out = f"{suspect.describe()}; if the cause is a deploy, {_AFTER_A_CHANGE}"
         return f"{place} its journal has {self.stored}, but this code {self.found}; {way_out}"
 
 

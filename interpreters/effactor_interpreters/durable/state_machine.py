@@ -109,7 +109,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.fibers.own_interpreters import Request
 
 DAMAGED: Final = "its journal is damaged; restore the file, or terminate the run"
-TERMINATED: Final = "it was terminated, without its finalizers"
+TERMINATED: Final = "it was terminated, without its cleanup"
 _TABLE: Final = requesting_table({**RUN_PROGRAMS, ReportProgress: None})
 _SIGNS_OF_DAMAGE: Final = (ValueError, TypeError, LookupError, AttributeError, RecursionError)
 # A replay pauses after this many events or bytes, which take about 10 ms.

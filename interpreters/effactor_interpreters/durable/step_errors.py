@@ -20,5 +20,5 @@ class OutcomeUnstorable(StepStuck):
         """Make the error for *what*, such as "the step `call charge(5)`"."""
         return cls(
             f"{what} has had its effect, but its outcome cannot be stored: {refusal.reason}; the "
-            "next process performs the step again, with the same key"
+            "next process runs the step again, with the same key"
         )

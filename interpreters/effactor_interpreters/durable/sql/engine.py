@@ -147,7 +147,7 @@ class SqlEngine:
         self._actors = actors
         self._is_suspended = False
         if not await self._join():
-            text = "another process performs the runs of %s; this one takes over when it ends"
+            text = "another process is the worker of %s; this process takes over when it ends"
             LOG.info(text, self.database.path)
         self._serving = self._spawn(self._serve())
         self._world.record_owner(self._serving, self._environment.system)
@@ -189,7 +189,7 @@ class SqlEngine:
                         return
                 except StoreFailed as error:
                     if not has_failed:
-                        LOG.error("this process performs no runs, and tries to join: %s", error)
+                        LOG.error("this process takes no runs, and tries to join: %s", error)
                     has_failed = True
                     await asyncio.sleep(RETRY_PAUSE)
                 else:

@@ -50,7 +50,7 @@ class Mark(NamedTuple):
         """What it means, for readers."""
         if self.kind == "takeover":
             return "its last owner has crashed, or has lost its lease"
-        return "no outcome was stored, so it is performed again with the same key"
+        return "no outcome was stored, so it runs again with the same key"
 
 
 def store(ownership: Ownership, marks: Sequence[Mark]) -> Transaction[None]:

@@ -213,7 +213,7 @@ class Claim(NamedTuple):
     difference: str = ""
     progress: str | None = None
     was_refused: bool = False  # whether its row still says that other code has not fitted it
-    damage: str = ""  # why it is stuck if its row is damaged; the fields are then stand-ins
+    damage: str = ""  # why it is stuck if its row is damaged; the fields are placeholders
 
     @property
     def is_takeover(self) -> bool:

@@ -194,7 +194,7 @@ class StepActivity:
                 LOG.error("the step %s tries again each second: %s", quoted(key), error)
             raise not_now("the store of this worker fails; see its log") from None
         except Exception:
-            LOG.exception("this worker could not perform the step %s", quoted(key))
+            LOG.exception("this worker could not run the step %s", quoted(key))
             raise ApplicationError("see the log of this worker", non_retryable=True) from None
         if outcome.error is None:
             return _Performed("outcome", outcome.body)

@@ -650,10 +650,9 @@ class MemorySocket(socket.socket):
             raise escape("socket.send with MSG_OOB")
         refuse_in_body(USES_CONNECTION)
         self._block_thread("send", EVENT_WRITE)
-        if (
-            self.process is not None
-            and self.process is not self._network.participants.current_process()
-        ):
+        owner = self.process
+        if owner is not None and owner is not self._network.participants.current_process():
+            # A client is shared with another process, so the kill of its maker must not close it.
             self.process = None
         # No view in a variable: a traceback would keep it, and lock the caller's buffer.
         peer = self._peer()

@@ -506,7 +506,7 @@ class Execution:
             if number == 0 and is_upgraded:
                 yield "the next process had the code of upgrade="
                 if isinstance(self.error, RunStuck):
-                    yield "a run that has come this far at the deployment would be stuck"
+                    yield "a run that has come this far at the deploy would be stuck"
         # Nothing had happened then, so it is like the first run.
         is_at_start = len(self.crashes) == 1 and self.trial.crash == RunMoment(1, BEFORE)
         if is_at_start and not is_upgraded:

@@ -128,6 +128,8 @@ def crash_sweep(
     `hash()`. It does not notice steps that depend on the order of a set.
 
     The `finally` blocks of a dead process run after the check, so reset fakes with *setup*.
+    Their errors mean nothing, so during a sweep Python reports no unraisable exception, not even
+    that of your own `__del__`.
 
     It is a search, and no proof. A verdict that passes names what it has never reached. In a test,
     write `verdict = crash_sweep(...)` and `assert verdict.ok, str(verdict)`.
