@@ -246,7 +246,7 @@ def test_a_blocking_statement_on_the_loop_gets_the_lock_of_an_implicit_commit(
     assert any("waits for the lock" in line for run in runs for line in told(run))
 
 
-@pytest.mark.parametrize("how", ["blocking call", "lock", "neither"])
+@pytest.mark.parametrize("how", ["blocking call", "late rollback", "lock", "neither"])
 def test_the_verdict_says_if_two_requests_never_interleaved(
     url: str, psycopg: Any, how: str
 ) -> None:
@@ -254,6 +254,11 @@ def test_the_verdict_says_if_two_requests_never_interleaved(
         if how == "blocking call":
             with psycopg.connect(url) as blocking:
                 blocking.execute("SELECT n FROM counter")
+            return
+        if how == "late rollback":  # as by the dependency of FastAPI that closes the session
+            with closing(psycopg.connect(url)) as blocking:
+                blocking.execute("SELECT n FROM counter")
+                await asyncio.to_thread(blocking.rollback)
             return
         async with lock, await psycopg.AsyncConnection.connect(url) as connection:
             await connection.execute("SELECT n FROM counter")

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import io
+import select
 import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
@@ -72,6 +73,25 @@ def test_a_statement_that_waits_for_a_lock_is_cancelled(url: str, psycopg2: Any)
         return waiting.exception()
 
     assert isinstance(value_of(scenario, url), psycopg2.extensions.QueryCanceledError)
+
+
+def test_select_and_poll_receive_a_notification(url: str, psycopg2: Any) -> None:
+    def notify() -> None:
+        time.sleep(60)
+        with closing(psycopg2.connect(url)) as connection, connection:
+            rows(connection, "NOTIFY jobs, 'new'")
+
+    def scenario() -> list[str]:
+        listener = psycopg2.connect(url)
+        listener.autocommit = True
+        rows(listener, "LISTEN jobs")
+        ThreadPoolExecutor().submit(notify)
+        assert select.select([listener], [], [], 30)[0] == []
+        assert select.select([listener], [], [], 60)[0] == [listener]
+        listener.poll()
+        return [each.payload for each in listener.notifies]
+
+    assert value_of(scenario, url) == ["new"]
 
 
 def test_threads_take_turns_in_a_connection_that_they_share(url: str, psycopg2: Any) -> None:

@@ -209,6 +209,20 @@ def test_a_key_expires_on_virtual_time_however_long_the_run_takes(url: str) -> N
     run_once(scenario, url)
 
 
+def test_a_lock_expires_at_its_very_millisecond_although_the_next_command_is_slow(url: str) -> None:
+    async def scenario() -> None:
+        async with client_of(Redis, url) as client:
+            await client.set("lock", 1, px=30_000)
+            with outside_simulation():
+                time.sleep(0.3)  # noqa: ASYNC251 - the real time that must not count
+            await asyncio.sleep(29.75)
+            assert await client.exists("lock")
+            await asyncio.sleep(0.25)
+            assert not await client.exists("lock")
+
+    assert simulate(scenario, servers=[url], jitter=0).error is None
+
+
 def test_an_absolute_expiry_is_on_the_virtual_clock(url: str) -> None:
     async def scenario() -> None:
         async with client_of(Redis, url) as client:

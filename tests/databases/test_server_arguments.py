@@ -5,12 +5,14 @@ from __future__ import annotations
 import asyncio
 import time
 from datetime import UTC, datetime
+from itertools import count
 from typing import Any
 
 import pytest
 from redis_servers import free_port
 
 from effactor import free_now
+from effactor.errors import NonDeterminism
 from effactor.interpreters import Simulation, explore, replay, simulate
 from effactor_interpreters.simulation.choices.servers import real_servers
 from effactor_interpreters.simulation.servers.redis_messages import RedisCommand
@@ -157,6 +159,42 @@ def test_each_run_begins_at_the_real_time_after_its_reset_and_a_token_replays() 
     assert isinstance(first.error, ValueError)
     assert str(first.error) != str(second.error)
     assert first.digest == second.digest
+
+
+@pytest.mark.parametrize("differs", ["events", "end"])
+def test_with_reset_a_test_that_does_something_else_each_time_is_noticed(differs: str) -> None:
+    runs = count()
+
+    async def scenario() -> None:
+        if next(runs) < 2:
+            return
+        assert differs != "end"
+        await asyncio.sleep(1)
+
+    failure = explore(scenario, reset=nothing).failure
+    assert failure is not None
+    assert isinstance(failure.error, NonDeterminism)
+    assert "the real time" in failure.error.likely
+    assert "pass reset=" not in failure.error.likely
+
+
+def test_a_token_replays_later_although_sleeps_depend_on_the_time_of_day(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    async def scenario() -> None:
+        async def at_the_next_hour(name: str) -> None:
+            await asyncio.sleep(3601 - int(time.time()) % 3600)
+            order.append(name)
+
+        order: list[str] = []
+        await asyncio.gather(at_the_next_hour("a"), at_the_next_hour("b"))
+        assert order == ["a", "b"]
+
+    failure = explore(scenario, reset=nothing).failure
+    assert failure is not None
+    later = time.time_ns() + 5_000 * 10**9
+    monkeypatch.setattr(time, "time_ns", lambda: later)
+    assert isinstance(replay(scenario, failure.token, reset=nothing).error, AssertionError)
 
 
 def test_an_error_of_reset_is_raised_and_is_no_finding() -> None:

@@ -3,14 +3,18 @@
 from __future__ import annotations
 
 import asyncio
+import sqlite3
 import threading
 import time
+from contextlib import closing
+from functools import partial
 from typing import TYPE_CHECKING
 
 import pytest
 
-from effactor.errors import Deadlock
+from effactor.errors import Deadlock, EscapedEffect
 from effactor.interpreters import Simulation, explore, replay, simulate
+from effactor_interpreters.simulation.sandbox.threads import handover
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -47,7 +51,7 @@ def test_a_thread_has_its_identity_and_is_joined_on_virtual_time() -> None:
     seen: list[object] = []
 
     def work() -> None:
-        seen.extend([threading.current_thread(), threading.get_ident()])
+        seen.extend([threading.current_thread(), threading.get_ident(), threading.get_native_id()])
         time.sleep(60)
 
     def scenario() -> float:
@@ -58,7 +62,7 @@ def test_a_thread_has_its_identity_and_is_joined_on_virtual_time() -> None:
             thread.start()
         thread.join()
         assert not thread.is_alive()
-        assert seen == [thread, thread.ident]
+        assert seen == [thread, thread.ident, thread.native_id]
         return time.monotonic()
 
     assert simulate(scenario).value == 60
@@ -129,3 +133,31 @@ def test_a_plain_test_that_waits_for_ever_is_a_deadlock_with_its_line() -> None:
     error = simulate(lambda: started(threading.Event().wait)[0].join()).error  # noqa: PLW0108 - it starts
     assert isinstance(error, Deadlock)
     assert "the test waits for Thread.join at test_started_threads.py:" in str(error)
+
+
+@pytest.mark.parametrize("is_alone", [True, False])
+def test_a_plain_test_may_compute_for_long_unless_it_keeps_a_thread_waiting(
+    monkeypatch: pytest.MonkeyPatch, *, is_alone: bool
+) -> None:
+    monkeypatch.setattr(handover, "THREAD_TIMEOUT", 0)
+    monkeypatch.setattr(handover, "LOOK", 0.01)
+    monkeypatch.setattr(handover, "_blocked_at", set[object]())
+    compute = partial(time.sleep, 0.1)  # the real one
+
+    def scenario() -> None:
+        if not is_alone:
+            started(print)
+        compute()
+
+    assert isinstance(simulate(scenario).error, type(None) if is_alone else EscapedEffect)
+
+
+def test_a_plain_test_is_told_how_to_use_a_connection_of_the_main_thread() -> None:
+    def with_sim(sim: Simulation) -> None:
+        connection.execute("SELECT 2")
+
+    with closing(sqlite3.connect(":memory:")) as connection:
+        error = simulate(lambda: connection.execute("SELECT 2")).error
+        assert error is not None
+        assert "give the test the argument `sim`" in error.__notes__[0]
+        assert simulate(with_sim).ok

@@ -213,6 +213,17 @@ def redirected(connections: OpenConnections, parameters: dict[str, Any]) -> dict
     return connections.state(_Relays).redirected(parameters)
 
 
+def simulated_fd(connections: OpenConnections, fd: int) -> int:
+    """Return the file descriptor that becomes readable when something arrives for libpq's."""
+    return connections.state(_Relays).of(fd).simulated.fileno()
+
+
+def take_arrived(connections: OpenConnections, fd: int) -> bool:
+    """Give libpq what has arrived, without a wait; tell whether it has something to read."""
+    relay = connections.state(_Relays).of(fd)
+    return relay.has_unread() or relay.pull()
+
+
 def from_outside() -> Exception:
     """Make the error for a connection that has no relay."""
     advice = "make it or its pool inside of the test, or share an engine of SQLAlchemy instead"

@@ -7,6 +7,7 @@ Invariants:
 
 * A connection from outside of the run is refused before it sends anything.
 * No thread enters a connection in which another one is suspended: it would block in C.
+* `fileno` and `poll` show the simulated network, so a `select` for a notification is a wait in it.
 * The callback is set only during a run that has connected, because psycopg2 cannot `COPY` with one.
 """
 
@@ -23,6 +24,7 @@ from weakref import WeakSet
 
 from effactor_interpreters.simulation.drivers import libpq
 from effactor_interpreters.simulation.drivers.pools import PerRun
+from effactor_interpreters.simulation.internals.current import moved_to
 from effactor_interpreters.simulation.sandbox.escapes import escape
 from effactor_interpreters.simulation.sandbox.threads.calls import ThreadWait
 from effactor_interpreters.simulation.sandbox.threads.scheduler import current_threads
@@ -41,6 +43,16 @@ _SENDING_OF_CONNECTION: Final = (
 )
 _SENDING_OF_CURSOR: Final = ("callproc", "execute", "executemany")
 _SENDING_OF_NAMED_CURSOR: Final = ("close", "fetchall", "fetchmany", "fetchone", "scroll")
+
+
+def _real_fd(connection: Foreign) -> int:
+    with moved_to(None):
+        return int(connection.fileno())
+
+
+def _real_poll(connection: Foreign) -> int:
+    with moved_to(None):
+        return int(connection.poll())
 
 
 class _Psycopg2Connections:
@@ -70,15 +82,15 @@ class _Psycopg2Connections:
             self.made.add(connection)
         self.busy.add(connection)
         try:
-            fd = None if is_new else connection.fileno()
+            fd = None if is_new else _real_fd(connection)
             libpq.wait(self._psycopg2, self._connections, self._polls(connection), fd)
         finally:
             self.busy.discard(connection)
 
     def _polls(self, connection: Foreign) -> Generator[tuple[int, int], int | None]:
         """Yield what a connection waits for, as psycopg 3 does. Both use the same numbers."""
-        while (wanted := connection.poll()) != self._extensions.POLL_OK:
-            yield connection.fileno(), wanted
+        while (wanted := _real_poll(connection)) != self._extensions.POLL_OK:
+            yield _real_fd(connection), wanted
 
     def wait_until_free(self, connection: Foreign) -> None:
         """Let others run while one of them uses a connection."""
@@ -129,7 +141,19 @@ def _of_cursor(
 
 
 def _cancel(connections: OpenConnections, connection: Foreign) -> None:
-    libpq.cancel(connections, connection.fileno(), connection.get_backend_pid())
+    libpq.cancel(connections, _real_fd(connection), connection.get_backend_pid())
+
+
+def _fileno(connections: OpenConnections, connection: Foreign) -> int:
+    return libpq.simulated_fd(connections, _real_fd(connection))
+
+
+def _poll(connections: OpenConnections, connection: Foreign) -> int:
+    """Read the notifications that have arrived."""
+    _enter(connections, connection)
+    while libpq.take_arrived(connections, _real_fd(connection)):
+        _real_poll(connection)
+    return _real_poll(connection)
 
 
 def _refuse(what: str, /, *_args: object, **_kwargs: object) -> NoReturn:
@@ -158,6 +182,8 @@ def install(patches: Patches, psycopg2: Foreign) -> None:
     put(psycopg2, "_connect", connect)
     put(extensions.connection, "close", close)
     put(extensions.connection, "cancel", _cancel)
+    put(extensions.connection, "fileno", _fileno)
+    put(extensions.connection, "poll", _poll)
     put(extensions.connection, "lobject", partial(_refuse, "lobject"))
     for name in _SENDING_OF_CONNECTION:
         real = getattr(extensions.connection, name)

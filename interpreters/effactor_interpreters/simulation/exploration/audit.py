@@ -19,6 +19,7 @@ from effactor.errors import NonDeterminism
 from effactor.programs._names import shown
 from effactor.traces._record import TraceRecord, sentence
 from effactor_interpreters.simulation.scenario.run import Run, repeatable_end, repeatable_trace
+from effactor_interpreters.simulation.servers.connections import OR_WARM_UP
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -54,8 +55,7 @@ CHANCE: Final = (
 ADDRESS: Final = "a memory address, such as the result of id() or a default repr"
 KEPT: Final = (
     "state that remained from the first run in a global variable, a class attribute, a default "
-    "argument or a cache; create all state in the test function, or pass reset=, with which the "
-    "first run only warms up"
+    f"argument or a cache; create all state in the test function{OR_WARM_UP}"
 )
 
 _MINUTE: Final = 60

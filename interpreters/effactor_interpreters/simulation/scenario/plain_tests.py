@@ -8,11 +8,13 @@ Invariant: a test and its fixtures share one thread and one context, as they do 
 
 from __future__ import annotations
 
+import re
 from contextvars import copy_context
 from dataclasses import dataclass
 from functools import partial
-from typing import TYPE_CHECKING, Generic, TypeVar, cast
+from typing import TYPE_CHECKING, Final, Generic, TypeVar, cast
 
+from effactor._quoting import text_of
 from effactor_interpreters.simulation.sandbox.threads.calls import SimulatedPool
 
 if TYPE_CHECKING:
@@ -21,6 +23,17 @@ if TYPE_CHECKING:
     from effactor_interpreters.simulation.stepping.simulated_world import SimulatedWorld
 
 T = TypeVar("T")
+
+_WRONG_THREAD: Final = re.compile(
+    "objects created in a thread|only works in main thread|no current event loop in thread"
+)
+"""The errors of `sqlite3`, `signal` and `asyncio` for it. They have no class of their own."""
+
+_OWN_THREAD: Final = (
+    "A plain `def` test runs in a thread of its own. Create what belongs to one thread inside of "
+    "the test; or give the test the argument `sim`, which keeps it in the main thread; or make it "
+    "`async def`."
+)
 
 
 @dataclass(slots=True)
@@ -51,6 +64,8 @@ class PlainTestThread:
         self._world.stepper.run(partial(self._world.threads.begin_test, self._pool, job))
         if self._pool.calls:
             self._pump(lambda: not self._pool.calls)
+        if isinstance(outcome.error, Exception) and _WRONG_THREAD.search(text_of(outcome.error)):
+            outcome.error.add_note(_OWN_THREAD)
         if outcome.error is not None:
             raise outcome.error
         return cast("T", outcome.value)  # it has returned

@@ -24,8 +24,12 @@ _WITHOUT_RESET: Final = (
 )
 _INCOMPLETE_RESET: Final = (
     "what reset leaves in the database, such as the counters of ids (TRUNCATE ... RESTART "
-    "IDENTITY resets them); or the real time, at which each run begins; or "
+    "IDENTITY resets them); or "
 )
+_REAL_TIME: Final = "the real time, at which each run begins; or "
+
+OR_WARM_UP: Final = ", or pass reset=, with which the first run only warms up"
+"""Ends the advice about state that remains."""
 
 
 class DriverState(Protocol):
@@ -140,7 +144,10 @@ class OpenConnections:
             return _WITHOUT_RESET
         if self._uncontrolled:
             return f"what the database decides by itself: {', '.join(self._uncontrolled)}"
-        return _INCOMPLETE_RESET + usual if self.has_lasting_data else usual
+        if not self._has_reset:
+            return usual
+        others = _REAL_TIME + usual.removesuffix(OR_WARM_UP)
+        return _INCOMPLETE_RESET + others if self.has_lasting_data else others
 
     def end(self) -> None:
         """Close all, after the tasks of the run have ended."""

@@ -24,6 +24,9 @@ NEVER_INTERLEAVED: Final = (
     "blocking call in an async def; two workers may still race"
 )
 
+_CLEAN_UP: Final = frozenset(("ROLLBACK", "(CLOSE THE CONNECTION)"))
+"""These read and change nothing. A framework sends them after the view, and outside of its lock."""
+
 
 class Interleaving(IntEnum):
     """What a run has shown; of several runs, the largest counts."""
@@ -44,7 +47,11 @@ def interleaving_of(entries: Iterable[RecordEntry], names: Mapping[str, str]) ->
         names: By path. A task of a library has the name of the task that has called it.
     """
     requests = [each.subject for each in entries if isinstance(each.subject, DatabaseRequest)]
-    senders = [names.get(each.sender, each.sender) for each in requests if each.role.is_essential]
+    senders = [
+        names.get(each.sender, each.sender)
+        for each in requests
+        if each.role.is_essential and each.text.upper() not in _CLEAN_UP
+    ]
     # That the test prepares its data before the others, and checks it after them, is no overlap.
     turns = [sender for sender, _ in groupby(senders) if sender != SCENARIO]
     tasks = len(set(turns))

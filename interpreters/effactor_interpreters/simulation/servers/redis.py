@@ -16,6 +16,7 @@ from __future__ import annotations
 
 import os
 import re
+import time
 from collections import deque
 from contextlib import suppress
 from enum import Enum, auto
@@ -25,6 +26,7 @@ from typing import TYPE_CHECKING, ClassVar, Final
 from typing_extensions import override
 
 from effactor_interpreters.simulation.choices.servers import WITHOUT_TLS
+from effactor_interpreters.simulation.internals.current import moved_to
 from effactor_interpreters.simulation.sandbox.escapes import escape
 from effactor_interpreters.simulation.servers.links import (
     TLS_HANDSHAKE,
@@ -206,6 +208,8 @@ class RedisLink(ServerLink):
             self.watched += command.words[1:]
         elif name == "UNWATCH" or name in _TRANSACTION_ENDS:
             self.watched.clear()
+        if name not in _ROUTINE:
+            self._redis.sent_words += command.words[1:]
         self.write(on_real_time(command, self._redis.time_of_day).encode())
 
     def _send_blocking(self, command: RedisCommand, timeout_index: int) -> None:
@@ -284,12 +288,15 @@ class RedisServer(RealServer[RedisLink]):
 
     Attributes:
         time_of_day: The virtual time of the latest step, as `time.time_ns` shows it.
+        sent_words: The arguments of the commands of that step.
     """
 
     def __init__(self, connections: OpenConnections, url: ServerUrl, watcher: RedisWatcher) -> None:
         super().__init__(connections, url)
         self.watcher: RedisWatcher = watcher
         self.time_of_day: int = 0
+        self.sent_words: list[bytes] = []
+        self._sent_at = 0  # the real time before them
         self._expiries: dict[RedisWatcher, KeyExpiry] = {}
 
     def let_keys_expire(self, watcher: RedisWatcher) -> None:
@@ -305,9 +312,17 @@ class RedisServer(RealServer[RedisLink]):
             watched = [key for link in self.links for key in link.watched]
             for expiry in self._expiries.values():
                 expiry.advance_to(now, watched)
+            self.sent_words.clear()
+            self._sent_at = time.time_ns()
             send()
 
         super().step(acting, expire_and_send)
+        try:
+            with moved_to(None):
+                for expiry in self._expiries.values():
+                    expiry.notice(self.sent_words, self._sent_at)
+        except OSError as error:
+            raise self.connections.lose(self.url, error) from error
 
     @override
     def new_link(self, client: MemorySocket, address: object) -> RedisLink:

@@ -1,17 +1,18 @@
 """`KeyExpiry`: the keys of Redis expire on virtual time.
 
-The server keeps its real clock. Before a command, if virtual time has passed, one script shortens
-the time to live of each key. It remembers the virtual deadline of a key until a client gives that
-key another expiry.
+The server keeps its real clock. After a command, a script notes the virtual deadlines that it has
+given to its keys. Before a command, if virtual time has passed, another script sets the time to
+live of each key to what is left until its deadline.
 
 Invariants:
 
-* The real time that a run takes does not add up. A key loses only that between the command which
-  sets its expiry and the next script. So the same poll finds a lock expired in each run.
+* The real time that a run takes does not shorten the life of a key. So the same poll finds a lock
+  expired in each run.
 * A key that a client watches is touched only to expire it, because each change aborts a
   transaction.
 
-Not covered: the expiry of single fields of a hash, absolute times in a script, and `TIME`.
+Not covered: the expiry of single fields of a hash, absolute times in a script, and `TIME`; a key
+whose whole time to live passes in real time while virtual time stands still.
 """
 
 from __future__ import annotations
@@ -26,32 +27,66 @@ if TYPE_CHECKING:
 
 _MILLISECOND: Final = 1_000_000
 
-# Its arguments: the virtual times of its latest call and of this one, in milliseconds; what that
-# call has returned; and the watched keys. `at` is the expiry on the server's clock, and `deadline`
-# on the virtual one. TIME and PTTL round apart, so `at` may differ by 2.
-_ADVANCE: Final = b"""
-local before, now = tonumber(ARGV[1]), tonumber(ARGV[2])
-local known = ARGV[3] == '' and {} or cmsgpack.unpack(ARGV[3])
-local watched, found = {}, {}
-for index = 4, #ARGV do watched[ARGV[index]] = true end
-for _, key in ipairs(redis.call('KEYS', '*')) do
+_LONGEST_KEY: Final = 1024
+"""A longer word of a command is taken for a value. If it is a key, it is noticed a little later."""
+
+# `at` is the expiry of a key on the server's clock, and `deadline` on the virtual one, both in
+# milliseconds. ARGV[1] is what the latest script has returned, and ARGV[2] its virtual time.
+# Before Redis 7, `at` is a sum of two rounded numbers, and may differ by 2.
+_EXPIRY_OF: Final = b"""
+local known = ARGV[1] == '' and {} or cmsgpack.unpack(ARGV[1])
+local function expiry_of(key)
   local left = redis.call('PTTL', key)
-  if left >= 0 then
-    local time = redis.call('TIME')
-    local real = time[1] * 1000 + math.floor(time[2] / 1000)
-    local expiry = known[key]
-    if not expiry or math.abs(expiry.at - (real + left)) > 2 then
-      expiry = {at = real + left, deadline = before + left}
+  if left < 0 then return nil end
+  local time = redis.call('TIME')
+  local real = time[1] * 1000 + math.floor(time[2] / 1000)
+  local at = redis.pcall('PEXPIRETIME', key)
+  if type(at) ~= 'number' then at = real + left end
+  if known[key] and math.abs(known[key].at - at) <= 2 then return known[key], real end
+  return {at = at, deadline = ARGV[2] + at - real}, real
+end
+"""
+
+# ARGV[3] is the real time before the command. The time to live that it has set lies between what is
+# left now and what would have been left then, and the roundest number there is taken.
+_NOTICE: Final = (
+    _EXPIRY_OF
+    + b"""
+for _, key in ipairs(KEYS) do
+  local expiry, real = expiry_of(key)
+  if expiry and expiry ~= known[key] then
+    for _, unit in ipairs({1000, 100, 10, 5}) do
+      local round = math.ceil((expiry.at - real) / unit) * unit
+      if round <= expiry.at - ARGV[3] then
+        expiry.deadline = ARGV[2] + round
+        break
+      end
     end
-    if expiry.deadline <= now or not watched[key] then
-      expiry.at = real + expiry.deadline - now
-      redis.call('PEXPIREAT', key, string.format('%.0f', expiry.at))
-    end
-    found[key] = expiry
   end
+  known[key] = expiry
+end
+return cmsgpack.pack(known)
+"""
+)
+
+# ARGV[3] is the new virtual time, and KEYS are the watched keys.
+_ADVANCE: Final = (
+    _EXPIRY_OF
+    + b"""
+local now = tonumber(ARGV[3])
+local watched, found = {}, {}
+for _, key in ipairs(KEYS) do watched[key] = true end
+for _, key in ipairs(redis.call('KEYS', '*')) do
+  local expiry, real = expiry_of(key)
+  if expiry and (expiry.deadline <= now or not watched[key]) then
+    expiry.at = real + expiry.deadline - now
+    redis.call('PEXPIREAT', key, string.format('%.0f', expiry.at))
+  end
+  found[key] = expiry
 end
 return cmsgpack.pack(found)
 """
+)
 
 _ABSOLUTE: Final = {
     b"EXPIREAT": (b"PEXPIREAT", 1000),
@@ -77,11 +112,24 @@ class KeyExpiry:
         now = nanoseconds // _MILLISECOND
         if now == self._milliseconds and not self._has_spared_keys:
             return
-        times = b"%d" % self._milliseconds, b"%d" % now
-        reply = self._call(b"EVAL", _ADVANCE, b"0", *times, self._deadlines, *watched)
-        self._deadlines = reply.partition(b"\r\n")[2].removesuffix(b"\r\n")
+        self._run(_ADVANCE, watched, now)
         self._milliseconds = now
         self._has_spared_keys = bool(watched)
+
+    def notice(self, words: Sequence[bytes], sent_at: int) -> None:
+        """Learn the deadlines that commands have just set; any of their words may be a key.
+
+        Args:
+            sent_at: The real time before the commands, as `time.time_ns` shows it.
+        """
+        keys = [word for word in dict.fromkeys(words) if len(word) <= _LONGEST_KEY]
+        if keys:
+            self._run(_NOTICE, keys, sent_at // _MILLISECOND)
+
+    def _run(self, script: bytes, keys: Sequence[bytes], milliseconds: int) -> None:
+        arguments = self._deadlines, b"%d" % self._milliseconds, b"%d" % milliseconds
+        reply = self._call(b"EVAL", script, b"%d" % len(keys), *keys, *arguments)
+        self._deadlines = reply.partition(b"\r\n")[2].removesuffix(b"\r\n")
 
 
 def on_real_time(command: RedisCommand, time_of_day: int) -> RedisCommand:

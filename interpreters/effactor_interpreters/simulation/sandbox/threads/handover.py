@@ -7,7 +7,8 @@ Invariants:
 
 * At most one of the two threads runs, and the simulation belongs to that one.
 * A turn that does not end, because it waits in C or spins, is an error and no hang. The thread is
-  then lost: it continues outside of the simulation.
+  then lost: it continues outside of the simulation. Only a turn that keeps no other thread waiting
+  may take any time, as that of a plain test which hashes passwords or stops in a debugger.
 
 Rejected:
 
@@ -102,7 +103,7 @@ class LockstepThread:
         """The identity of the real thread."""
         return self._thread.ident
 
-    def give_turn(self, job: Job) -> None:
+    def give_turn(self, job: Job, may_take_long: Callable[[], bool] = lambda: False) -> None:
         """Begin *job*, or resume it, and wait until it returns or suspends.
 
         Raises:
@@ -113,7 +114,7 @@ class LockstepThread:
         with moved_to(self._thread.ident):
             try:
                 self._turns.put(job)
-                self._wait_for_end_of_turn()
+                self._wait_for_end_of_turn(may_take_long)
             except EscapedEffect:
                 raise
             except BaseException:
@@ -131,14 +132,14 @@ class LockstepThread:
         elif not self.is_lost:
             self.give_turn(_Interposed(function))
 
-    def _wait_for_end_of_turn(self) -> None:
+    def _wait_for_end_of_turn(self, may_take_long: Callable[[], bool]) -> None:
         seconds_left = THREAD_TIMEOUT
         while True:
             with suppress(Empty):
                 _get(self._ends_of_turns, timeout=LOOK)
                 return
-            if is_suspended():
-                continue  # An import may take longer.
+            if is_suspended() or may_take_long():  # The former during an import.
+                continue
             seconds_left -= LOOK
             frame = sys._current_frames()[self._thread.ident or 0]  # noqa: SLF001  # pyright: ignore[reportPrivateUsage]
             line = (frame.f_code, frame.f_lineno)

@@ -199,12 +199,11 @@ class SimulatedThreads:
     def _admit(self, call: ThreadCall) -> None:
         self._expect(call, "began", partial(self._begin, call), call.expectation)
 
-    def begin_test(self, pool: SimulatedPool, job: Job) -> ThreadCall:
+    def begin_test(self, pool: SimulatedPool, job: Job) -> None:
         """Run a plain test function until it waits. One that never does leaves no record."""
         call = self._add(short(SCENARIO), SCENARIO, pool, job, None)
         call.is_test = True
         self._begin(call)
-        return call
 
     def _add(
         self, name: str, path: str, pool: SimulatedPool, job: Job, future: Future[object] | None
@@ -291,7 +290,7 @@ class SimulatedThreads:
         self._participants.thread_caller = call.path
         self._participants.thread_system = call.process
         try:
-            thread.give_turn(partial(self._run_job, call))
+            thread.give_turn(partial(self._run_job, call), partial(self._is_test_alone, call))
         except EscapedEffect as error:
             # The loop's thread may be inside of the user's code, which could swallow the error.
             self._record.escaped = self._record.escaped or error
@@ -300,6 +299,9 @@ class SimulatedThreads:
             self.running = outer
             self._participants.thread_caller = None if outer is None else outer.path
             self._participants.thread_system = None if outer is None else outer.process
+
+    def _is_test_alone(self, call: ThreadCall) -> bool:
+        return call.is_test and len(self.calls) == 1
 
     def _run_job(self, call: ThreadCall) -> None:
         self.locks.own_threads.add(get_ident())
@@ -454,7 +456,7 @@ class SimulatedThreads:
         call = self.running
         if call is None or call.wait is not None or self._record.has_ended:
             return False
-        if call.is_test and len(self.calls) == 1:
+        if self._is_test_alone(call):
             return False
         self._optional_switches += 1
         if self._optional_switches > _OPTIONAL_SWITCHES:

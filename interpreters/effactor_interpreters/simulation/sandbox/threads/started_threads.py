@@ -66,6 +66,7 @@ def start(threads: SimulatedThreads, thread: AnyThread) -> None:
 def _run(threads: SimulatedThreads, thread: AnyThread, pool: SimulatedPool) -> None:
     real = _BY_IDENT[thread.ident]
     _BY_IDENT[thread.ident] = thread
+    thread._native_id = real.native_id
     try:
         thread.run()
     except (SystemExit, RunEnded):
