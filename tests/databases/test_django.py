@@ -47,6 +47,7 @@ urlpatterns = [path("pay", pay), path("pay-async", pay_async)]
 TESTS = """
 import asyncio
 from concurrent.futures import ThreadPoolExecutor
+from functools import cache
 
 import httpx
 import pytest
@@ -85,6 +86,19 @@ async def test_async(wallet):
 @pytest.mark.django_db
 def test_afterwards():
     assert not Wallet.objects.exists()
+
+@cache
+def site():
+    return Wallet.objects.count()
+
+@pytest.mark.explore(schedules=1)
+def test_a_cache_fills_once(transactional_db):
+    site()
+
+@pytest.mark.explore(schedules=1)
+@pytest.mark.django_db
+def test_rolled_back():
+    Wallet.objects.count()
 
 class InTransaction(TestCase):
     @pytest.mark.explore(schedules=2)
@@ -128,8 +142,9 @@ def test_views_fixtures_and_plain_tests_use_the_test_database(
         *("-p", "django", "--ds=settings", "-rA", "--asyncio-mode=strict"),
         f"-oeffactor_servers={postgres_server.url_of(f'test_{name}')}",
     )
-    result.assert_outcomes(passed=3, failed=2)
+    result.assert_outcomes(passed=4, failed=3)
     output = " ".join(result.stdout.str().split())
     assert "FAILED test_shop.py::test_spent_once[/pay-async]" in output
     assert "paid twice" in output
     assert "use TransactionTestCase" in output
+    assert "Django's transaction around a test" in output

@@ -10,6 +10,7 @@ from __future__ import annotations
 import asyncio
 import inspect
 import shutil
+import sys
 from contextlib import contextmanager, nullcontext
 from functools import partial
 from inspect import isasyncgenfunction, iscoroutinefunction
@@ -76,6 +77,18 @@ def set_up_shared(item: Internals) -> None:
         item._request.getfixturevalue("django_db_setup")
 
 
+def _is_flushed_by_django(item: Internals) -> bool:
+    """Tell whether Django empties the tables after each run of a test, as a `reset` would."""
+    testcases = sys.modules.get("django.test.testcases")
+    if testcases is not None and issubclass(item.cls or object, testcases.TransactionTestCase):
+        return True
+    return bool(item.get_closest_marker("django_db")) or "django_db_setup" in item.fixturenames
+
+
+def _reset_nothing() -> None:
+    """Let the first run warm up, and each run begin at the real time."""
+
+
 def shared_async_fixtures(item: Internals) -> list[str]:
     """List the async fixtures of a test that have a wider scope, and so a real event loop."""
     return [
@@ -99,7 +112,10 @@ def server_options_of(item: Internals) -> ServerOptions:
                 return mark.kwargs[name]
         return request.getfixturevalue(f"effactor_{name}")
 
-    options = ServerOptions(option("servers"), option("reset"))
+    reset = option("reset")
+    if reset is None and _is_flushed_by_django(item):
+        reset = _reset_nothing
+    options = ServerOptions(option("servers"), reset)
     allowed = {*created_before, "effactor_servers", "effactor_reset", "request"}
     for name in made_anew(item):
         if name in request._fixture_defs and name not in allowed:

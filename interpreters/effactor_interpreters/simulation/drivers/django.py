@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.simulation.servers.connections import OpenConnections
 
 _WITHOUT_TRANSACTION: Final = (
-    "the connections of a run cannot see its data; use TransactionTestCase, or "
+    "other connections cannot see its data; use TransactionTestCase, or "
     "pytest.mark.django_db(transaction=True)"
 )
 
@@ -41,6 +41,18 @@ def install(patches: Patches, db: Foreign) -> None:
         return sys.modules["asgiref.local"].Local(handler.thread_critical)
 
     PerRun(db.ConnectionHandler, "_connections", new_connections).install(patches)
+
+
+def install_transactions(patches: Patches, transaction: Foreign) -> None:
+    """Refuse the transaction in which a `TestCase`, and pytest-django by default, runs a test."""
+    real_enter = transaction.Atomic.__enter__
+
+    def enter(_connections: OpenConnections, atomic: Foreign) -> object:
+        if getattr(atomic, "_from_testcase", False):  # from Django 4.1 on
+            raise escape("Django's transaction around a test", _WITHOUT_TRANSACTION)
+        return real_enter(atomic)
+
+    patches.put_inside(current_connections, transaction.Atomic, "__enter__", enter)
 
 
 def install_guard(patches: Patches, module: Foreign) -> None:

@@ -30,6 +30,7 @@ _INSTALLERS: Final[dict[str, Callable[[Patches, ModuleType], None]]] = {
     "django.db": django.install,
     "django.db.backends.postgresql.base": django.install_postgres,
     "django.db.backends.sqlite3.base": django.install_sqlite,
+    "django.db.transaction": django.install_transactions,
     "django.utils.asyncio": django.install_guard,
     "psycopg": libpq.install,
     "psycopg2": psycopg2.install,
