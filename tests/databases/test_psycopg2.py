@@ -159,6 +159,15 @@ def test_the_commit_of_a_connection_from_before_is_refused_unsent(url: str, psyc
         assert rows(connection, "SELECT n FROM counter") != [(-1,)]
 
 
+def test_a_connection_of_an_earlier_run_is_refused_with_the_way_out(
+    url: str, psycopg2: Any
+) -> None:
+    connection = value_of(lambda: psycopg2.connect(url), url)
+    error = simulate(lambda: rows(connection, "SELECT 2"), servers=[url]).error
+    assert isinstance(error, EscapedEffect)
+    assert "inside of the test" in error.advice
+
+
 def test_copy_is_refused_in_a_run_and_works_in_reset(url: str, psycopg2: Any) -> None:
     def copy() -> None:
         with closing(psycopg2.connect(url)) as connection:

@@ -241,6 +241,11 @@ def test_in_postgres_double_quotes_hold_names(sql: str, shown: str) -> None:
     assert short_sql(sql, quotes_names=True) == shown
 
 
+def test_in_sqlite_the_place_tells_a_quoted_name_from_a_value() -> None:
+    sql = 'SELECT "user"."password" FROM "user" WHERE "user"."pin" IS DISTINCT FROM "hunter2"'
+    assert short_sql(sql) == "SELECT password FROM user WHERE pin IS DISTINCT FROM ..."
+
+
 def test_an_error_is_shown_without_the_value_that_it_quotes() -> None:
     assert short_error("SELECT $1", 'invalid input: "hunter2"') == "invalid input"
     assert short_error("SET password", 'syntax error near "hunter2"') == "syntax error near"

@@ -165,6 +165,7 @@ def install(patches: Patches, psycopg2: Foreign) -> None:
     extensions = psycopg2.extensions
     real_connect = psycopg2._connect
     real_close = extensions.connection.close
+    real_cursor = extensions.connection.cursor
     put = partial(patches.put_inside, current_connections)
 
     def connect(connections: OpenConnections, dsn: str, **options: object) -> object:
@@ -179,7 +180,15 @@ def install(patches: Patches, psycopg2: Foreign) -> None:
             connections.state(_Psycopg2Connections).wait_until_free(connection)
         real_close(connection)
 
+    def cursor(
+        connections: OpenConnections, connection: Foreign, *args: object, **kwargs: object
+    ) -> object:
+        if connection.closed:  # as that which an earlier run has left in a cache
+            _enter(connections, connection)
+        return real_cursor(connection, *args, **kwargs)
+
     put(psycopg2, "_connect", connect)
+    put(extensions.connection, "cursor", cursor)
     put(extensions.connection, "close", close)
     put(extensions.connection, "cancel", _cancel)
     put(extensions.connection, "fileno", _fileno)

@@ -35,7 +35,8 @@ _HIDDEN: Final = re.compile(
 )
 _SECRET: Final = re.compile(r"(?i)passw|secret|token|\bpin\b|pragma\s+\w*key")
 _NUMBER: Final = re.compile(r"(?<![\w$])\d[\w.]*")
-_IN_QUOTES: Final = re.compile(r'"[^"]*"')
+_BEFORE_NAME: Final = re.compile(r"(?i)(?:\.|\b(?:(?<!distinct )from|into|join|set|update) )\Z")
+_CONTEXT: Final = len("distinct from ")
 _PLAIN_NAME: Final = re.compile(r"[a-z_][a-z0-9_]*")
 _CAST: Final = re.compile(r"::\w+(?: WITH(?:OUT)? TIME ZONE| PRECISION)?(?:\([\d, ]*\))?")
 _LABEL: Final = re.compile(r"(\w+)\.(\w+) AS \1_\2\b")
@@ -73,7 +74,7 @@ def short_sql(sql: str, parameters: Sequence[object] = (), *, quotes_names: bool
 
     Args:
         quotes_names: Whether double quotes always hold a name, as in Postgres. SQLite takes "text"
-            for a value if no column has that name.
+            for a value if no column has that name, so there the place decides.
     """
     text = _without_values(sql, quotes_names=quotes_names)
     if not _SECRET.search(sql):
@@ -93,12 +94,15 @@ def _without_values(sql: str, *, quotes_names: bool) -> str:
         name = found["name"]
         if name is None:
             return " " if found["comment"] else "'...'"
+        if not (quotes_names or _cannot_be_value(found)):
+            return "..." if has_secret else name
         # Django quotes all names, and most need no quotes.
-        return name[1:-1] if quotes_names and _PLAIN_NAME.fullmatch(name[1:-1]) else name
+        return name[1:-1] if _PLAIN_NAME.fullmatch(name[1:-1]) else name
 
+    has_secret = names_secret(sql)
     text = _HIDDEN.sub(shown, sql)
-    if _SECRET.search(sql):
-        text = _NUMBER.sub("...", text if quotes_names else _IN_QUOTES.sub("...", text))
+    if has_secret:
+        text = _NUMBER.sub("...", text)
     text = " ".join(text.split()).removesuffix(";")
     text = _GENERATED.sub(r"\1...", text)
     text = _LABEL.sub(r"\1.\2", _CAST.sub("", text))
@@ -109,6 +113,13 @@ def _without_values(sql: str, *, quotes_names: bool) -> str:
     if columns is not None and len(columns[2]) > _COLUMNS:
         text = f"{columns[1]} ... {text[columns.start(3) :]}"
     return text
+
+
+def _cannot_be_value(quoted: re.Match[str]) -> bool:
+    """Tell whether something in double quotes stands where SQLite takes only a name."""
+    sql = quoted.string
+    before = sql[max(0, quoted.start() - _CONTEXT) : quoted.start()]
+    return sql.startswith(".", quoted.end()) or _BEFORE_NAME.search(before) is not None
 
 
 def _with_numbers(text: str, parameters: Sequence[object]) -> str:
