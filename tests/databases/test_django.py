@@ -54,6 +54,7 @@ import pytest
 from django.core.asgi import get_asgi_application
 from django.db import connection
 from django.test import Client, TestCase
+from effactor.interpreters import simulate
 from shop.models import Wallet
 
 @pytest.fixture
@@ -100,6 +101,10 @@ def test_a_cache_fills_once(transactional_db):
 def test_rolled_back():
     Wallet.objects.count()
 
+@pytest.mark.django_db
+def test_a_transaction_from_before_is_refused():
+    assert "from before the run" in str(simulate(lambda: Wallet.objects.count()).error)
+
 class InTransaction(TestCase):
     @pytest.mark.explore(schedules=2)
     def test_it(self):
@@ -142,7 +147,7 @@ def test_views_fixtures_and_plain_tests_use_the_test_database(
         *("-p", "django", "--ds=settings", "-rA", "--asyncio-mode=strict"),
         f"-oeffactor_servers={postgres_server.url_of(f'test_{name}')}",
     )
-    result.assert_outcomes(passed=4, failed=3)
+    result.assert_outcomes(passed=5, failed=3)
     output = " ".join(result.stdout.str().split())
     assert "FAILED test_shop.py::test_spent_once[/pay-async]" in output
     assert "paid twice" in output

@@ -246,6 +246,15 @@ def test_a_blocking_statement_on_the_loop_gets_the_lock_of_an_implicit_commit(
     assert any("waits for the lock" in line for run in runs for line in told(run))
 
 
+def test_a_client_gets_no_row_before_the_implicit_commit(url: str, psycopg: Any) -> None:
+    async def scenario() -> None:
+        with psycopg.connect(url, autocommit=True) as writer, psycopg.connect(url) as reader:
+            for row in writer.cursor().stream("UPDATE counter SET n = n + 1 RETURNING n"):
+                assert reader.execute("SELECT n FROM counter").fetchone() == row
+
+    run_once(scenario, url)
+
+
 @pytest.mark.parametrize("how", ["blocking call", "late rollback", "lock", "neither"])
 def test_the_verdict_says_if_two_requests_never_interleaved(
     url: str, psycopg: Any, how: str
@@ -265,7 +274,9 @@ def test_the_verdict_says_if_two_requests_never_interleaved(
 
     async def scenario() -> None:
         lock = asyncio.Lock()
+        await request(lock)  # as a test prepares its data, and checks it
         await asyncio.gather(request(lock), request(lock if how == "lock" else asyncio.Lock()))
+        await request(lock)
 
     text = str(explore(scenario, 3, servers=[url]))
     assert text.splitlines()[0].endswith("no failure")

@@ -159,6 +159,15 @@ def test_the_commit_of_a_connection_from_before_is_refused_unsent(url: str, psyc
         assert rows(connection, "SELECT n FROM counter") != [(-1,)]
 
 
+def test_the_fetch_of_a_named_cursor_from_before_is_refused_unsent(url: str, psycopg2: Any) -> None:
+    with closing(psycopg2.connect(url)) as connection:
+        cursor = connection.cursor("numbers")
+        cursor.execute("SELECT generate_series(1, 2)")
+        run = simulate(lambda: cursor.fetchone(), servers=[url])  # noqa: PLW0108 - no signature
+        assert isinstance(run.error, EscapedEffect)
+        assert cursor.fetchone() == (1,)
+
+
 def test_a_connection_of_an_earlier_run_is_refused_with_the_way_out(
     url: str, psycopg2: Any
 ) -> None:

@@ -211,6 +211,9 @@ def test_a_failure_has_a_cause_although_no_time_is_left_to_shrink_it(seed: int) 
         finding = reduced(trials_of, found, found.failing, perf_counter())
     assert finding.is_cut_short
     assert replay(test, finding.passing.token).ok
+    deviations = finding.run.recorded.script.deviations
+    passing = decode(finding.passing.token, None).script.deviations
+    assert passing == deviations[:-1], "the last deviation is needed"
     failure = failure_of(finding.run, scenario)
     failure = replace(failure, is_cut_short=True, passing_token=finding.passing.token)
     assert "  cause:   " in failure.explain()

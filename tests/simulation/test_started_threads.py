@@ -7,6 +7,7 @@ import sqlite3
 import threading
 import time
 from contextlib import closing
+from contextvars import ContextVar
 from functools import partial
 from typing import TYPE_CHECKING
 
@@ -15,6 +16,7 @@ import pytest
 from effactor.errors import Deadlock, EscapedEffect
 from effactor.interpreters import Simulation, explore, replay, simulate
 from effactor_interpreters.simulation.sandbox.threads import handover
+from effactor_interpreters.simulation.scenario.simulation import call_in_thread
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -121,6 +123,16 @@ def test_a_plain_test_has_no_running_loop_and_one_with_sim_has() -> None:
 
     assert isinstance(simulate(asyncio.get_running_loop).error, RuntimeError)
     assert simulate(with_sim).ok
+
+
+def test_a_plain_test_sees_the_context_variables_that_its_fixtures_have_set() -> None:
+    app = ContextVar("app", default="none")
+
+    def scenario(sim: Simulation) -> str:
+        call_in_thread(sim, lambda: app.set("shop"))
+        return call_in_thread(sim, app.get)
+
+    assert simulate(scenario).value == "shop"
 
 
 def test_a_plain_test_that_never_waits_takes_no_step() -> None:
