@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import io
+import select
 import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
@@ -74,6 +75,25 @@ def test_a_statement_that_waits_for_a_lock_is_cancelled(url: str, psycopg2: Any)
     assert isinstance(value_of(scenario, url), psycopg2.extensions.QueryCanceledError)
 
 
+def test_select_and_poll_receive_a_notification(url: str, psycopg2: Any) -> None:
+    def notify() -> None:
+        time.sleep(60)
+        with closing(psycopg2.connect(url)) as connection, connection:
+            rows(connection, "NOTIFY jobs, 'new'")
+
+    def scenario() -> list[str]:
+        listener = psycopg2.connect(url)
+        listener.autocommit = True
+        rows(listener, "LISTEN jobs")
+        ThreadPoolExecutor().submit(notify)
+        assert select.select([listener], [], [], 30)[0] == []
+        assert select.select([listener], [], [], 60)[0] == [listener]
+        listener.poll()
+        return [each.payload for each in listener.notifies]
+
+    assert value_of(scenario, url) == ["new"]
+
+
 def test_threads_take_turns_in_a_connection_that_they_share(url: str, psycopg2: Any) -> None:
     def scenario() -> object:
         connection = psycopg2.connect(url)
@@ -137,6 +157,24 @@ def test_the_commit_of_a_connection_from_before_is_refused_unsent(url: str, psyc
         assert isinstance(run.error, EscapedEffect)
         connection.rollback()
         assert rows(connection, "SELECT n FROM counter") != [(-1,)]
+
+
+def test_the_fetch_of_a_named_cursor_from_before_is_refused_unsent(url: str, psycopg2: Any) -> None:
+    with closing(psycopg2.connect(url)) as connection:
+        cursor = connection.cursor("numbers")
+        cursor.execute("SELECT generate_series(1, 2)")
+        run = simulate(lambda: cursor.fetchone(), servers=[url])  # noqa: PLW0108 - no signature
+        assert isinstance(run.error, EscapedEffect)
+        assert cursor.fetchone() == (1,)
+
+
+def test_a_connection_of_an_earlier_run_is_refused_with_the_way_out(
+    url: str, psycopg2: Any
+) -> None:
+    connection = value_of(lambda: psycopg2.connect(url), url)
+    error = simulate(lambda: rows(connection, "SELECT 2"), servers=[url]).error
+    assert isinstance(error, EscapedEffect)
+    assert "inside of the test" in error.advice
 
 
 def test_copy_is_refused_in_a_run_and_works_in_reset(url: str, psycopg2: Any) -> None:
