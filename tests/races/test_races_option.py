@@ -337,3 +337,57 @@ def test_one_call():
     output = output_of(tmp_path, "--races=sqlite:///bank.db")
     assert re.search(r"not raced: it connects to 127.0.0.1:\d+, which is outside", output)
     assert "2 passed" in output
+
+
+@pytest.mark.process
+def test_a_path_without_its_first_slash_has_the_same_route(tmp_path: Path) -> None:
+    source = FLASK.replace('client.post("/accounts', 'client.post("accounts')
+    (tmp_path / "test_bank.py").write_text(source, encoding="utf-8")
+    output = output_of(tmp_path, "--races=sqlite:///bank.db")
+    assert kinds_in(output) == {"POST /accounts/{name}/payments twice": "data"}
+
+
+# ---------------------------------------------------------------- the settings of Django
+
+OTHER_SETTINGS: Final = """
+import pytest
+from django.test import override_settings
+from django.urls import path
+from django_wallet.models import Wallet
+from django_wallet.views import pay
+
+pytestmark = [pytest.mark.django_db, pytest.mark.urls(__name__)]
+urlpatterns = [path(f"{name}/<int:wallet_id>", pay) for name in ("block", "early", "late")]
+
+def pay_at(client, name):
+    wallet, _ = Wallet.objects.get_or_create(id=1, defaults={"balance": 100})
+    assert client.post(f"/{name}/{wallet.id}?amount=30").status_code == 200
+
+def test_block(client):
+    with override_settings(LOCKS_ROWS=True):
+        pay_at(client, "block")
+
+def test_fixture(client, settings):
+    pay_at(client, "early")
+    settings.LOCKS_ROWS = True
+    pay_at(client, "late")
+"""
+
+
+def test_a_request_is_sent_again_with_the_settings_that_it_had(
+    postgres_server: PostgresNode, tmp_path: Path
+) -> None:
+    shutil.copytree(WALLET / "django_wallet", tmp_path / "django_wallet")
+    (tmp_path / "test_settings.py").write_text(OTHER_SETTINGS, encoding="utf-8")
+    output = output_of(
+        tmp_path,
+        *("-p", "django", "--ds=django_wallet.settings", "test_settings.py"),
+        f"--races={postgres_server.url_of('')}",
+        WALLET_DATABASE=postgres_server.url,
+    )
+    assert kinds_in(output) == {
+        "POST /block/{wallet_id} twice": "ok",
+        "POST /early/{wallet_id} twice": "data",
+        "POST /late/{wallet_id} twice": "ok",
+    }
+    assert re.search("not raced: .* LOCKS_ROWS .*\n +POST /early/.* with POST /late/", output)

@@ -200,7 +200,8 @@ def race_pairs(
             left = {each.routes for each in pairs()} - {pair.routes}
             tick = partial(send, Trying(pair.routes, len(left)))
             tick()
-            result = _PairRace(pair, databases, settings, tick).result()
+            with pair.earlier.settings.applied():
+                result = _PairRace(pair, databases, settings, tick).result()
             ledger.add(result)
             send(result)
 
@@ -237,6 +238,9 @@ class _PairRace:
 
     def result(self) -> PairResult:
         earlier, later = self._pair
+        if names := earlier.settings.differences(later.settings):
+            reason = f"the test changes {', '.join(names)} in the settings between the two"
+            return PairResult(self._pair.routes, NOT_RACED, reason)
         try:
             try:
                 return self._race_from(earlier, later)

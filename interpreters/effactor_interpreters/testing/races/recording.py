@@ -34,6 +34,7 @@ from effactor_interpreters.testing.races.databases import (
     name_of,
     watching_sqlite,
 )
+from effactor_interpreters.testing.races.django_settings import DjangoSettings
 from effactor_interpreters.testing.races.named_databases import NOT_NAMED, NamedDatabases
 from effactor_interpreters.testing.races.outcomes import changed_tables
 from effactor_interpreters.testing.races.requests import SentRequest, listening
@@ -62,11 +63,13 @@ class RecordedRequest:
     Attributes:
         before: The databases as they were before it.
         written: The tables that it has changed, by their database.
+        settings: Those of Django at its time.
     """
 
     sent: SentRequest
     before: dict[Location, Snapshot] = field(repr=False)
     written: dict[Location, list[str]]
+    settings: DjangoSettings
 
     @property
     def written_tables(self) -> set[str]:
@@ -157,7 +160,7 @@ class Recorder:
             if names := changed_tables(before.tables, self._read(location).tables):
                 written[location] = names
         if written:
-            self.requests.append(RecordedRequest(sent, request.before, written))
+            self.requests.append(RecordedRequest(sent, request.before, written, DjangoSettings()))
             return ""
         databases = [self._databases[location] for location in request.before]
         of_postgres = [each for each in databases if isinstance(each, PostgresDatabase)]

@@ -78,7 +78,7 @@ class _Exchange:
 
     def __init__(self, method: str, path: str, query: str) -> None:
         self.method = method
-        self.path = path
+        self.path = "/" + path.removeprefix("/")  # Flask's client and router need no first slash
         self.query = query
         self.body = b""
         self.status = int(HTTPStatus.INTERNAL_SERVER_ERROR)
