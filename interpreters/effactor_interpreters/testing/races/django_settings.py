@@ -29,7 +29,7 @@ class DjangoSettings:
         """List only these: reading a deprecated setting gives a warning."""
         names: set[str] = set()
         holder = self._holder
-        while holder is not None and isinstance(holder, self._conf.UserSettingsHolder):
+        while hasattr(holder, "default_settings"):  # the module of settings is last, and has none
             names.update(filter(str.isupper, vars(holder)))
             holder = holder.default_settings
         return names
