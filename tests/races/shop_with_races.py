@@ -14,9 +14,11 @@ from fastapi import FastAPI, HTTPException
 from fastapi.testclient import TestClient
 from sqlalchemy import Connection, create_engine, text
 from sqlalchemy.exc import IntegrityError, OperationalError
+from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
 from sqlalchemy.orm import Session
 
 engine = create_engine(os.environ["SHOP_DATABASE"].replace("postgresql:", "postgresql+psycopg:"))
+async_engine = create_async_engine(engine.url.set(drivername="postgresql+asyncpg"))
 app = FastAPI()
 shared_session = Session(engine)
 calls = count()
@@ -41,9 +43,9 @@ def withdraw(db: Connection | Session, lock: str = "") -> None:
 
 
 @app.post("/right/locked")
-def locked() -> None:
-    with engine.begin() as db:
-        withdraw(db, "FOR UPDATE")
+async def locked() -> None:
+    async with AsyncSession(async_engine) as session, session.begin():
+        await session.run_sync(withdraw, "FOR UPDATE")
 
 
 @app.post("/right/serializable")
@@ -112,10 +114,10 @@ def deleted() -> None:
 
 
 @app.post("/unraced/limited")
-def limited() -> None:
+async def limited() -> None:
     if next(calls) >= 2:
         raise HTTPException(429)
-    locked()
+    await locked()
 
 
 @app.post("/unraced/shared")

@@ -141,6 +141,31 @@ def test_what_differs_or_fails_in_serial_runs_is_not_comparable(
     assert isinstance(verdict.failure.error, NotComparable)
 
 
+def test_a_large_number_that_is_never_restored_is_not_taken_for_generated() -> None:
+    account = {"balance": 100_000}
+
+    async def pay() -> None:
+        balance = account.get("balance", 100_000)
+        await asyncio.sleep(0)
+        account["balance"] = balance - 1
+
+    verdict = explore_races(pay, pay, observe=lambda: account)
+    assert "a run began with what the run before it had left in observe" in str(verdict)
+    assert race_of(explore_races(pay, pay, setup=account.clear, observe=lambda: account))
+
+
+def test_a_cache_that_fills_in_the_first_run_does_no_harm() -> None:
+    cache: list[str] = []
+
+    async def look_up() -> bool:
+        is_known = bool(cache)
+        cache.append("known")
+        return is_known
+
+    verdict = explore_races(look_up, look_up, schedules=5)
+    assert verdict.ok, verdict
+
+
 @pytest.mark.parametrize(
     ("operations", "error"),
     [([buy()], "expected 2 to 4 operations, got 1"), ([buy(), 5], "the second operation must be")],
@@ -244,6 +269,15 @@ def test_a_value_that_two_serial_runs_share_by_chance_is_no_race(sql: Sql) -> No
 
     verdict = sql.race(stamp, stamp)
     assert verdict.ok, verdict
+
+
+def test_a_database_that_is_too_large_is_no_failure_of_an_operation(tmp_path: Path) -> None:
+    sql = Sql(partial(sqlite3.connect, tmp_path / "shop.db", isolation_level=None), "INTEGER", [])
+    numbers = "WITH RECURSIVE n(i) AS (SELECT 0 UNION SELECT i + 1 FROM n WHERE i < 20000)"
+    sql(f"{numbers} INSERT INTO cart (total) SELECT i FROM n")
+    count_carts = partial(sql, "SELECT count(*) FROM cart")
+    with pytest.raises(ConnectionError, match="too large for the database of a test"):
+        explore_races(count_carts, count_carts)
 
 
 def test_sqlite_in_memory_is_refused() -> None:

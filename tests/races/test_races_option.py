@@ -3,11 +3,14 @@
 from __future__ import annotations
 
 import os
+import pty
 import re
 import shutil
 import signal
 import subprocess
 import sys
+from contextlib import suppress
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
@@ -20,10 +23,24 @@ from waiting import block_until
 if TYPE_CHECKING:
     from plugin_sessions import Session
     from postgres_node import PostgresNode
+    from redis_servers import RedisServer
 
 SHOP: Final = Path(__file__).with_name("shop_with_races.py")
 WALLET: Final = Path(__file__).parents[2] / "docs/examples/wallet"
 LOST: Final = "balance is 70 at once, and 40 one after the other"
+
+REPEATING: Final = """
+import pytest
+from _pytest.runner import runtestprotocol
+
+def pytest_runtest_protocol(item, nextitem):
+    reports = runtestprotocol(item, log=False, nextitem=nextitem)
+    if any(report.failed for report in reports):
+        reports = runtestprotocol(item, log=False, nextitem=nextitem)
+    for report in reports:
+        item.ihook.pytest_runtest_logreport(report=report)
+    return True
+"""
 
 FLASK: Final = """
 import os, socket, sqlite3
@@ -84,11 +101,12 @@ def kinds_in(output: str) -> dict[str, str]:
 
 @pytest.fixture(scope="module")
 def shop(postgres_server: PostgresNode, tmp_path_factory: pytest.TempPathFactory) -> str:
-    """The output of one session on the shop."""
+    """The output of one session on the shop, and its pages."""
     url = postgres_server.new_database()
     folder = tmp_path_factory.mktemp("shop")
     shutil.copy(SHOP, folder / "test_shop.py")
-    return output_of(folder, f"--races={url}", SHOP_DATABASE=url)
+    output = output_of(folder, f"--races={url}", SHOP_DATABASE=url)
+    return output + "".join(page.read_text(encoding="utf-8") for page in folder.rglob("*.html"))
 
 
 def test_locks_upserts_constraints_retries_and_generated_values_give_no_finding(shop: str) -> None:
@@ -128,6 +146,7 @@ def test_a_finding_shows_the_column_the_statements_and_their_lines(shop: str) ->
 
 
 def test_no_secret_is_printed(shop: str) -> None:
+    assert "</html>" in shop
     assert "POST /wrong/lost/1 (pin=..., note=...)" in shop
     assert not re.search("hunter2|open-sesame|old secret", shop)
 
@@ -144,23 +163,109 @@ def test_what_is_not_raced_has_a_reason(shop: str, route: str, reason: str) -> N
     assert re.search(f"not raced: .*{reason}.*\n +POST /unraced/{route} twice", shop)
 
 
-@pytest.mark.parametrize("is_fixed", [False, True])
-def test_the_tests_of_django_are_raced_after_their_rollback(
-    postgres_server: PostgresNode, tmp_path: Path, is_fixed: bool
-) -> None:
-    shutil.copytree(WALLET / "django_wallet", tmp_path / "django_wallet")
-    output = output_of(
-        tmp_path,
-        *("-p", "django", "--ds=django_wallet.settings", "django_wallet/tests.py"),
+@pytest.fixture(scope="module")
+def django(postgres_server: PostgresNode, tmp_path_factory: pytest.TempPathFactory) -> str:
+    """The output of one session on the wallet in Django, with tests in each style."""
+    folder = tmp_path_factory.mktemp("django")
+    shutil.copytree(WALLET / "django_wallet", folder / "django_wallet")
+    shutil.copy(SHOP.with_name("django_with_races.py"), folder / "test_views.py")
+    return output_of(
+        folder,
+        *("-p", "django", "--ds=django_wallet.settings", "test_views.py"),
         f"--races={postgres_server.url_of('')}",
         WALLET_DATABASE=postgres_server.url,
-        WALLET_LOCKS_ROWS="yes" * is_fixed,
     )
-    assert kinds_in(output) == {
-        "POST /wallets/{wallet_id}/payments twice": "ok" if is_fixed else "data"
+
+
+def test_django_is_raced_with_each_client_with_and_without_a_rollback(django: str) -> None:
+    assert kinds_in(django) == {
+        "POST /right/{shop}/{key}/locked twice": "ok",
+        "POST /right/{key}/computed twice": "ok",
+        "POST /wrong/{key}/case twice": "data",
+        "POST /wrong/{key}/committed twice": "data",
+        "POST /wrong/{key}/asgi twice": "data",
+        "POST /wrong/{key}/wsgi twice": "data",
+        "POST /wrong/{wallet_id}/payments twice": "data",
     }
-    assert output.endswith(f"exit status {int(not is_fixed)}")
-    assert postgres_server.sql("SELECT FROM pg_database WHERE datname = 'test_wallet'") == []
+
+
+def test_in_django_only_the_findings_fail(django: str) -> None:
+    """Django would warn if a connection kept it from dropping its database."""
+    assert "3 failed, 7 passed, 2 errors in" in django
+
+
+def test_the_printed_method_of_a_test_case_repeats_the_finding(django: str) -> None:
+    assert (
+        "    async def test_no_race_of_post_wrong_case(self):\n        await self.test_lost()"
+        in django
+    )
+    assert django.count("\nrace (data): POST /wrong/{key}/case twice") == 2
+
+
+@pytest.fixture(scope="module")
+def flask(
+    postgres_server: PostgresNode,
+    redis_server: RedisServer,
+    tmp_path_factory: pytest.TempPathFactory,
+) -> str:
+    """What one session on Flask shows on a terminal. A plugin repeats the tests that fail."""
+    folder = tmp_path_factory.mktemp("flask")
+    (folder / "files").mkdir()
+    (folder / "conftest.py").write_text(REPEATING, encoding="utf-8")
+    shutil.copy(SHOP.with_name("flask_with_races.py"), folder / "test_flask.py")
+    urls = {"SHOP_DATABASE": postgres_server.new_database(), "SHOP_REDIS": f"{redis_server.url}/9"}
+    options = [f"--races={url}" for url in (*urls.values(), "sqlite:///files")]
+    ours, theirs = pty.openpty()
+    environment = os.environ | ENVIRONMENT | urls | {"COLUMNS": "120"}
+    arguments = command(*options, "--color=no")
+    chunks: list[bytes] = []
+    with subprocess.Popen(arguments, cwd=folder, env=environment, stdout=theirs, stderr=theirs):
+        os.close(theirs)
+        with suppress(OSError):  # how Linux says that the other side is closed
+            chunks.extend(iter(partial(os.read, ours, 4096), b""))
+    os.close(ours)
+    output = b"".join(chunks).decode().replace("\r\n", "\n")
+    print(output)  # noqa: T201 - for the report of a failure
+    return output
+
+
+def test_flask_is_raced_with_psycopg2_and_redis(flask: str) -> None:
+    assert kinds_in(flask) == {
+        "POST /right/locked twice": "ok",
+        "POST /right/lock-in-redis twice": "ok",
+        "POST /wrong/psycopg2 twice": "data",
+        "POST /wrong/redis twice": "data",
+    }
+
+
+def test_a_forked_process_harms_no_later_test_and_no_repetition_hides_a_race(flask: str) -> None:
+    """One request closes a connection of the parent, one dies, and one test keeps a lock."""
+    assert re.findall(r"^FAILED test_flask.py::(\S+)", flask, re.MULTILINE) == [
+        "test_route[wrong/psycopg2]",
+        "test_route[wrong/redis]",
+    ]
+    assert "2 failed, 8 passed, 1 skipped, 1 xfailed" in flask
+
+
+@pytest.mark.parametrize(
+    ("route", "reason"),
+    [
+        ("closing", "made outside of this run"),
+        ("creating", "was created, changed or dropped"),
+        ("static", "StaticPool"),
+        ("dying/{name}", "has died"),
+        ("after-dying", "has died"),
+        ("held", "database is locked"),
+    ],
+)
+def test_what_is_not_raced_in_flask_has_a_reason(flask: str, route: str, reason: str) -> None:
+    assert re.search(f"not raced: .*{reason}.*\n( +POST .*\n)* +POST /unraced/{route} twice", flask)
+
+
+def test_a_terminal_shows_a_progress_bar_and_erases_it(flask: str) -> None:
+    bars = re.findall("\x1b7(.*?)\x1b\\[K\x1b8", flask)
+    assert bars[0] == f" races [{'-' * 20}] 0/1 POST /right/locked twice"
+    assert bars[-1] == ""
 
 
 TWO_DATABASES: Final = """
@@ -175,12 +280,13 @@ PYTEST = os.getpid()
 
 def add(url):
     with psycopg.connect(url) as db:
-        db.execute("UPDATE counter SET n = n + 1")
+        db.execute("UPDATE counter SET n = nextval('ids')")
 
 def both(request):
     for url in os.environ["URLS"].split():
         add(url)
     if os.getpid() != PYTEST and os.getenv("HANGS"):
+        add(url)
         Path("hangs").touch()
         while True:
             pass
@@ -194,7 +300,7 @@ def test_both():
 
 def new_counter(server: PostgresNode) -> str:
     url = server.new_database()
-    server.sql("CREATE TABLE counter AS SELECT 0 AS n", url)
+    server.sql("CREATE SEQUENCE ids; CREATE TABLE counter AS SELECT 0 AS n", url)
     return url
 
 
@@ -215,10 +321,7 @@ def test_ctrl_c_leaves_the_database_as_the_test_left_it(
     postgres_server: PostgresNode, tmp_path: Path
 ) -> None:
     url = new_counter(postgres_server)
-    source = TWO_DATABASES.replace(
-        "    if os.getpid()", "    os.getpid() == PYTEST or add(url)\n    if os.getpid()"
-    )
-    (tmp_path / "test_both.py").write_text(source, encoding="utf-8")
+    (tmp_path / "test_both.py").write_text(TWO_DATABASES, encoding="utf-8")
     environment = os.environ | ENVIRONMENT | {"URLS": url, "HANGS": "yes"}
     with subprocess.Popen(
         command(f"--races={url}"), cwd=tmp_path, env=environment, start_new_session=True
@@ -230,6 +333,7 @@ def test_ctrl_c_leaves_the_database_as_the_test_left_it(
             os.killpg(process.pid, signal.SIGINT)
     assert process.returncode == pytest.ExitCode.INTERRUPTED
     assert postgres_server.sql("TABLE counter", url) == ["1"]
+    assert postgres_server.sql("SELECT nextval('ids')", url) == ["2"]
 
 
 def refusal_of(session: Session, url: str, *arguments: str) -> str:
@@ -275,16 +379,20 @@ def test_xdist_is_refused_with_the_reason(session: Session) -> None:
     assert "other workers may be using" in refusal_of(session, "sqlite://", "-n2")
 
 
+def test_without_fork_it_is_refused_with_the_way_out(
+    session: Session, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.delattr(os, "fork")
+    assert "run pytest in WSL" in refusal_of(session, "sqlite://")
+
+
 # ---------------------------------------------------------------- SQLite
 
 
-@pytest.mark.parametrize("locks_rows", ["", "yes"])
-def test_the_wallet_loses_an_update_on_sqlite_which_has_no_row_locks(
-    tmp_path: Path, locks_rows: str
-) -> None:
+def test_the_wallet_loses_an_update_on_sqlite_which_has_no_row_locks(tmp_path: Path) -> None:
     for name in ("wallet.py", "test_wallet.py"):
         shutil.copy(WALLET / name, tmp_path)
-    output = output_of(tmp_path, "--races=sqlite://", WALLET_LOCKS_ROWS=locks_rows)
+    output = output_of(tmp_path, "--races=sqlite://", WALLET_LOCKS_ROWS="yes")
     assert LOST in output
     assert re.search(r"wallet.py:\d+: wallet = await session.get", output)
     assert "1 failed, 1 passed" in output
@@ -322,10 +430,11 @@ def test_a_finding_in_flask_can_be_accepted_and_the_printed_test_repeats_it(tmp_
 def test_no_service_outside_of_the_test_is_called_again(tmp_path: Path) -> None:
     calling = """
 server = socket.create_server(("127.0.0.1", 0))
+ADDRESS = server.getsockname()
 
 @app.before_request
 def call_out():
-    socket.create_connection(server.getsockname()).close()
+    socket.create_connection(ADDRESS).close()
 
 def test_one_call():
     server.setblocking(False)

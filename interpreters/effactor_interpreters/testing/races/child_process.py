@@ -7,6 +7,7 @@ keeps the fixtures of a test alive while it waits for the rollback of that test'
 Invariants:
 
 * The child never returns into pytest, runs no finalizer of the parent, and prints nothing.
+* It cannot reach a socket, a pipe or an event loop of the parent, not even from C.
 * When `close` returns, the child has ended, and so has sent its last statement.
 
 Rejected: racing in pytest's own process, with another client address for each request. That only
@@ -19,13 +20,17 @@ import gc
 import logging
 import os
 import signal
+import stat
 import threading
 import traceback
 import warnings
 from collections.abc import Callable, Generator, Iterator
 from contextlib import contextmanager, redirect_stderr, redirect_stdout, suppress
 from multiprocessing import Pipe
-from typing import Generic, NoReturn, TypeVar
+from typing import TYPE_CHECKING, Generic, TypeVar
+
+if TYPE_CHECKING:
+    from multiprocessing.connection import Connection
 
 Given = TypeVar("Given")
 Message = TypeVar("Message")
@@ -35,6 +40,8 @@ _SILENCE = 120.0
 
 _GRACE_PERIOD = 10.0
 """Seconds in which it may close its connections, before it is killed."""
+
+_FILES = frozenset((stat.S_IFREG, stat.S_IFDIR, stat.S_IFCHR))
 
 
 class ChildFailed(Exception):
@@ -53,14 +60,15 @@ class ChildProcess(Generic[Given, Message]):
 
     def __init__(self, work: Callable[[Given, Callable[[Message], None]], None]) -> None:
         self._pipe, theirs = Pipe()
-        with warnings.catch_warnings():
-            # The threads of test clients are idle now, and the child uses none of them.
+        with theirs, uninterrupted(), warnings.catch_warnings():
+            # The child has none of the other threads, and the simulator gives it new ones.
             warnings.simplefilter("ignore", DeprecationWarning)
             self._pid = os.fork()
-        if not self._pid:
-            self._pipe.close()
-            _serve(theirs.recv, theirs.send, work)
-        theirs.close()
+            if not self._pid:
+                try:
+                    _serve(theirs, work)
+                finally:
+                    os._exit(0)  # if the one SIGTERM has come just before the exit in `_serve`
 
     def run(self, given: Given) -> Iterator[Message]:
         """Begin the work, and yield its messages.
@@ -79,8 +87,8 @@ class ChildProcess(Generic[Given, Message]):
                 else:
                     return
         except (EOFError, OSError):
-            raise ChildFailed("the process in which it was sent again has died") from None
-        raise ChildFailed(f"it did not end within {_SILENCE:g} s when it was sent again")
+            raise ChildFailed("the process that sent requests again has died") from None
+        raise ChildFailed(f"a request that was sent again did not end within {_SILENCE:g} s")
 
     def close(self) -> list[object]:
         """End it, and wait for that. Return the messages that nobody has read."""
@@ -95,28 +103,35 @@ class ChildProcess(Generic[Given, Message]):
         return unread
 
 
-def _serve(
-    receive: Callable[[], Given],
-    send: Callable[[object], None],
-    work: Callable[[Given, Callable[[Message], None]], None],
-) -> NoReturn:
+def _serve(pipe: Connection, work: Callable[[Given, Callable[[Message], None]], None]) -> None:
     try:
-        gc.freeze()  # a connection of the parent that is collected here would be closed for both
+        gc.freeze()  # a finalizer of the parent's garbage might delete a file
         signal.signal(signal.SIGINT, signal.SIG_IGN)  # the parent decides when the child ends
         signal.signal(signal.SIGTERM, signal.default_int_handler)
         signal.set_wakeup_fd(-1)
-        nowhere = os.open(os.devnull, os.O_WRONLY)
-        os.dup2(nowhere, 1)
-        os.dup2(nowhere, 2)
+        nowhere = os.open(os.devnull, os.O_RDWR)
+        for descriptor in {1, 2, *_shared_channels()} - {pipe.fileno()}:
+            os.dup2(nowhere, descriptor)
         logging.disable()
         warnings.simplefilter("ignore")
         with redirect_stdout(os.fdopen(nowhere, "w")) as text, redirect_stderr(text):
-            work(receive(), send)
-        send(_End(""))
+            work(pipe.recv(), pipe.send)
+        pipe.send(_End(""))
     except Exception:
-        send(_End(f"effactor has failed:\n{traceback.format_exc()}"))
+        pipe.send(_End(f"effactor has failed:\n{traceback.format_exc()}"))
     finally:
         os._exit(0)
+
+
+def _shared_channels() -> Iterator[int]:
+    """List the open sockets, pipes and selectors.
+
+    A driver that closes such a connection says goodbye to the server, which ends it for the parent.
+    """
+    for descriptor in map(int, os.listdir("/dev/fd")):  # noqa: PTH208 - only the names count
+        with suppress(OSError):  # that of the listing itself
+            if stat.S_IFMT(os.fstat(descriptor).st_mode) not in _FILES:
+                yield descriptor
 
 
 @contextmanager

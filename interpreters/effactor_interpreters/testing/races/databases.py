@@ -130,11 +130,12 @@ class Database(ABC):
             )
 
     def _check_schema(self, present: Mapping[str, Table], wanted: Mapping[str, Table]) -> None:
-        for name, table in wanted.items():
-            if name not in present or present[name].columns != table.columns:
+        for name in sorted({*present, *wanted}):
+            is_in_both = name in present and name in wanted
+            if not is_in_both or present[name].columns != wanted[name].columns:
                 raise DatabaseTrouble(
-                    f"the table {name} of {self.name} was dropped or changed meanwhile; create and "
-                    "drop tables in a fixture, outside of the test function"
+                    f"the table {name} of {self.name} was created, changed or dropped meanwhile; "
+                    "do that in a fixture, outside of the test function"
                 )
 
 
@@ -495,12 +496,12 @@ class SqliteDatabase(Database):
     def restore(self, snapshot: Snapshot) -> None:
         with self._connected() as connection:
             run = partial(_fetch_from_sqlite, connection)
-            run("PRAGMA foreign_keys = OFF")
-            run("BEGIN IMMEDIATE")
             present = self.read(run).stored
             self._check_schema(present, snapshot.stored)
-            if all(table == present[name] for name, table in snapshot.stored.items()):
-                return
+            if present == snapshot.stored:
+                return  # without the lock, which a transaction of the test may hold
+            run("PRAGMA foreign_keys = OFF")
+            run("BEGIN IMMEDIATE")
             triggers = run("SELECT name, sql FROM sqlite_master WHERE type = 'trigger'")
             for name, _ in triggers:
                 run(f"DROP TRIGGER {_quoted(name)}")

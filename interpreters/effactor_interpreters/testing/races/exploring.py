@@ -64,8 +64,9 @@ def explore_races(
 
     Each serial order runs twice, at another time, with another seed, and with the sequences of
     Postgres moved ahead. What differs is generated, as ids, times and salts are. Such a value is
-    compared only as changed or unchanged, and an id by the row that it refers to. If more than that
-    differs, or if an operation fails in each serial order, the verdict fails with `NotComparable`.
+    compared only as changed or unchanged, and an id by the row that it refers to. The verdict fails
+    with `NotComparable` if more than that differs, if an operation fails in each serial order, or
+    if *reset* and *setup* do not undo what the operations have written.
 
     Args:
         operations: Two to four programs, or functions without arguments. A function with `def` runs
@@ -92,7 +93,7 @@ def explore_races(
         ValueError: If there are fewer than two or more than four operations, or another argument is
             out of range.
         BadToken: If *token* cannot be read.
-        ConnectionError: If one of *servers* cannot be used.
+        ConnectionError: If a database cannot be used, or has more than 20,000 rows or keys.
     """
     _check_arguments(operations, setup, observe)
     check_seed(_WHERE, seed)

@@ -1,7 +1,7 @@
 """`NamedDatabases`: the databases that `pytest --races` may rewrite.
 
-Invariant: a database is written only if `--races` names it, or if it was created during the session
-on a server or in the folder that `--races` names. And then only if a request that is sent again
+Invariant: a database is written only if `--races` names it or its folder, or if it was created
+during the session on a server that `--races` names. And then only if a request that is sent again
 uses it: another session may have created it too.
 """
 
@@ -86,8 +86,8 @@ class NamedDatabases:
                 path = unquote(url.partition("://")[2].removeprefix("/").partition("?")[0])
                 if path == ":memory:" or "://" not in url:
                     raise ValueError(
-                        "for SQLite, name a file as in sqlite:///test.db, or those in tmp_path "
-                        "with sqlite://"
+                        "for SQLite, name a file or a folder as in sqlite:///test.db, or the files "
+                        "in tmp_path with sqlite://"
                     )
                 self._files += [(folder / path).resolve()] if path else []
                 self._temporary = self._temporary if path else temporary
@@ -105,7 +105,7 @@ class NamedDatabases:
         """Raise `DatabaseTrouble` if one cannot be reached or restored, or is too large."""
         for server in self._postgres:
             server.check()
-        for location in [*self._redis, *(file for file in self._files if file.exists())]:
+        for location in [*self._redis, *(file for file in self._files if file.is_file())]:
             with closing(database_at(location)) as database:
                 database.check_rights()
                 database.read()
@@ -116,10 +116,8 @@ class NamedDatabases:
 
     def has_file(self, file: Path) -> bool:
         """Tell whether a file of SQLite is one of them."""
-        file = file.resolve()
-        if self._temporary is not None and file.is_relative_to(self._temporary()):
-            return True
-        return file in self._files
+        temporary = [] if self._temporary is None else [self._temporary()]
+        return any(map(file.resolve().is_relative_to, [*self._files, *temporary]))
 
 
 def _identity(location: Location) -> object:

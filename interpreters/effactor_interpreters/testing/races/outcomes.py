@@ -31,7 +31,8 @@ REFUSALS: Final = frozenset((409, 412, 423, 429, 503))
 
 _SERVER_ERRORS: Final = frozenset((500, 501, 502, 504))
 _DEPTH: Final = 8
-_VARIABLE: Final = re.compile(r"[\w-]*\d[\w-]*|[A-Za-z_-]{32,}")
+_VARIABLE: Final = re.compile(r"[\w-]*\d[\w-]*|[\w-]{32,}|(?=[\w-]*[A-Z])[\w-]{20,}")
+"""A word with a digit; or a long one, because one token of 20 characters in 30 has no digit."""
 
 
 class Leaf(NamedTuple):

@@ -191,7 +191,7 @@ def race_pairs(
     send: Callable[[RaceMessage], None],
 ) -> None:
     """Race pairs, and add their results to *ledger*. Only a child process may call this."""
-    _refuse_shared_sessions()
+    _refuse_shared_connections()
     for connection in django_transactions():
         connection.in_atomic_block = False  # the parent has rolled it back meanwhile
     databases = RestoringDatabases(lambda location: send(Rewriting(location)))
@@ -205,17 +205,25 @@ def race_pairs(
             send(result)
 
 
-def _refuse_shared_sessions() -> None:
-    """Refuse the sessions of SQLAlchemy that exist already: two requests cannot share one."""
+def _refuse_shared_connections() -> None:
+    """Refuse the two ways in which tests with SQLAlchemy give all requests one transaction.
 
-    def refuse(*_args: object, **_kwargs: object) -> NoReturn:
+    One request would roll back the other's changes, which it never does in production.
+    """
+
+    def refuse_session(*_args: object, **_kwargs: object) -> NoReturn:
         advice = "override the dependency with a function that makes a session for each request"
         raise escape("a Session that the test shares with all requests", advice)
 
-    module = sys.modules.get("sqlalchemy.orm.session")
-    sessions: dict[int, Any] = getattr(module, "_sessions", {})
+    def refuse_pool(_pool: object) -> NoReturn:
+        raise escape("a StaticPool, with one connection for all requests", "remove poolclass=")
+
+    sessions: dict[int, Any] = getattr(sys.modules.get("sqlalchemy.orm.session"), "_sessions", {})
     for session in list(sessions.values()):
-        session.get_bind = refuse
+        session.get_bind = refuse_session
+    pools: Any = sys.modules.get("sqlalchemy.pool")
+    if pools is not None:
+        pools.StaticPool.connect = refuse_pool
 
 
 def _no_reset() -> None:

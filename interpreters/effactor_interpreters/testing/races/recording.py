@@ -17,7 +17,7 @@ import threading
 from collections.abc import Callable, Generator, Sequence
 from contextlib import closing, contextmanager
 from dataclasses import dataclass, field
-from functools import partial
+from functools import cached_property, partial
 from http import HTTPStatus
 from pathlib import Path
 from typing import Any, Final
@@ -92,6 +92,7 @@ class Recorder:
         self.requests: list[RecordedRequest] = []
         self.skipped: dict[str, str] = {}
         self._named = named
+        self._transactions = django_transactions()  # an async test has another thread
         self._databases: dict[Location, Database] = {}
         self._open: list[_OpenRequest] = []
         self._lock = threading.RLock()  # clients and applications have threads of their own
@@ -111,11 +112,15 @@ class Recorder:
         request = _OpenRequest()
         with self._lock:
             try:
-                request.before = {url: self._read(url) for url in self._named.on_servers()}
+                request.before = {url: self._read(url) for url in self._on_servers}
             except Exception as trouble:
                 request.problem = _problem(trouble)
             self._open.append(request)
         return partial(self._end, request)
+
+    @cached_property
+    def _on_servers(self) -> Sequence[Location]:
+        return self._named.on_servers()
 
     def _before_sqlite(self, file: Path | None) -> None:
         with self._lock:
@@ -133,7 +138,7 @@ class Recorder:
     def _read(self, location: Location) -> Snapshot:
         if location not in self._databases:
             self._databases[location] = database_at(location)
-        return self._databases[location].read(_in_django_transaction(location))
+        return self._databases[location].read(_through(self._transactions, location))
 
     def _end(self, request: _OpenRequest, sent: SentRequest | None) -> None:
         with self._lock:
@@ -162,7 +167,7 @@ class Recorder:
         databases = [self._databases[location] for location in request.before]
         of_postgres = [each for each in databases if isinstance(each, PostgresDatabase)]
         is_uncommitted = any(each.has_uncommitted_rows() for each in of_postgres)
-        return _ROLLED_BACK if is_uncommitted and not django_transactions() else _NO_CHANGE
+        return _ROLLED_BACK if is_uncommitted and not self._transactions else _NO_CHANGE
 
 
 def _problem(error: Exception) -> str:
@@ -183,9 +188,9 @@ def django_transactions() -> list[Any]:
     ]
 
 
-def _in_django_transaction(location: Location) -> Fetch | None:
+def _through(transactions: Sequence[Any], location: Location) -> Fetch | None:
     """Return how to read what a test of Django has not committed; None if there is no such test."""
-    for wrapper in django_transactions():
+    for wrapper in transactions:
         if isinstance(location, Path):
             # A child process would inherit SQLite's lock, and could not release it.
             raise DatabaseTrouble(_ROLLED_BACK)

@@ -115,7 +115,9 @@ def test_for(item: pytest.Item, routes: Sequence[str]) -> str:
     names: Sequence[str] = getattr(item, "_fixtureinfo").argnames  # noqa: B009
     is_method = getattr(item, "cls", None) is not None
     is_async = isinstance(definition, ast.AsyncFunctionDef)
-    name = re.sub(r"[^a-z]+", "_", re.sub(r"\{\w+\}", "", " and ".join(routes)).lower()).strip("_")
+    name = re.sub(r"[^a-z0-9]+", "_", re.sub(r"\{\w+\}", "", " and ".join(routes)).lower()).strip(
+        "_"
+    )
     parameters = ", ".join(["self", *names] if is_method else names)
     arguments = ", ".join(f"{each}={each}" for each in names)
     lines.append(f"{'async ' * is_async}def test_no_race_of_{name}({parameters}):")

@@ -114,7 +114,7 @@ class _Exchange:
 def _numbers_in(query: str, body: bytes) -> list[str]:
     """List the parameters and the fields of a request, with their values if these are numbers."""
     fields = dict(parse_qsl(query))
-    with suppress(ValueError):
+    with suppress(ValueError, RecursionError):  # a test may send any nonsense
         for place, value in leaves_of((), json.loads(body)):
             fields[".".join(place).replace(".[", "[")] = (
                 str(value) if type(value) in {int, float} else ""
@@ -213,8 +213,9 @@ def _exchange_of_environ(environ: _Message) -> _Exchange:
     exchange = _Exchange(environ["REQUEST_METHOD"], environ.get("PATH_INFO", ""), query)
     length = str(environ.get("CONTENT_LENGTH", ""))
     if length.isdigit():
-        exchange.body = environ["wsgi.input"].read(int(length))
-        environ["wsgi.input"] = BytesIO(exchange.body)
+        with suppress(AssertionError):  # Django's client, if the test lies about the length
+            exchange.body = environ["wsgi.input"].read(int(length))
+            environ["wsgi.input"] = BytesIO(exchange.body)
     return exchange
 
 
@@ -277,7 +278,9 @@ def _in_flask(app: _Foreign, environ: _Message) -> Mapping[str, object] | None:
 def _in_django(exchange: _Exchange) -> Mapping[str, object] | None:
     with suppress(Exception):  # no route matches
         match = import_module("django.urls").resolve(exchange.path)
-        return {"id": match.args[0]} if match.args else dict(match.captured_kwargs)
+        # `captured_kwargs` lacks the parameters of an `include`.
+        captured = {name: v for name, v in match.kwargs.items() if name not in match.extra_kwargs}
+        return {"id": match.args[0]} if match.args else captured
     return None
 
 

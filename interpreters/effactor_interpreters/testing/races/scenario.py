@@ -10,7 +10,7 @@ import asyncio
 import inspect
 from collections.abc import Callable, Coroutine, Generator, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
@@ -24,6 +24,7 @@ from effactor_interpreters.simulation.servers.connections import current_connect
 from effactor_interpreters.simulation.world.participants import current_participants
 from effactor_interpreters.testing.races.databases import (
     Database,
+    DatabaseTrouble,
     Location,
     Snapshot,
     database_at,
@@ -69,20 +70,21 @@ class _UsedDatabases:
     """Those that the operations have used in one run, with what they held before."""
 
     def __init__(self, databases: Databases, variant: int) -> None:
+        connections = current_connections.get()
+        assert connections is not None
+        self._connections = connections
         self._databases = databases
         self._variant = variant
         self._used: dict[Location, tuple[Database, Snapshot]] = {}
 
     @contextmanager
     def watching(self) -> Generator[None]:
-        connections = current_connections.get()
-        assert connections is not None
-        connections.before_request.append(self._use)
+        self._connections.before_request.append(self._use)
         try:
             with watching_sqlite(self._use_file):
                 yield
         finally:
-            connections.before_request.remove(self._use)
+            self._connections.before_request.remove(self._use)
             for database, before in self._used.values() if self._variant else ():
                 database.move_sequences(before, 0)
 
@@ -94,8 +96,13 @@ class _UsedDatabases:
     def _use(self, location: Location) -> None:
         if location in self._used:
             return
-        database = self._databases.begin_use(location)
-        before = database.read()
+        try:
+            database = self._databases.begin_use(location)
+            before = database.read()
+        except DatabaseTrouble as trouble:
+            # The operation would take it for an error of its own, and answer 500.
+            self._connections.trouble = self._connections.trouble or trouble
+            raise
         self._used[location] = database, before
         if self._variant:
             database.move_sequences(before, self._variant)
@@ -163,9 +170,10 @@ class _HookCaller:
     def __init__(self, hook: Hook) -> None:
         self._hook = hook
         self._callable = _Callable(hook)
-        parameters = (
-            [] if isinstance(hook, Program) else inspect.signature(hook).parameters.values()
-        )
+        parameters: list[inspect.Parameter] = []
+        if not isinstance(hook, Program):
+            with suppress(ValueError):  # `dict.clear` and other built-ins have no signature
+                parameters += inspect.signature(hook).parameters.values()
         self._takes_sim = any(
             each.default is each.empty and each.kind not in {each.VAR_POSITIONAL, each.VAR_KEYWORD}
             for each in parameters

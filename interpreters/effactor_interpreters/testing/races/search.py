@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Sequence
 from dataclasses import replace
-from itertools import permutations
+from itertools import pairwise, permutations
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 from effactor.errors import NotComparable, RaceFound
@@ -19,7 +19,7 @@ from effactor_interpreters.simulation.exploration.trials import Trials, without_
 from effactor_interpreters.simulation.scenario.arguments import as_scenario
 from effactor_interpreters.simulation.scenario.run import MAX_STEPS, Run, Setup
 from effactor_interpreters.testing.races.outcomes import Outcome
-from effactor_interpreters.testing.races.serial_outcomes import SerialOutcomes
+from effactor_interpreters.testing.races.serial_outcomes import SerialOutcomes, check_restored
 from effactor_interpreters.testing.races.statement_orders import StatementOrders
 
 if TYPE_CHECKING:
@@ -111,6 +111,7 @@ class RaceSearch:
         Raises:
             SerialRunFailed: If such a run fails, or if the runs are not comparable.
         """
+        outcomes: list[Outcome] = []
         for _ in range(times):
             for order in self.orders:
                 runs = self._runs.setdefault(order, [])
@@ -119,12 +120,16 @@ class RaceSearch:
                     raise SerialRunFailed(run)
                 self._check_serial(run)
                 runs.append(run)
+                assert run.value is not None
+                outcomes.append(run.value[-1])
         variants = [
             beginning
             for runs in self._runs.values()
             for beginning in zip(*(run.value or () for run in runs), strict=True)
         ]
         try:
+            for earlier, later in pairwise(outcomes):
+                check_restored(earlier, later)
             self.serial: SerialOutcomes = SerialOutcomes(
                 variants, are_alike=self._scenario.are_alike
             )

@@ -31,7 +31,13 @@ from effactor_interpreters.testing.races.generated import (
     GeneratedValues,
     RowId,
 )
-from effactor_interpreters.testing.races.outcomes import OBSERVED, Leaf, Outcome, Place
+from effactor_interpreters.testing.races.outcomes import (
+    OBSERVED,
+    Leaf,
+    Outcome,
+    Place,
+    changed_tables,
+)
 
 NAMES: Final = ("first", "second", "third", "fourth")
 """Of the operations, in reports and as the paths of their tasks."""
@@ -149,6 +155,20 @@ class SerialOutcomes:
         if kind == "error":
             race.__cause__ = next((r.raised for r in outcome.results.values() if r.raised), None)
         return race
+
+
+def check_restored(earlier: Outcome, later: Outcome) -> None:
+    """Refuse a run that begins with what the run before it has written.
+
+    A balance that shrinks from run to run would be taken for generated, and hide a lost update.
+    """
+    kept = set(changed_tables(earlier.before, earlier.after))
+    kept -= set(changed_tables(earlier.after, later.before))
+    if kept:
+        raise NotComparable(
+            f"a run began with what the run before it had left in {', '.join(sorted(kept))}",
+            "let reset= restore the rows and keys, and setup= the state in memory",
+        )
 
 
 def _check_some_success(outcomes: Sequence[Outcome]) -> None:

@@ -17,12 +17,12 @@ import re
 import shlex
 from collections import Counter
 from collections.abc import Callable, Generator, Iterator, Sequence
-from contextlib import closing, contextmanager, nullcontext
+from contextlib import ExitStack, closing, contextmanager, nullcontext
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 from tempfile import mkdtemp
-from typing import Final
+from typing import Final, NoReturn
 from zlib import crc32
 
 import pytest
@@ -104,13 +104,17 @@ class RaceSession:
                 "be using, and races each pair of routes once; add -n 0"
             )
         if not hasattr(os, "fork"):
-            raise pytest.UsageError("--races needs os.fork; on Windows, use WSL or a container")
+            raise pytest.UsageError(
+                "--races sends requests again in a copy of this process, which needs os.fork; on "
+                "Windows, run pytest in WSL or in a Linux container"
+            )
         self._config = config
         self._accepted = _accepted_races(config)
         self._ledger = Ledger()
         self._skipped: dict[str, str] = {}  # by route: why its requests were not kept
         self._waiting: list[_Job] = []  # for the rollback of their test's transaction
         self._late_reports: list[str] = []
+        self._failures: dict[str, str] = {}  # by the id of a test
         self._has_begun = False
         try:
             self._named = NamedDatabases(
@@ -139,16 +143,23 @@ class RaceSession:
         recorder = Recorder(self._named)
         with recorder.recording():
             result = yield
-        # A test of unittest keeps its failure for later; one that may fail shows nothing.
-        if getattr(item, "_excinfo", None) or item.get_closest_marker("xfail"):
+        if item.nodeid in self._failures:  # a plugin repeats it, and its pairs count as tried
+            pytest.fail(self._failures[item.nodeid], pytrace=False)
+        # A test of unittest keeps its failure for later; and `xfail` would hide a new finding.
+        hides = item.get_closest_marker("xfail") and not item.get_closest_marker("effactor_races")
+        if getattr(item, "_excinfo", None) or hides:
             return result
         self._skipped = recorder.skipped | self._skipped
         job = self._job_for(item, recorder)
         if job is not None and django_transactions():
             self._waiting.append(job)
         elif job is not None and (reports := self._run(job, item)):
-            pytest.fail("\n\n".join(reports), pytrace=False)
+            self._fail(item, reports)
         return result
+
+    def _fail(self, item: pytest.Item, reports: Sequence[str]) -> NoReturn:
+        self._failures[item.nodeid] = "\n\n".join(reports)
+        pytest.fail(self._failures[item.nodeid], pytrace=False)
 
     def _job_for(self, item: pytest.Item, recorder: Recorder) -> _Job | None:
         requests = recorder.requests
@@ -166,7 +177,10 @@ class RaceSession:
             reasons = [recorder.skipped[route] for route in marked if route in recorder.skipped]
             sent = ", ".join(dict.fromkeys(each.sent.route for each in requests)) or "none"
             reason = reasons[0] if reasons else f"the requests that changed something are: {sent}"
-            pytest.fail(f"{routes_in_words(marked)} was not raced: {reason}", pytrace=False)
+            message = f"{routes_in_words(marked)} was not raced: {reason}"
+            if hasattr(item, "callspec") and not reasons:
+                pytest.skip(message)  # another case of its parameters sends these requests
+            pytest.fail(message, pytrace=False)
         for job in () if marked else self._waiting:
             planned -= {pair.routes for pair in all_pairs(job.requests)}
         if not planned:
@@ -199,7 +213,6 @@ class RaceSession:
     def _run(self, job: _Job, current: pytest.Item | None) -> list[str]:
         """Let the child of a job race, and restore the databases. Return what fails the test."""
         results: list[PairResult] = []
-        trying = next(iter(self._ledger.untried(job.requests)), all_pairs(job.requests)[0]).routes
         bar = _ProgressBar(self._config)
         try:
             with _without_timeout(current), closing(bar), _restoring(job) as rewritten:
@@ -207,14 +220,15 @@ class RaceSession:
                     if isinstance(message, Rewriting):
                         rewritten.append(message.location)
                     elif isinstance(message, Trying):
-                        trying = message.routes
                         bar.show(len(results), message)
                     else:
                         results.append(message)
                         self._ledger.add(message)
         except (ChildFailed, DatabaseTrouble) as trouble:
-            results.append(PairResult(job.marked or trying, NOT_RACED, str(trouble)))
-            self._ledger.add(results[-1])
+            left = [pair.routes for pair in self._ledger.untried(job.requests)]
+            for routes in [job.marked] if job.marked else dict.fromkeys(left):
+                results.append(PairResult(routes, NOT_RACED, str(trouble)))
+                self._ledger.add(results[-1])
         reports = [_report(job.item, each) for each in results if each.kind in FAILING_KINDS]
         if job.marked and results[-1].kind == NOT_RACED:
             reports.append(f"{routes_in_words(job.marked)} was not raced: {results[-1].detail}")
@@ -229,13 +243,13 @@ class RaceSession:
             self._late_reports += self._run(job, getattr(request, "_pyfuncitem", None))
 
     @pytest.hookimpl(wrapper=True, tryfirst=True)
-    def pytest_runtest_teardown(self) -> Generator[None, object, object]:
+    def pytest_runtest_teardown(self, item: pytest.Item) -> Generator[None, object, object]:
         """Report what these races have found."""
         result = yield
-        reports = "\n\n".join(self._late_reports)
-        self._late_reports.clear()
+        reports = self._late_reports
+        self._late_reports = []
         if reports:
-            pytest.fail(reports, pytrace=False)
+            self._fail(item, reports)
         return result
 
     # ------------------------------------------------------------ the end
@@ -339,8 +353,9 @@ def _restoring(job: _Job) -> Generator[list[Location]]:
             rewritten += [
                 each.location for each in job.child.close() if isinstance(each, Rewriting)
             ]
-            for location in dict.fromkeys(rewritten):
-                _restore(location, left[location], job.requests)
+            with ExitStack() as each_of_them:  # also after one has failed
+                for location in dict.fromkeys(rewritten):
+                    each_of_them.callback(_restore, location, left[location], job.requests)
 
 
 def _restore(location: Location, snapshot: Snapshot, requests: Sequence[RecordedRequest]) -> None:

@@ -1,0 +1,66 @@
+"""The forked process in which `pytest --races` sends requests again."""
+
+from __future__ import annotations
+
+import os
+import signal
+import socket
+from collections.abc import Callable
+from contextlib import closing
+from pathlib import Path
+
+import pytest
+
+from effactor_interpreters.testing.races import child_process
+from effactor_interpreters.testing.races.child_process import ChildFailed, ChildProcess
+
+pytestmark = pytest.mark.process
+
+
+def test_a_child_that_hangs_and_ignores_signals_is_killed(monkeypatch: pytest.MonkeyPatch) -> None:
+    def hang(_: None, send: Callable[[int], None]) -> None:
+        signal.signal(signal.SIGTERM, signal.SIG_IGN)
+        send(os.getpid())
+        signal.pause()
+
+    with closing(ChildProcess(hang)) as child:
+        messages = child.run(None)
+        pid = next(messages)
+        monkeypatch.setattr(child_process, "_SILENCE", 0.01)
+        monkeypatch.setattr(child_process, "_GRACE_PERIOD", 0.01)
+        with pytest.raises(ChildFailed, match="did not end within"):
+            next(messages)
+    with pytest.raises(ProcessLookupError):
+        os.kill(pid, 0)
+
+
+def test_a_child_cannot_write_to_a_socket_of_its_parent() -> None:
+    ours, theirs = socket.socketpair()
+    with ours, theirs:
+        with closing(ChildProcess(lambda *_: os.write(ours.fileno(), b"child"))) as child:
+            list(child.run(None))
+        ours.send(b"parent")
+        assert theirs.recv(100) == b"parent"
+
+
+def test_a_child_that_is_interrupted_as_it_exits_does_not_return_into_pytest(
+    monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+) -> None:
+    real_exit = os._exit
+
+    def interrupted(_status: int) -> None:
+        monkeypatch.setattr(os, "_exit", real_exit)
+        raise KeyboardInterrupt
+
+    def work(*_: object) -> None:
+        signal.signal(signal.SIGTERM, signal.SIG_IGN)
+        monkeypatch.setattr(os, "_exit", interrupted)
+
+    try:
+        child = ChildProcess(work)
+    except KeyboardInterrupt:
+        (tmp_path / "returned").touch()
+        real_exit(0)
+    with closing(child):
+        list(child.run(None))
+    assert not (tmp_path / "returned").exists()
