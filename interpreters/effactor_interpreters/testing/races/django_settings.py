@@ -30,7 +30,7 @@ class DjangoSettings:
         names: set[str] = set()
         holder = self._holder
         while hasattr(holder, "default_settings"):  # the module of settings is last, and has none
-            names.update(filter(str.isupper, vars(holder)))
+            names.update(filter(str.isupper, holder.__dict__))
             holder = holder.default_settings
         return names
 
