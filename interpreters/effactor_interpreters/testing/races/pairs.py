@@ -191,7 +191,7 @@ def race_pairs(
     send: Callable[[RaceMessage], None],
 ) -> None:
     """Race pairs, and add their results to *ledger*. Only a child process may call this."""
-    _refuse_shared_sessions()
+    _refuse_shared_connections()
     for connection in django_transactions():
         connection.in_atomic_block = False  # the parent has rolled it back meanwhile
     databases = RestoringDatabases(lambda location: send(Rewriting(location)))
@@ -200,22 +200,31 @@ def race_pairs(
             left = {each.routes for each in pairs()} - {pair.routes}
             tick = partial(send, Trying(pair.routes, len(left)))
             tick()
-            result = _PairRace(pair, databases, settings, tick).result()
+            with pair.earlier.settings.applied():
+                result = _PairRace(pair, databases, settings, tick).result()
             ledger.add(result)
             send(result)
 
 
-def _refuse_shared_sessions() -> None:
-    """Refuse the sessions of SQLAlchemy that exist already: two requests cannot share one."""
+def _refuse_shared_connections() -> None:
+    """Refuse the two ways in which tests with SQLAlchemy give all requests one transaction.
 
-    def refuse(*_args: object, **_kwargs: object) -> NoReturn:
+    One request would roll back the other's changes, which it never does in production.
+    """
+
+    def refuse_session(*_args: object, **_kwargs: object) -> NoReturn:
         advice = "override the dependency with a function that makes a session for each request"
         raise escape("a Session that the test shares with all requests", advice)
 
-    module = sys.modules.get("sqlalchemy.orm.session")
-    sessions: dict[int, Any] = getattr(module, "_sessions", {})
+    def refuse_pool(_pool: object) -> NoReturn:
+        raise escape("a StaticPool, with one connection for all requests", "remove poolclass=")
+
+    sessions: dict[int, Any] = getattr(sys.modules.get("sqlalchemy.orm.session"), "_sessions", {})
     for session in list(sessions.values()):
-        session.get_bind = refuse
+        session.get_bind = refuse_session
+    pools: Any = sys.modules.get("sqlalchemy.pool")
+    if pools is not None:
+        pools.StaticPool.connect = refuse_pool
 
 
 def _no_reset() -> None:
@@ -237,6 +246,9 @@ class _PairRace:
 
     def result(self) -> PairResult:
         earlier, later = self._pair
+        if names := earlier.settings.differences(later.settings):
+            reason = f"the test changes {', '.join(names)} in the settings between the two"
+            return PairResult(self._pair.routes, NOT_RACED, reason)
         try:
             try:
                 return self._race_from(earlier, later)
