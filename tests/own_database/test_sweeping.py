@@ -153,7 +153,7 @@ def test_the_release_of_the_outermost_savepoint_of_sqlite_is_a_commit(tmp_path: 
         reset=partial(run, "DROP TABLE IF EXISTS t", "CREATE TABLE t (n)"),
     ).failure
     assert failure is not None
-    assert failure.deviations[0].startswith("the process died after its `RELEASE`")
+    assert failure.deviations[0].startswith("the process died after its `RELEASE a`")
 
 
 def test_the_check_sees_the_late_effect_of_a_thread_that_has_timed_out() -> None:

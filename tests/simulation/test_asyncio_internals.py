@@ -26,6 +26,7 @@ NOT_OF_ASYNCIO = {"_getframe", "_exit"}
 
 OF_OTHER_OBJECTS = {
     "locks.py": {"_lock", "_waiters"},  # of `threading.Condition`
+    "started_threads.py": {"_handle"},  # of `threading.Thread`
     # Of the pools of asyncpg and redis-py.
     "shared_clients.py": {"_close", "_closed", "_closing", "_lock", "_loop", "_queue"},
 }

@@ -583,9 +583,10 @@ def test_what_leaves_the_simulation_is_an_error_with_its_call_site(
 
 def test_outside_of_a_simulation_nothing_is_patched() -> None:
     originals = time.time, os.urandom, threading.Thread.start, socket.socket.connect
+    attributes = set(vars(socket.socket))  # an earlier live run may have wrapped `connect`
     simulate(oversells)
     assert (time.time, os.urandom, threading.Thread.start, socket.socket.connect) == originals
-    assert "connect" not in vars(socket.socket)
+    assert set(vars(socket.socket)) == attributes
     state = random.getstate()
     simulate(entropic)
     assert random.getstate() == state

@@ -3,7 +3,7 @@
 import asyncio
 from collections.abc import AsyncGenerator, Callable, Coroutine
 from contextlib import asynccontextmanager
-from datetime import date
+from datetime import UTC, date, datetime
 from functools import partial
 from pathlib import Path
 
@@ -47,6 +47,14 @@ def in_the_simulator(scenario: Callable[[], Coroutine[None, None, None]], url: s
     assert run.ok, run.error
 
 
+async def sleep_until_new_year() -> int:
+    """Return the year. A simulation with servers begins today, and billing depends on the day."""
+    now = datetime.now(UTC)
+    new_year = datetime(now.year + 1, 1, 1, tzinfo=UTC)
+    await asyncio.sleep((new_year - now).total_seconds())
+    return new_year.year
+
+
 @asynccontextmanager
 async def replica(gateway: FakeGateway) -> AsyncGenerator[httpx.AsyncClient]:
     """Run the service, send it webhooks, and return a client of it."""
@@ -76,7 +84,8 @@ async def months_paid() -> dict[str, int]:
 def test_each_customer_pays_once_in_a_month_with_a_downtime(url: str) -> None:
     paying = {f"customer-{n}": Card(n % 3, webhooks=n // 3, errors=n % 2) for n in range(9)}
 
-    async def scenario() -> None:  # it begins on 1 January 2000
+    async def scenario() -> None:
+        day = date(await sleep_until_new_year(), 1, 2)
         gateway = FakeGateway({**paying, "broke": Card(declines=3)})
         async with replica(gateway) as client, replica(gateway):
             await subscribe(client, "broke", renews_on=2)
@@ -86,8 +95,8 @@ def test_each_customer_pays_once_in_a_month_with_a_downtime(url: str) -> None:
         await asyncio.sleep(3 * DAY)
         async with replica(gateway) as client, replica(gateway):
             await asyncio.sleep(20 * DAY)
-            assert (await client.get("/runs/day/2000-01-02")).json()["state"] == "succeeded"
-            assert (await client.get("/days/2000-01-02")).json() == {"paid": 2, "declined": 1}
+            assert (await client.get(f"/runs/day/{day}")).json()["state"] == "succeeded"
+            assert (await client.get(f"/days/{day}")).json() == {"paid": 2, "declined": 1}
             assert await months_paid() == {**dict.fromkeys(paying, 1), "broke": 0}
         assert gateway.payments == dict.fromkeys(paying, 1)
 
@@ -101,6 +110,7 @@ def test_a_late_webhook_does_not_answer_for_the_next_attempt(url: str) -> None:
     webhook = {"id": "event-1", "charge": charge, "outcome": "declined"}
 
     async def scenario() -> None:
+        await sleep_until_new_year()
         gateway = FakeGateway({"ada": Card(declines=1, webhooks=0)})
         async with replica(gateway) as client:
             await subscribe(client, "ada", renews_on=20)
