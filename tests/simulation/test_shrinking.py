@@ -202,7 +202,12 @@ def test_a_round_of_shrinking_that_the_time_ends_is_no_proof_that_nothing_can_be
 
 @pytest.mark.parametrize("seed", range(3))
 def test_a_failure_has_a_cause_although_no_time_is_left_to_shrink_it(seed: int) -> None:
-    test: Any = overtaken_by_all(2, 2)
+    async def test() -> None:
+        try:
+            await overtaken_by_all(2, 2)()
+        finally:
+            await asyncio.gather(*(asyncio.sleep(0) for _ in range(5)))  # in any order
+
     scenario = as_scenario("explore", test)
     trials_of = trials.Trials(scenario, seed, 10_000)
     found = search(trials_of.plan("random"), trials_of, 2000)

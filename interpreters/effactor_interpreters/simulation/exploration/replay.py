@@ -67,7 +67,7 @@ def replay(
 ) -> Run[A]: ...
 @overload
 def replay(
-    scenario: Callable[[Simulation], A],
+    scenario: Callable[[Simulation], A] | Callable[[], A],
     token: str,
     *,
     mode: Literal["strict", "guided"] = "strict",

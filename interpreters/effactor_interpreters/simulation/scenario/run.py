@@ -385,7 +385,7 @@ def simulate(
 ) -> Run[A]: ...
 @overload
 def simulate(
-    scenario: Callable[[Simulation], A],
+    scenario: Callable[[Simulation], A] | Callable[[], A],
     seed: int = 0,
     *,
     order: TaskOrder = "any",
