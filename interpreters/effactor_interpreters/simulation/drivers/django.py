@@ -31,7 +31,7 @@ def install(patches: Patches, db: Foreign) -> None:
     """Give each run connections of its own."""
     handler = db.connections
     is_configured = sys.modules["django.conf"].settings.configured
-    outside = handler.all(initialized_only=True) if is_configured else []
+    outside: list[Foreign] = handler.all(initialized_only=True) if is_configured else []
 
     def new_connections(handler: Foreign, used: Foreign) -> Foreign:
         if is_in_reset():

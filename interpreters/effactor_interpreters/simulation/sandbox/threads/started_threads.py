@@ -45,7 +45,8 @@ def _mark_as_used(thread: AnyThread) -> None:
     thread._started.set()
     thread._is_stopped = True
     for name in ("_handle", "_os_thread_handle"):
-        if type(vars(thread).get(name)).__name__ == "_ThreadHandle":
+        handle: object = getattr(thread, name, None)
+        if type(handle).__name__ == "_ThreadHandle":
             setattr(thread, name, _EndedHandle())
 
 
