@@ -105,10 +105,19 @@ def with_one_connection() -> str:
     return ""
 
 
-@app.post("/unraced/held")
-def in_a_file() -> str:
-    with closing(sqlite3.connect(FILE)) as db, db:
+@app.post("/unraced/held", defaults={"file": FILE})
+@app.post("/unraced/unnamed", defaults={"file": "other.db"})
+@app.post("/unraced/memory", defaults={"file": ":memory:"})
+def in_sqlite(file: Path | str) -> str:
+    with closing(sqlite3.connect(file)) as db, db:
+        db.execute("CREATE TABLE IF NOT EXISTS counter AS SELECT 0 AS n")
         db.execute("UPDATE counter SET n = n + 1")
+    return ""
+
+
+@app.post("/unraced/uncommitted")
+def never_commits() -> str:
+    shared.cursor().execute("UPDATE account SET balance = 0")
     return ""
 
 
@@ -132,6 +141,7 @@ def holder() -> Iterator[sqlite3.Connection]:
     [
         *("right/locked", "right/lock-in-redis", "wrong/psycopg2", "wrong/redis"),
         *("unraced/closing", "unraced/creating", "unraced/static"),
+        *("unraced/unnamed", "unraced/memory"),
     ],
 )
 def test_route(client: FlaskClient, route: str) -> None:
@@ -148,6 +158,11 @@ def test_a_known_race(client: FlaskClient) -> None:
 @pytest.mark.parametrize("route", ["no-such-route"])
 def test_a_case_without_the_marked_route(client: FlaskClient, route: str) -> None:
     assert client.post(f"/{route}").status_code == 404
+
+
+def test_a_rollback(client: FlaskClient) -> None:
+    assert client.post("/unraced/uncommitted").status_code == 200
+    shared.rollback()
 
 
 def test_dying(client: FlaskClient) -> None:

@@ -124,6 +124,25 @@ def test_a_refusal_without_an_effect_is_right(status: int) -> None:
     assert {name.split()[0] for name in verdict.allowed} == {"refusal"}
 
 
+@pytest.mark.parametrize("status", [409, 500])
+def test_a_refusal_or_a_crash_with_an_effect_is_of_the_kind_data(status: int) -> None:
+    user: dict[str, object] = {}
+
+    async def register() -> Reply:
+        if user:
+            return Reply(400)
+        await asyncio.sleep(0)
+        is_taken = bool(user)
+        user["password"] = "hunter2" if is_taken else "open-sesame"
+        return Reply(status if is_taken else 201)
+
+    race = race_of(explore_races(register, register, setup=user.clear, observe=lambda: user))
+    assert race.kind == "data"
+    assert race.differences == (
+        "observe.password is a hidden value at once, and another one after the other",
+    )
+
+
 def test_another_result_alone_passes_and_is_listed() -> None:
     verdict = race_for_a_seat(lambda: Reply(201))
     assert verdict.ok
@@ -224,10 +243,13 @@ def new_cart(sql: Sql, owner: str) -> int:
 def test_a_lost_update_is_found_beside_a_generated_value(sql: Sql) -> None:
     def add() -> None:
         total = sql("SELECT total FROM cart")
-        sql(f"UPDATE cart SET total = {total + 1}, code = '{uuid.uuid4()}'")
+        sql(f"UPDATE cart SET total = {total + 1}, owner = 'o{total}', code = '{uuid.uuid4()}'")
 
     verdict = sql.race(add, add)
-    assert race_of(verdict).differences == ("cart.total is 1 at once, and 2 one after the other",)
+    assert race_of(verdict).differences == (
+        "cart.owner is a text at once, and another one after the other",
+        "cart.total is 1 at once, and 2 one after the other",
+    )
     assert re.search(r"cause: +\w+ ran `SELECT total FROM cart` before", str(verdict))
 
 

@@ -244,7 +244,7 @@ def test_a_forked_process_harms_no_later_test_and_no_repetition_hides_a_race(fla
         "test_route[wrong/psycopg2]",
         "test_route[wrong/redis]",
     ]
-    assert "2 failed, 8 passed, 1 skipped, 1 xfailed" in flask
+    assert "2 failed, 11 passed, 1 skipped, 1 xfailed" in flask
 
 
 @pytest.mark.parametrize(
@@ -256,6 +256,9 @@ def test_a_forked_process_harms_no_later_test_and_no_repetition_hides_a_race(fla
         ("dying/{name}", "has died"),
         ("after-dying", "has died"),
         ("held", "database is locked"),
+        ("unnamed", "other.db, and --races does not name it"),
+        ("memory", "SQLite in memory"),
+        ("uncommitted", "a transaction that is rolled back"),
     ],
 )
 def test_what_is_not_raced_in_flask_has_a_reason(flask: str, route: str, reason: str) -> None:

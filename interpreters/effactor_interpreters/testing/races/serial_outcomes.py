@@ -257,8 +257,8 @@ def _shown(place: Place, value: Hashable) -> str:
         return "the id of a row"
     if value is None:
         return "null"
-    if place[0] == OBSERVED:
-        return quoted(value, 60)
     if names_secret(".".join(place)):
         return "a hidden value"
+    if place[0] == OBSERVED:
+        return quoted(value, 60)
     return str(value) if isinstance(value, int | float | Decimal) else "a text"
