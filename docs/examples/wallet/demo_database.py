@@ -9,6 +9,10 @@ HERE = Path(__file__).parent
 PAGES = Path("build/wallet").resolve()
 URL = os.environ["EFFACTOR_STORE"]
 SERVER = URL.rpartition("/")[0]
+OPTIONS = (
+    *("-q", "-c", os.devnull, "--rootdir=.", "--confcutdir=.", f"-ocache_dir={PAGES}"),
+    *("--asyncio-mode=auto", "-oasyncio_default_fixture_loop_scope=function"),
+)
 
 
 def passes(title: str, *arguments: str, locks_rows: bool) -> bool:
@@ -18,8 +22,7 @@ def passes(title: str, *arguments: str, locks_rows: bool) -> bool:
         "WALLET_DATABASE": URL.replace("postgresql://", "postgresql+asyncpg://"),
         "WALLET_LOCKS_ROWS": "yes" if locks_rows else "",
     }
-    options = "-q", "-c", os.devnull, "--rootdir=.", "--confcutdir=.", "--asyncio-mode=auto"
-    command = [sys.executable, "-m", "pytest", *options, f"-ocache_dir={PAGES}", *arguments]
+    command = [sys.executable, "-m", "pytest", *OPTIONS, *arguments]
     result = subprocess.run(  # noqa: S603 - the arguments are ours
         command, cwd=HERE, env=environment, stdout=subprocess.PIPE, text=True, check=False
     )
