@@ -459,7 +459,43 @@ def test_a_path_without_its_first_slash_has_the_same_route(tmp_path: Path) -> No
     assert kinds_in(output) == {"POST /accounts/{name}/payments twice": "data"}
 
 
-# ---------------------------------------------------------------- the settings of Django
+# ---------------------------------------------------------------- mocks and settings
+
+MOCKED: Final = """
+from unittest import mock
+
+class Rules:
+    is_atomic = staticmethod(lambda: False)
+
+@app.post("/a")
+@app.post("/b")
+@app.post("/c")
+def spend():
+    [(balance,)] = sql("SELECT balance FROM account")
+    sql(f"UPDATE account SET balance = {'balance' if Rules().is_atomic() else balance} - 30")
+    return {}
+
+@mock.patch.object(Rules, "is_atomic", staticmethod(lambda: True))
+def test_decorator(client):
+    client.post("/a")
+
+def test_block(client):
+    with mock.patch.object(Rules, "is_atomic", return_value=True):
+        client.post("/b")
+    client.post("/c")
+"""
+
+
+@pytest.mark.process
+def test_a_request_is_sent_again_with_the_mocks_that_it_had(tmp_path: Path) -> None:
+    (tmp_path / "test_bank.py").write_text(FLASK + MOCKED, encoding="utf-8")
+    output = output_of(tmp_path, "--races=sqlite:///bank.db", "-k", "not test_pay")
+    assert kinds_in(output) == {
+        "POST /a twice": "ok",
+        "POST /b twice": "ok",
+        "POST /c twice": "data",
+    }
+
 
 OTHER_SETTINGS: Final = """
 import pytest
@@ -503,3 +539,13 @@ def test_a_request_is_sent_again_with_the_settings_that_it_had(
         "POST /late/{wallet_id} twice": "ok",
     }
     assert re.search("not raced: .* LOCKS_ROWS .*\n +POST /early/.* with POST /late/", output)
+
+
+def test_who_names_the_database_without_djangos_prefix_learns_of_the_right_one(
+    postgres_server: PostgresNode, tmp_path: Path
+) -> None:
+    shutil.copytree(WALLET / "django_wallet", tmp_path / "django_wallet")
+    url = postgres_server.new_database()
+    options = "-p", "django", "--ds=django_wallet.settings", "django_wallet/tests.py"
+    output = output_of(tmp_path, *options, f"--races={url}", WALLET_DATABASE=url)
+    assert re.search(r"nothing was raced: .* the tests have created .*test_\w+", output)

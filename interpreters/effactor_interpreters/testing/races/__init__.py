@@ -6,7 +6,7 @@ That is the oracle of Line-Up (Burckhardt et al., PLDI 2010). From the top:
 
 * `session`: the hooks; what has been tried; the table at the end
 * `recording`, `requests`: the requests of a test with the rows before each; ASGI and WSGI
-* `django_settings`: the settings that a request had
+* `overrides`: the mocks and settings that a request had
 * `pairs`, `report`: which requests are raced, from which state; a finding as text
 * `named_databases`: what `--races` may rewrite
 * `child_process`: the copy of pytest's process in which requests are sent again

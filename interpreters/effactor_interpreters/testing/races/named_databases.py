@@ -31,6 +31,7 @@ from effactor_interpreters.testing.races.scenario import Databases
 _DATABASES: Final = "SELECT oid, datname FROM pg_database WHERE datallowconn AND NOT datistemplate"
 
 NOT_NAMED: Final = "--races does not name it; add its URL, if it holds only the data of tests"
+_OTHER_FORMS: Final = ". The option is written as --races=URL, and SQLite as sqlite:///test.db"
 
 
 class _PostgresServer:
@@ -61,8 +62,14 @@ class _PostgresServer:
         existing = self._list()
         if self._url.database:
             return [self._url] if self._url.database in existing.values() else []
-        new = [name for number, name in existing.items() if number not in self._older]
-        return [replace(self._url, database=name) for name in new]
+        return [replace(self._url, database=name) for name in self._new_among(existing)]
+
+    def _new_among(self, existing: dict[int, str]) -> list[str]:
+        return [name for number, name in existing.items() if number not in self._older]
+
+    def created_beside(self) -> list[str]:
+        new = self._new_among(self._list()) if self._url.database else []
+        return [] if self._url.database in new else new
 
 
 class NamedDatabases:
@@ -95,7 +102,8 @@ class NamedDatabases:
             try:
                 (server,) = real_servers("", [url], None).urls
             except ValueError as error:
-                raise ValueError(str(error).replace(": servers[0]", "its value")) from None
+                problem = str(error).replace(": servers[0]", "its value")
+                raise ValueError(problem + _OTHER_FORMS) from None
             if server.kind == "Postgres":
                 self._postgres.append(_PostgresServer(server))
             else:
@@ -113,6 +121,10 @@ class NamedDatabases:
     def on_servers(self) -> list[ServerUrl]:
         """List those of Postgres and Redis that exist now."""
         return [*(url for server in self._postgres for url in server.locations()), *self._redis]
+
+    def created_beside(self) -> list[str]:
+        """List the databases that the tests have created where an older one is named."""
+        return [name for server in self._postgres for name in server.created_beside()]
 
     def has_file(self, file: Path) -> bool:
         """Tell whether a file of SQLite is one of them."""

@@ -44,8 +44,8 @@ _ATTEMPTS: Final = 3
 
 _NO_COMMON_STATE: Final = "one needs what the other has done, so no client sends them at once"
 _IN_MEMORY: Final = (
-    "the cause may be a rate limiter or a cache in memory, which your tests can turn off; or a "
-    "mock that ends within the test, which a fixture can keep"
+    "the cause may be a rate limiter or a cache in memory, which your tests can turn off; or "
+    "something that the test sets up and removes itself, which a fixture can keep"
 )
 
 Routes: TypeAlias = tuple[str, ...]
@@ -200,7 +200,7 @@ def race_pairs(
             left = {each.routes for each in pairs()} - {pair.routes}
             tick = partial(send, Trying(pair.routes, len(left)))
             tick()
-            with pair.earlier.settings.applied():
+            with pair.earlier.overrides.applied():
                 result = _PairRace(pair, databases, settings, tick).result()
             ledger.add(result)
             send(result)
@@ -246,8 +246,8 @@ class _PairRace:
 
     def result(self) -> PairResult:
         earlier, later = self._pair
-        if names := earlier.settings.differences(later.settings):
-            reason = f"the test changes {', '.join(names)} in the settings between the two"
+        if names := earlier.overrides.differences(later.overrides):
+            reason = f"the test changes {', '.join(names)} between the two"
             return PairResult(self._pair.routes, NOT_RACED, reason)
         try:
             try:

@@ -34,9 +34,14 @@ from effactor_interpreters.testing.races.databases import (
     name_of,
     watching_sqlite,
 )
-from effactor_interpreters.testing.races.django_settings import DjangoSettings
 from effactor_interpreters.testing.races.named_databases import NOT_NAMED, NamedDatabases
 from effactor_interpreters.testing.races.outcomes import changed_tables
+from effactor_interpreters.testing.races.overrides import (
+    DjangoSettings,
+    Mocked,
+    Overrides,
+    watching_mocks,
+)
 from effactor_interpreters.testing.races.requests import SentRequest, listening
 
 _EACH_ROUTE: Final = 3
@@ -63,13 +68,12 @@ class RecordedRequest:
     Attributes:
         before: The databases as they were before it.
         written: The tables that it has changed, by their database.
-        settings: Those of Django at its time.
     """
 
     sent: SentRequest
     before: dict[Location, Snapshot] = field(repr=False)
     written: dict[Location, list[str]]
-    settings: DjangoSettings
+    overrides: Overrides
 
     @property
     def written_tables(self) -> set[str]:
@@ -98,13 +102,15 @@ class Recorder:
         self._transactions = django_transactions()  # an async test has another thread
         self._databases: dict[Location, Database] = {}
         self._open: list[_OpenRequest] = []
+        self._list_mocks: Callable[[], list[Mocked]] = list
         self._lock = threading.RLock()  # clients and applications have threads of their own
 
     @contextmanager
     def recording(self) -> Generator[None]:
         """Record during the block. After it, no connection keeps a database from being dropped."""
         try:
-            with listening(self), watching_sqlite(self._before_sqlite):
+            with listening(self), watching_sqlite(self._before_sqlite), watching_mocks() as mocks:
+                self._list_mocks = mocks
                 yield
         finally:
             for database in self._databases.values():
@@ -165,12 +171,17 @@ class Recorder:
             if names := changed_tables(before.tables, self._read(location).tables):
                 written[location] = names
         if written:
-            self.requests.append(RecordedRequest(sent, request.before, written, DjangoSettings()))
+            overrides = Overrides(self._list_mocks(), DjangoSettings())
+            self.requests.append(RecordedRequest(sent, request.before, written, overrides))
             return ""
         databases = [self._databases[location] for location in request.before]
         of_postgres = [each for each in databases if isinstance(each, PostgresDatabase)]
         is_uncommitted = any(each.has_uncommitted_rows() for each in of_postgres)
-        return _ROLLED_BACK if is_uncommitted and not self._transactions else _NO_CHANGE
+        if is_uncommitted and not self._transactions:
+            return _ROLLED_BACK
+        if unnamed := self._named.created_beside():
+            return f"{_NO_CHANGE}; the tests have created {', '.join(unnamed)} on that server"
+        return _NO_CHANGE
 
 
 def _problem(error: Exception) -> str:

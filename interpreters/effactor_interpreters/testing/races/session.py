@@ -312,6 +312,8 @@ class RaceSession:
             write(f"{NOT_RACED}: {reason}", yellow=True)
             for row in alike:
                 write(f"          {routes_in_words(row.routes)}")
+        if not all(row.is_complete for row in raced):
+            write("not all: more orders are left; --effactor-schedules sets how many are tried")
         counts = Counter(row.kind for row in rows)
         totals = ", ".join(f"{count} {kind}" for kind, count in counts.items())
         write(f"{plural(len(raced), 'pair')} raced: {totals or _NO_REQUEST}", bold=True)
