@@ -28,6 +28,7 @@ from contextlib import closing, contextmanager, suppress
 from dataclasses import dataclass, field, replace
 from decimal import Decimal
 from functools import partial
+from operator import itemgetter
 from pathlib import Path
 from typing import Any, Final, NamedTuple, TypeAlias, TypeVar
 
@@ -325,7 +326,7 @@ class PostgresDatabase(Database):
         tables: dict[str, Table] = {}
         sequences: dict[str, _Counter] = {}
         for index, text in fetch(" UNION ALL ".join(parts)) if parts else ():
-            relation = relations[index]
+            relation = relations[int(index)]
             if relation.is_sequence:
                 sequences[relation.quoted] = _Counter(*json.loads(text))
             else:
@@ -628,11 +629,12 @@ class RedisDatabase(Database):
     @override
     def read(self, through: Fetch | None = None) -> Snapshot:
         reply = self._call(b"EVAL", _READ_KEYS, b"0", b"%d" % MAX_ROWS)
-        found = json.loads(reply.partition(b"\r\n")[2].decode(_BYTES))
+        text = reply.partition(b"\r\n")[2].decode(_BYTES)
+        found: list[list[Any]] | None = json.loads(text)  # None if there are too many keys
         self._check_size(MAX_ROWS + 1 if found is None else 0)
         rows: dict[str, list[Row]] = {}
         keys: list[_RedisKey] = []
-        for key, kind, value, milliseconds, dump in sorted(found, key=lambda each: each[0]):
+        for key, kind, value, milliseconds, dump in sorted(found or [], key=itemgetter(0)):
             row = key, _redis_value(kind, value), milliseconds >= 0
             rows.setdefault(f"redis:{pattern_of(key)}", []).append(row)
             lives = max(int(milliseconds), 1) if milliseconds >= 0 else 0

@@ -281,7 +281,7 @@ class _PairRace:
             search.orders.reverse()  # the order that is in doubt comes first
         search.learn()
         plan = search.statement_orders()
-        found = search.search([plan], self._settings.schedules, progress=lambda *_: self._tick())
+        found = search.search([plan], self._settings.schedules, progress=self._after_run)
         result = partial(
             PairResult,
             self._pair.routes,
@@ -304,6 +304,9 @@ class _PairRace:
                 if race.kind in kinds:
                     return result(kind, _summary(race), is_complete=plan.done)
         return result("ok", is_complete=plan.done)
+
+    def _after_run(self, _done: int, _total: int) -> None:
+        self._tick()
 
     def _check_serial(self, run: Run[list[Outcome]]) -> None:
         self._tick()

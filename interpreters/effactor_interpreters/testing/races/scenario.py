@@ -182,8 +182,8 @@ class _HookCaller:
     def __call__(self, sim: Simulation) -> object:
         if isinstance(self._hook, Program) or not self._takes_sim:
             return sim.run_coroutine(self._callable.call(sim))
-        result = self._hook(sim)
-        is_finished = not (isinstance(result, Program) or inspect.isawaitable(result))
+        result: object = self._hook(sim)
+        is_finished = not (issubclass(type(result), Program) or inspect.isawaitable(result))
         return result if is_finished else sim.run_coroutine(finished(sim, result))
 
 

@@ -118,7 +118,7 @@ class RaceSession:
         self._has_begun = False
         try:
             self._named = NamedDatabases(
-                config.getoption("races"),
+                config.getoption("races") or [],
                 config.invocation_params.dir,
                 lambda: getattr(config, "_tmp_path_factory").getbasetemp(),  # noqa: B009
             )
@@ -195,12 +195,14 @@ class RaceSession:
     def _settings_for(self, item: pytest.Item, *, is_marked: bool) -> RaceSettings:
         config = self._config
         seed = config.getoption("effactor_seed")
+        file = os.path.relpath(item.path, config.invocation_params.dir)
+        test = f"{file}::{item.nodeid.partition('::')[2]}"
         return RaceSettings(
             config.getoption("effactor_schedules") or SCHEDULES,
             configured(config).get("seed", 0) if seed is None else seed,
             () if is_marked else self._accepted,
             self._page_of,
-            f"pytest {shlex.quote(config.cwd_relative_nodeid(item.nodeid))} --races=...",
+            f"pytest {shlex.quote(test)} --races=...",
         )
 
     def _page_of(self, routes: Routes) -> Path:

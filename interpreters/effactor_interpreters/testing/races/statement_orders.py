@@ -217,7 +217,7 @@ class StatementOrders(Strategy):
         """Queue the schedules that begin as these turns do, and then switch."""
         effects = self._effects(turns)
         schedule = tuple(turn.operation for turn in turns)
-        left = [Counter(self._known.get(operation)) for operation in range(len(NAMES))]
+        left = [Counter[_Effect](self._known.get(operation, {})) for operation in range(len(NAMES))]
         switches = 0
         interrupted: _Effect | None = None  # until something has had a conflict with it
         for index in range(1, len(turns)):
