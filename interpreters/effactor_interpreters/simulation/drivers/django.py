@@ -73,7 +73,7 @@ class _Globals:
     """The globals of a module, as the attributes of something that is no module."""
 
     def __init__(self, module: Foreign) -> None:
-        self.__dict__ = vars(module)
+        self.__dict__ = module.__dict__
 
 
 def install_sqlite(patches: Patches, backend: Foreign) -> None:

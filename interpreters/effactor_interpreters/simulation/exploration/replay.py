@@ -67,7 +67,17 @@ def replay(
 ) -> Run[A]: ...
 @overload
 def replay(
-    scenario: Callable[[Simulation], A] | Callable[[], A],
+    scenario: Callable[[Simulation], A],
+    token: str,
+    *,
+    mode: Literal["strict", "guided"] = "strict",
+    max_steps: int = MAX_STEPS,
+    servers: Sequence[str] = (),
+    reset: Callable[[], object] | None = None,
+) -> Run[A]: ...
+@overload
+def replay(
+    scenario: Callable[[], A],
     token: str,
     *,
     mode: Literal["strict", "guided"] = "strict",

@@ -385,7 +385,21 @@ def simulate(
 ) -> Run[A]: ...
 @overload
 def simulate(
-    scenario: Callable[[Simulation], A] | Callable[[], A],
+    scenario: Callable[[Simulation], A],
+    seed: int = 0,
+    *,
+    order: TaskOrder = "any",
+    max_delay: Duration = 0.0,
+    max_steps: int = MAX_STEPS,
+    faults: Faults | None = None,
+    delivery: Order = "fifo",
+    jitter: float = JITTER,
+    servers: Sequence[str] = (),
+    reset: Callable[[], object] | None = None,
+) -> Run[A]: ...
+@overload
+def simulate(
+    scenario: Callable[[], A],
     seed: int = 0,
     *,
     order: TaskOrder = "any",

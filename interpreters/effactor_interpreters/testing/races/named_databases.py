@@ -113,7 +113,8 @@ class NamedDatabases:
         """Raise `DatabaseTrouble` if one cannot be reached or restored, or is too large."""
         for server in self._postgres:
             server.check()
-        for location in [*self._redis, *(file for file in self._files if file.is_file())]:
+        locations: list[Location] = [*self._redis, *filter(Path.is_file, self._files)]
+        for location in locations:
             with closing(database_at(location)) as database:
                 database.check_rights()
                 database.read()
