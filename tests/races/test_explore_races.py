@@ -327,3 +327,21 @@ def test_the_keys_of_redis_are_compared(redis_server: Any, is_atomic: bool) -> N
         assert verdict.ok, verdict
     else:
         assert race_of(verdict).columns == ("redis:visits.value",)
+
+
+def test_a_unique_time_and_a_measured_duration_are_no_race(tmp_path: Path) -> None:
+    def run_sql(statement: str, *values: object) -> None:
+        with closing(sqlite3.connect(tmp_path / "log.db", isolation_level=None)) as db:
+            db.execute(statement, values)
+
+    def reset() -> None:
+        run_sql("CREATE TABLE IF NOT EXISTS log (at PRIMARY KEY, took)")
+        run_sql("DELETE FROM log")
+
+    def log() -> None:
+        began = time.time_ns()
+        run_sql("INSERT INTO log VALUES (?, NULL)", began)
+        run_sql("UPDATE log SET took = ? WHERE at = ?", time.time_ns() - began, began)
+
+    verdict = explore_races(log, log, reset=reset, schedules=10)
+    assert verdict.ok, str(verdict)

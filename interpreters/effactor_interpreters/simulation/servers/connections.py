@@ -51,6 +51,7 @@ class OpenConnections:
         record: Gets what becomes of it.
         scheduler: Makes its events and timers.
         step_within_step: Lets one of some events happen while the loop's thread waits.
+        has_reset: Whether a function restores the databases before each run.
         requests: How many the clients have sent.
         has_lasting_data: Whether the run has used a database that outlives it.
         before_step: What to call before each step.
@@ -92,7 +93,7 @@ class OpenConnections:
         self.warnings: dict[str, None] = {}
         self.trouble: ConnectionError | None = None
         self.repeatable_records: int | None = None
-        self._has_reset = has_reset
+        self.has_reset: bool = has_reset
         self._states: dict[object, DriverState] = {}
         self._uncontrolled: dict[str, None] = {}
         self._remarks: list[str] = []
@@ -140,11 +141,11 @@ class OpenConnections:
 
     def why_runs_differ(self, usual: str) -> str:
         """Name the likely cause if two runs of one schedule differ; it is *usual* without data."""
-        if self.has_lasting_data and not self._has_reset:
+        if self.has_lasting_data and not self.has_reset:
             return _WITHOUT_RESET
         if self._uncontrolled:
             return f"what the database decides by itself: {', '.join(self._uncontrolled)}"
-        if not self._has_reset:
+        if not self.has_reset:
             return usual
         others = _REAL_TIME + usual.removesuffix(OR_WARM_UP)
         return _INCOMPLETE_RESET + others if self.has_lasting_data else others

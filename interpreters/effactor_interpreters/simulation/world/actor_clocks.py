@@ -77,6 +77,7 @@ class Clocks:
 
     Attributes:
         began: The time of day at which the run began, as `time.time_ns` shows it.
+        tick: Nanoseconds by which each reading puts the time of day forward. Timers ignore it.
         wrong: By path, the clocks that are wrong, or have been.
         offer_fault: Gets the path of an actor that uses its clock, and may make that clock wrong.
             None while the run has no faults.
@@ -90,8 +91,10 @@ class Clocks:
         footprints: Footprints | None,
     ) -> None:
         self.began: int = _EPOCH_NANOSECONDS
+        self.tick: int = 0
         self.wrong: dict[str, LocalClock] = {}
         self.offer_fault: Callable[[str], None] | None = None
+        self._ticked = 0
         self._clock = clock
         self._participants = participants
         self._timers = timers
@@ -108,7 +111,8 @@ class Clocks:
 
     def wall_nanoseconds(self) -> int:
         """Return the time of day as `time.time_ns` does."""
-        return self.began + self._time_of_day()
+        self._ticked += self.tick
+        return self.began + self._ticked + self._time_of_day()
 
     def monotonic_nanoseconds(self) -> int:
         """Return the time that has passed as `time.monotonic_ns` does."""

@@ -48,8 +48,21 @@ Hook: TypeAlias = Program[Any, Any] | Callable[..., object]
 _TIME_STEP: Final = 1.012345
 """Seconds by which each variant begins later. Much more would let tokens and sessions expire."""
 
+_MICROSECOND: Final = 1000  # nanoseconds
+
 _AFTERMATH: Final = 1.0
 """Seconds for the messages and background tasks that an operation leaves behind."""
+
+
+def _set_clock(sim: Simulation, variant: int) -> None:
+    if variant:
+        sim.advance(variant * _TIME_STEP)
+    connections = current_connections.get()
+    assert connections is not None
+    if connections.has_reset:
+        # Two real requests do not read the same time, and a service may rely on that, as with a
+        # unique timestamp. The tick varies, so that a measured duration counts as generated.
+        connections.clocks.tick = (1 + variant) * _MICROSECOND
 
 
 class Databases:
@@ -218,8 +231,7 @@ class RaceScenario:
         Returns:
             The outcome before the first group, and after each.
         """
-        if variant:
-            sim.advance(variant * _TIME_STEP)
+        _set_clock(sim, variant)
         if self._setup is not None:
             self._setup(sim)
         used = _UsedDatabases(self._databases, variant)
