@@ -338,10 +338,14 @@ def test_a_unique_time_and_a_measured_duration_are_no_race(tmp_path: Path) -> No
         run_sql("CREATE TABLE IF NOT EXISTS log (at PRIMARY KEY, took)")
         run_sql("DELETE FROM log")
 
+    times: list[int] = []
+
     def log() -> None:
         began = time.time_ns()
+        times.append(began)
         run_sql("INSERT INTO log VALUES (?, NULL)", began)
         run_sql("UPDATE log SET took = ? WHERE at = ?", time.time_ns() - began, began)
 
     verdict = explore_races(log, log, reset=reset, schedules=10)
     assert verdict.ok, str(verdict)
+    assert times[-1] != times[-2]
