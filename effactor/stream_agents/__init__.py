@@ -4,7 +4,7 @@ from effactor.stream_agents._agents import StreamAgent
 from effactor.stream_agents._app import App
 from effactor.stream_agents._events import Event
 from effactor.stream_agents._serdes import Serde
-from effactor.stream_agents._streams import StreamT
+from effactor.stream_agents._streams import JoinSides, StreamT
 from effactor.stream_agents._tables import Table, WindowedTable
 from effactor.stream_agents._topics import AppTopic, Record
 from effactor.stream_agents._window_kinds import hopping, tumbling
@@ -13,6 +13,7 @@ __all__ = [
     "App",
     "AppTopic",
     "Event",
+    "JoinSides",
     "Record",
     "Serde",
     "StreamAgent",

@@ -19,13 +19,13 @@ from __future__ import annotations
 
 import asyncio
 from functools import partial
-from itertools import islice
+from itertools import islice, starmap
 from sys import maxsize
 from typing import TYPE_CHECKING, Any, Final, final
 
 from effactor._quoting import quoted
 from effactor.stream_agents._batches import MemberPartition, TakenBatch
-from effactor.stream_agents._changes import ChangelogWrite, Changes
+from effactor.stream_agents._drafts import Draft
 from effactor.stream_agents._keys import KeyPlacement, depth_of, event_keys_for
 from effactor.stream_agents._restores import Restore
 from effactor.stream_agents._routes import CountedOffsets, Route, marks_of
@@ -42,7 +42,7 @@ if TYPE_CHECKING:
     from effactor.stream_agents._agents import StreamAgent
     from effactor.stream_agents._app_tables import AppTables
     from effactor.stream_agents._consumer import EventConsumer
-    from effactor.stream_agents._stores import TableDefinition, TableStore
+    from effactor.stream_agents._stores import Entries, TableDefinition, TableStore
 
 _RETRY: Final = 1.0  # seconds after a restore that has failed
 _KEYS_TO_COMPARE: Final = 32  # each is in the right partition by chance at most half of the time
@@ -60,7 +60,6 @@ class AssignedTables:
         failure: Why the agent must end, or None.
         is_verified: Is set when the topic fits the tables, and no other version writes them.
         offsets: The offsets of the events that they have counted.
-        overlapping: The events that use them, and were taken before an earlier one was handled.
     """
 
     def __init__(
@@ -71,7 +70,6 @@ class AssignedTables:
         self.failure: Exception | None = None
         self.is_verified: Final = asyncio.Event()
         self.offsets: Final = CountedOffsets()
-        self.overlapping: Final[dict[Changes, None]] = {}
         self._app_tables = app_tables
         self._agent = agent
         self._here = consumer.topic.app.connected()
@@ -79,6 +77,7 @@ class AssignedTables:
         self._broker = consumer.system.groups.broker
         self._changelogs: dict[TableDefinition, Changelog] = {}
         self._stores: dict[int, dict[TableDefinition, TableStore]] = {}  # by partition
+        self._drafts: dict[TableStore, Draft] = {}  # of the events since the last acknowledgement
         self._is_restoring = False
         self._keeps_time = False
         self.move_to(consumer)
@@ -116,6 +115,16 @@ class AssignedTables:
         stores = self._stores.get(batch.partition)
         store = None if stores is None else stores.get(table)
         return store if store is not None and store.epoch == batch.epoch else None
+
+    def draft(self, table: TableDefinition, batch: Batch) -> Draft | None:
+        """Return the draft that the events of a batch share; None if their store is not valid."""
+        store = self.store(table, batch)
+        if store is None:
+            return None
+        draft = self._drafts.get(store)
+        if draft is None:
+            draft = self._drafts[store] = Draft(store, self.fail)
+        return draft
 
     def serve(self, batch: Batch) -> bool:
         """Tell whether all stores are valid for the events of a batch."""
@@ -210,40 +219,46 @@ class AssignedTables:
         self.fail(error)
         raise error
 
-    def prepare(self, store: TableStore, key: str, data: bytes | None) -> ChangelogWrite:
+    def prepare(self, store: TableStore, key: str, data: bytes | None) -> Any:
         """Prepare an entry for the changelog, or raise `Unencodable`."""
-        prepare_entry = self._broker.prepare_entry
-        publication = prepare_entry(store.changelog, store.partition, store.position, key, data)
-        return ChangelogWrite(store, key, publication)
+        return self._broker.prepare_entry(
+            store.changelog, store.partition, store.position, key, data
+        )
 
-    def outputs(
-        self, writes: list[ChangelogWrite], batch: Batch, routes: list[Route]
-    ) -> list[Output]:
+    def outputs(self, batch: Batch, routes: list[Route]) -> list[Output]:
         """Return the entries to store with an acknowledgement of events that came by *routes*.
 
-        These are the last of *writes* for each key, and the marks.
+        These are the unsaved entries of the drafts, which end here, and the marks.
         """
-        stores = [store for table in self.definitions if (store := self.store(table, batch))]
-        # This mark comes first, so that no reader sees other entries without it.
-        beginnings = [self._begin(store) for store in stores if BEGINNING not in store.marks]
-        last = {(write.store, write.key): write for write in (*beginnings, *writes)}
+        unsaved = {store: draft.unsaved for store, draft in self._drafts.items()}
         offset_marks = marks_of(routes)
-        for store in stores:
-            marks = offset_marks | store.unsaved_marks()
-            store.load(marks)
-            last |= {(store, key): self.prepare(store, key, marks[key]) for key in marks}
-        for write in last.values():
-            write.store.unconfirmed += 1
-        return [
-            Output(write.publication, partial(self._settle, write.store)) for write in last.values()
-        ]
+        for table in self.definitions:
+            if (store := self.store(table, batch)) is not None:
+                # This mark comes first, so that no reader sees other entries without it.
+                first: Entries = (
+                    {} if BEGINNING in store.marks else {BEGINNING: table.name.encode()}
+                )
+                marks = offset_marks | store.unsaved_marks()
+                store.load(first | marks)
+                unsaved[store] = first | unsaved.get(store, {}) | marks
+        outputs: list[Output] = []
+        for store, entries in unsaved.items():
+            if entries:
+                outputs += self._outputs_of(store, entries)
+        self._drafts.clear()
+        return outputs
 
-    def _begin(self, store: TableStore) -> ChangelogWrite:
-        store.marks[BEGINNING] = store.table.name.encode()
-        return self.prepare(store, BEGINNING, store.marks[BEGINNING])
+    def _outputs_of(self, store: TableStore, entries: Entries) -> list[Output]:
+        prepare = partial(
+            self._broker.prepare_entry, store.changelog, store.partition, store.position
+        )
+        *others, last = starmap(prepare, entries.items())
+        store.unconfirmed += len(entries)
+        # The broker stores all of them or none, so one can tell the outcome.
+        return [*map(Output, others), Output(last, partial(self._settle, store, len(entries)))]
 
-    def _settle(self, store: TableStore, is_stored: bool) -> None:  # noqa: FBT001 - as `Output.done`
-        store.settle(is_stored=is_stored)
+    def _settle(self, store: TableStore, entries: int, is_stored: bool) -> None:  # noqa: FBT001 - as `Output.done`
+        store.settle(entries, is_stored=is_stored)
         if is_stored and not store.has_stored:
             self._note_entries(store)
 

@@ -6,10 +6,7 @@ Invariants:
   key names its partition. A tuple is placed either whole or by its first part. So no other
   partition has an entry of the same key.
 - Nothing of an event counts before `count`, and `count` changes all its stores or none.
-- An event that has read what another one has changed since, or a store that is no longer valid,
-  does not count. It comes again.
-- If a step has several events at once, a change may be made for any of them. So none of them
-  counts, and they come again one by one.
+- An event that has used a store which is no longer valid does not count. It comes again.
 - A replica is never changed, also not in place.
 """
 
@@ -22,10 +19,9 @@ from typing_extensions import override
 
 from effactor._quoting import one_line, quoted
 from effactor.stream_agents._drafts import Draft
-from effactor.stream_agents._handling import EventAttempt, agents_event
+from effactor.stream_agents._handling import HANDLED, EventAttempt
 from effactor.stream_agents._keys import KeyPlacement, depth_of, event_keys_for
 from effactor.stream_agents._stores import Entries, Outdated, TableDefinition, TableStore
-from effactor.streams._running import HANDLED
 from effactor.topics._broker import Output, StoredDeadLetter
 from effactor_interpreters.runtime.interface.losses import Loss
 
@@ -35,20 +31,15 @@ if TYPE_CHECKING:
 
     from effactor.stream_agents._assignment import AssignedTables
     from effactor.stream_agents._batches import Position
+    from effactor.stream_agents._consumer import EventConsumer
     from effactor.stream_agents._window_and_expiry_stores import EventTiming, TimedStore, Windowed
     from effactor.stream_agents._window_dead_letters import ClosedWindow
     from effactor.topics._codecs import Encoded
     from effactor.topics._topic import Key
 
 _MAX_REASON_LENGTH: Final = 2000  # characters, as for other dead letters
-
-
-class ChangelogWrite(NamedTuple):
-    """An entry that is in its store, and goes to the broker with the event's acknowledgement."""
-
-    store: TableStore
-    key: str
-    publication: Any
+_SMALL_ENTRY: Final = 200
+"""The length of a key and a value that any changelog takes, because its marks are as long."""
 
 
 class FailedEntry(NamedTuple):
@@ -63,8 +54,6 @@ class FailedEntry(NamedTuple):
 def current_changes() -> Changes | None:
     """Return the changes of the agent's event that this task handles; None if there is none."""
     event = HANDLED.get()
-    if type(event) is not Changes:  # a stream inside of an event has events of its own
-        event = agents_event()
     return event if type(event) is Changes and not event.is_over else None
 
 
@@ -76,6 +65,7 @@ class Changes(EventAttempt):
         tables: The tables of its agent.
         value: The event, before any step of the stream; the last one of a list.
         position: Where the event is.
+        drafts: Those of the tables that it has used.
         source: The path by which it has come. The events of one source are in order.
         timings: Its place in time, for each store with event time that it has used.
         is_tick: Whether there is no event, and stores only remove what has ended.
@@ -84,31 +74,32 @@ class Changes(EventAttempt):
         resent_window: The window that it reports, if it is the dead letter of one; else None.
     """
 
-    source: str = ""
     is_tick: bool = False
     is_reporting: bool = False
     late_for: TableDefinition | None = None
     resent_window: ClosedWindow | None = None
     _keys: Collection[str] | None = None
     _is_outdated: bool = False
+    _failed_entries: Sequence[FailedEntry] = ()
 
-    def __init__(self, tables: AssignedTables, value: Any, positions: Sequence[Position]) -> None:
+    def __init__(
+        self, consumer: EventConsumer, tables: AssignedTables, value: Any, position: Position
+    ) -> None:
+        EventAttempt.__init__(self, consumer)
         self.tables: Final = tables
         self.value: Final = value
-        self.position: Final = positions[-1]
-        self._positions = positions
+        self.position: Final = position
+        self.source: Final = consumer.path
         self.timings: Final[dict[TimedStore, EventTiming]] = {}
-        self._failed_entries: list[FailedEntry] = []
-        self._drafts: dict[TableDefinition, Draft] = {}
+        self.drafts: Final[dict[TableDefinition, Draft]] = {}
         self._replica_drafts: dict[TableStore, Draft] = {}
-        self._is_alone = current_changes() is None
-        super().__init__()
 
     @property
     def keys(self) -> Collection[str]:
         """The keys by which it may use tables, as text: its own, or those of its list."""
         if self._keys is None:
-            self._keys = {str(key) for at in self._positions if (key := at.key) is not None}
+            positions = self.listed or [self.position]
+            self._keys = {str(key) for at in positions if (key := at.key) is not None}
         return self._keys
 
     @property
@@ -120,27 +111,20 @@ class Changes(EventAttempt):
 
     def owns(self, table: TableDefinition) -> bool:
         """Tell whether the event may change a table."""
-        return table in self._drafts or (
+        return table in self.drafts or (
             self.tables.consumer is self.consumer and table in self.tables.definitions
         )
 
     def draft(self, table: TableDefinition) -> Draft:
         """Return the event's view of its partition of a table that it owns."""
-        draft = self._drafts.get(table)
+        draft = self.drafts.get(table)
         if draft is None:
-            store = self.tables.store(table, self.position.batch)
-            if store is None:
+            draft = self.tables.draft(table, self.position.batch)
+            if draft is None:
                 self._is_outdated = True  # the function may catch the error
                 raise Outdated
-            draft = self._drafts[table] = Draft(store, self.tables.fail)
-            if not self._is_alone:
-                self.tables.overlapping[self] = None
+            self.drafts[table] = draft
         return draft
-
-    def draft_with(self, table: TableDefinition, text: str) -> Draft | None:
-        """Return the draft in which the event has already used a key, and so may use it again."""
-        draft = self._drafts.get(table)
-        return draft if draft is not None and text in draft.read else None
 
     def replica_draft(self, store: TableStore) -> Draft:
         """Return the event's view of a partition of a replica."""
@@ -168,18 +152,25 @@ class Changes(EventAttempt):
         texts = (key,) if type(key) is str else event_keys_for(table.where, key)
         for text in texts:
             if text in self.keys:
-                self.tables.check_partition(table, text, self.position.batch)
+                draft = self.draft(table)
+                if text not in draft.placed:
+                    self.tables.check_partition(table, text, self.position.batch)
+                    draft.placed.add(text)
                 # The key of a closed window is in its place, whichever of the texts has matched.
                 if len(texts) > 1 and not self.is_reporting:
                     placement = KeyPlacement(depth_of(texts[0]), is_whole=text == texts[0])
-                    self.tables.check_placement(self.draft(table).store, placement)
+                    self.tables.check_placement(draft.store, placement)
                 return True
         return False
 
-    def check_key(self, table: TableDefinition, key: Any) -> None:
-        """Raise `ValueError` unless `may_use` is true."""
-        if self.may_use(table, key):
-            return
+    def draft_for(self, table: TableDefinition, key: Any) -> Draft:
+        """Return the draft of a table that it owns. Raise `ValueError` unless `may_use` is true."""
+        draft = self.draft(table)
+        _, batch, index = self.position
+        # Most events use their own key, which an earlier event of the batch has had checked.
+        is_own_key = type(key) is str and key == batch.messages[index][1] and not self.is_reporting
+        if (is_own_key and key in draft.placed) or self.may_use(table, key):
+            return draft
         own = " or ".join(map(quoted, self.keys))
         event = f"an event with the key {own}" if own else "an event without a key"
         raise ValueError(
@@ -187,15 +178,6 @@ class Changes(EventAttempt):
             "call stream.group_by(...) first, use a tuple that begins with the event's key, or "
             "declare the topic with partitions=1"
         )
-
-    def check_alone(self, table: TableDefinition) -> None:
-        """Raise `RuntimeError` if a step has handed the code other events together with this."""
-        if self.is_in_batch or not self._is_alone:
-            raise RuntimeError(
-                f"{table.where}: this code handles several events together; use stream.batch "
-                "before other steps, or send the result to a topic, and change the table in an "
-                "agent of that topic"
-            )
 
     def act_for(self, table: TableDefinition, key: Any) -> None:
         """Let the code that follows use tables as the event that has made this key did."""
@@ -207,11 +189,12 @@ class Changes(EventAttempt):
 
     @override
     def check(self) -> None:
-        self._prepared(self._entries())
+        self._entries()
 
-    def _entries(self) -> dict[TableStore, Entries]:
+    def _entries(self) -> dict[Draft, Entries]:
         """Encode the changes of all stores. This changes nothing."""
-        self.tables.raise_failure()
+        if self.tables.failure is not None:
+            raise self.tables.failure
         if self._is_outdated:
             raise Outdated
         for store, draft in self._replica_drafts.items():
@@ -220,46 +203,28 @@ class Changes(EventAttempt):
                     f"{store.table.where}: a value of the replica was changed in place; only the "
                     "table's agent can change it, with an event of the same key"
                 )
-        if self.tables.overlapping and self.tables.consumer is self.consumer:
-            self._check_overlapping()
-        found: dict[TableStore, Entries] = {}
-        for table, draft in self._drafts.items():
-            if draft.store.epoch != self.position.batch.epoch or draft.is_stale:
+        found: dict[Draft, Entries] = {}
+        for draft in self.drafts.values():
+            store = draft.store
+            if store.epoch != self.position.batch.epoch:
                 raise Outdated
-            entries = draft.store.entries_of(draft, self)
-            if entries:
-                self.check_alone(table)
-                found[draft.store] = entries
+            entries = found[draft] = store.entries_of(draft, self)
+            for key, data in entries.items():
+                if len(key) + len(data or b"") > _SMALL_ENTRY:
+                    self.tables.prepare(store, key, data)  # which raises if it is too large
         return found
-
-    def _check_overlapping(self) -> None:
-        """Raise if a later event has changes, which may have been made for this one."""
-        for other in self.tables.overlapping:
-            for table, draft in other._drafts.items():  # noqa: SLF001 - of this class
-                if draft.changed():
-                    other.check_alone(table)
-
-    def _prepared(self, entries: dict[TableStore, Entries]) -> list[ChangelogWrite]:
-        return [
-            self.tables.prepare(store, key, data)
-            for store, its_entries in entries.items()
-            for key, data in its_entries.items()
-        ]
 
     @override
     def count(self) -> None:
-        if self.is_over:
-            return
         has_reports = self.resent_window is not None or (self.timings and self._stores_to_report())
         if has_reports and not self.is_reporting:
             return  # `finish` comes first
-        entries = self._entries()
-        self.writes: Sequence[ChangelogWrite] = self._prepared(entries)
-        for store, its_entries in entries.items():
-            store.commit(its_entries, self)
+        for draft, entries in self._entries().items():
+            if entries:
+                draft.store.commit(entries, self)
+                draft.unsaved.update(entries)
+            draft.undo()
         self.is_over = True
-        if not self._is_alone:
-            self.tables.overlapping.pop(self, None)
         for failed in self._failed_entries:
             self._record(failed)
         if self.late_for is not None:
@@ -269,11 +234,12 @@ class Changes(EventAttempt):
     @override
     def forget(self) -> None:
         super().forget()
-        self.tables.overlapping.pop(self, None)
+        for draft in self.drafts.values():
+            draft.undo()
 
     def dead_letter_entry(self, failed: FailedEntry) -> None:
         """Make a dead letter of an entry when the event counts, and so removes that entry."""
-        self._failed_entries.append(failed)
+        self._failed_entries = [*self._failed_entries, failed]
 
     def _record(self, failed: FailedEntry) -> None:
         consumer = self.consumer
@@ -302,7 +268,6 @@ class Changes(EventAttempt):
 
     @override
     async def finish(self) -> None:
-        HANDLED.set(self)
         self.is_reporting = True
         for store in self._stores_to_report():
             await store.report(self)

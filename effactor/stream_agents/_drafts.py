@@ -1,4 +1,12 @@
-"""`Draft`: a store as one event sees it, with the changes that the event has made so far."""
+"""`Draft`: what the events of one batch do with a store, until they are acknowledged.
+
+The changes of the open event are kept apart, so `undo` only has to drop them. When it counts, they
+go to the store, and replace the `unsaved` entries of their keys. So the acknowledgement makes one
+record for each key, however many events have changed it.
+
+Rejected: to encode the values only at the acknowledgement. A value that cannot be stored would then
+fail a whole batch, whose events have already replied, and not the event that has made it.
+"""
 
 from __future__ import annotations
 
@@ -10,7 +18,7 @@ from effactor.errors import Undecodable
 from effactor.stream_agents._values import can_change
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
+    from collections.abc import Callable, Iterable
 
     from effactor.stream_agents._stores import Entries, TableStore
 
@@ -31,27 +39,42 @@ class _Lent(NamedTuple):
 
 @final
 class Draft:
-    """What an event has read and changed in one store. Keys are those of the changelog.
+    """A store as the open event sees it. Keys are those of the changelog.
 
     Args:
         store: The store, which the draft never changes.
         on_undecodable: Is called with the error for a value that cannot be read, before that is
             raised. The agent must end even if its code catches the error.
-    """
 
-    keys_to_pop: Iterator[Any] = iter(())  # those that `Table.popitem` has not come to
+    Attributes:
+        unsaved: The last entry of each key that was changed by the events which have counted.
+        placed: The keys of events that were found to belong to its partition.
+        read: The entries that the open event has used, as it has first seen them.
+    """
 
     def __init__(
         self, store: TableStore, on_undecodable: Callable[[Exception], None] | None = None
     ) -> None:
         self.store: Final = store
         self._on_undecodable = on_undecodable
-        self._version = store.version
-        self.read: Final[dict[str, bytes | None]] = {}  # the entries as it has first seen them
+        self.unsaved: Final[Entries] = {}
+        self.placed: Final[set[str]] = set()
+        self.keys_to_pop: Iterable[Any] = ()  # those that `Table.popitem` has not come to
+        self.read: Final[dict[str, bytes | None]] = {}
         self._assigned: dict[str, Any] = {}  # `NO_VALUE` removes a key
         self._lent: dict[str, _Lent] = {}
         self._lent_defaults: dict[str, None] = {}  # those of the lent keys that had no value
         self._growth = 0  # of the number of keys, by `_assigned`
+
+    def undo(self) -> None:
+        """Forget the open event. If it has counted, the store has its changes."""
+        self.read.clear()
+        self._assigned.clear()
+        self._growth = 0
+        self.keys_to_pop = ()
+        if self._lent:
+            self._lent.clear()
+            self._lent_defaults.clear()
 
     def _entry(self, key: str) -> bytes | None:
         if key not in self.read:
@@ -113,7 +136,7 @@ class Draft:
         if key in self._assigned:
             had_value = self._assigned[key] is not NO_VALUE
         else:
-            had_value = self._entry(key) is not None
+            had_value = (self.read.get(key) or self._entry(key)) is not None
         self._growth += (value is not NO_VALUE) - had_value
         self._assigned[key] = value
         if key in self._lent:
@@ -138,19 +161,6 @@ class Draft:
             return self._assigned
         in_place = {key: lent.value for key, lent in self._lent.items() if lent.is_changed}
         return self._assigned | in_place
-
-    @property
-    def is_overtaken(self) -> bool:
-        """Whether another event, handled at the same time, has changed the store."""
-        return self._version != self.store.version
-
-    @property
-    def is_stale(self) -> bool:
-        """Whether such an event has changed what this one has read."""
-        if not self.is_overtaken:
-            return False
-        entries = self.store.entries
-        return any(entries.get(key) != data for key, data in self.read.items())
 
     def encoded(self) -> Entries:
         """Return the changes as entries.

@@ -124,7 +124,7 @@ class OutgoingEvent(NamedTuple):
         """
         event = self
         if consumer.last_stage().own_tables is not None:
-            route = consumer.decoder.route().header(consumer.group)
+            route = consumer.route().header(consumer.group)
             metadata = MessageMetadata(self.metadata.timestamp, [*self.metadata.headers, route])
             event = OutgoingEvent(self.topic, self.value, self.key, self.partition, metadata)
         ask = consumer.asks.waiting.get(consumer.taken)

@@ -19,7 +19,7 @@ MARK: Final = "#"
 
 _INTEGER_STARTS: Final = "-0123456789"
 _JSON_STARTS: Final = "[{"
-_ESCAPED_STARTS: Final = f" {MARK}{_INTEGER_STARTS}{_JSON_STARTS}"
+ESCAPED_STARTS: Final = f" {MARK}{_INTEGER_STARTS}{_JSON_STARTS}"
 
 
 class KeyPlacement(NamedTuple):
@@ -103,7 +103,7 @@ def entry_key(where: str, key: Any) -> str:
     A string that looks like a number, like JSON or like a mark gets a space before it.
     """
     text = key if type(key) is str else str(key_text(where, key))
-    needs_escape = isinstance(key, str) and text[:1] in _ESCAPED_STARTS
+    needs_escape = isinstance(key, str) and text[:1] in ESCAPED_STARTS
     return " " + text if needs_escape else text
 
 

@@ -20,6 +20,7 @@ class EventList:
         wake: Is called when the list becomes due.
         items: Its items.
         size: That of a full list; 0 if the loop over the events takes no lists.
+        within: Seconds after its first item at which it is due.
         last: The event of which the last item was made.
         is_due: Whether the list is due as it is.
     """
@@ -28,14 +29,15 @@ class EventList:
     wake: Callable[[], None]
     items: list[Any] = field(default_factory=list[Any])
     size: int = 0
+    within: float = 0
     last: Any = None
     is_due: bool = False
     _timer: TimerHandle | None = None
 
-    def add(self, item: Any, within: float) -> bool:
-        """Add an item; return whether the list is full. It is due *within* seconds of its first."""
+    def add(self, item: Any) -> bool:
+        """Add an item; return whether the list is full."""
         if not self.items:
-            self._timer = self.loop.call_later(within, self._flush)
+            self._timer = self.loop.call_later(self.within, self._flush)
         self.items.append(item)
         return len(self.items) == self.size
 

@@ -24,9 +24,9 @@ from zoneinfo import ZoneInfo
 
 from effactor._arguments import check_type, imported
 from effactor._quoting import quoted
+from effactor.stream_agents._agent_loop import AgentLoop, Units
 from effactor.stream_agents._attempts import Attempts
 from effactor.stream_agents._consumer import EventConsumer
-from effactor.stream_agents._streams import StreamT
 
 if TYPE_CHECKING:
     from effactor.stream_agents._app import App
@@ -96,7 +96,7 @@ class Leader:
         self._app_system = app.connected()
         self._topic = app.topic(f"{app.id}-leader", value_type=str, partitions=1)
         self._claims: dict[str, asyncio.Event] = {}  # each is set when its claim has come back
-        self._consumer = EventConsumer(self._topic, self._topic.name, kept=True)
+        self._consumer = EventConsumer(self._topic, self._topic.name)
         self._app_system.run(self._topic.name, self._run_consumer)
 
     def claiming(self, name: str, call: Call) -> Call:
@@ -120,7 +120,7 @@ class Leader:
         finally:
             self._consumer.leave()
 
-    async def _read_claims(self) -> None:
-        async for claim in StreamT[str](self._topic, self._consumer):
+    async def _read_claims(self, loop: AgentLoop) -> None:
+        async for claim in loop.begin(Units(self._consumer)):
             if claim in self._claims:
                 self._claims[claim].set()

@@ -54,9 +54,9 @@ class ValueCodec:
         Raises:
             Unencodable: If it would not be the same after a restart.
         """
-        cls = class_of(value)
-        if cls is int and self._class is int:
+        if type(value) is int and self._class is int:
             return b"%d" % value
+        cls = class_of(value)
         try:
             data = self._codec.encode([value]).data[1:-1]
         except Unencodable as error:
@@ -92,6 +92,8 @@ class ValueCodec:
         Raises:
             Undecodable: If it cannot be decoded, or has content in a field that its class lacks.
         """
+        if self._class is int and data.isdigit():
+            return
         value = self.decode(data)
         if type(value) in _IMMUTABLE:
             return

@@ -27,7 +27,6 @@ from effactor.stream_agents._stores import (
     CHANGED_AT,
     Entries,
     Now,
-    Outdated,
     TableDefinition,
     TableStore,
 )
@@ -443,10 +442,6 @@ class Windowed(EventTimeStore):
     @override
     def entries_of(self, draft: Draft, changes: Changes) -> Entries:
         entries = draft.encoded()
-        if draft.is_overtaken and any(
-            self.start_in(key) < self._stored_oldest_open for key in entries
-        ):
-            raise Outdated  # the other event has closed a window of this one
         if entries and self.marks.get(_WINDOWS) != self._shape:
             entries[_WINDOWS] = self._shape
         if self._closes(changes):

@@ -11,13 +11,12 @@ from itertools import count
 from typing import TYPE_CHECKING, Any, final
 
 from effactor.programs._do import Do, program
-from effactor.streams._forks import PULL, Forks, ItemReader, ReadItem, for_event
+from effactor.streams._forks import PULL, Forks, ItemReader, ReadItem
 from effactor.streams._running import (
     Acknowledge,
     AcknowledgeAll,
     Chunk,
     Running,
-    is_suspect,
     unacknowledged,
 )
 
@@ -40,7 +39,7 @@ class ZipRun:
 
     def running(self) -> Running:
         close = self._forks.close(*self._sources)
-        return Running(self.pull(), close, self._taken, self._event).simplified_for(*self._sources)
+        return Running(self.pull(), close, self._taken).simplified_for(*self._sources)
 
     @program
     def pull(self) -> Do[Chunk | None, Any, Any]:
@@ -56,8 +55,6 @@ class ZipRun:
                 yield from reader.pull()
         pair = [each for each in self._unpaired if each is not None]
         if len(pair) == len(self._readers):
-            for read in pair:
-                read.pass_on()
             self._unpaired = [None for _ in self._readers]
             return iter([tuple(read.item for read in pair)])
         ended_side: int
@@ -72,10 +69,6 @@ class ZipRun:
             [reader.taken() if held is None else held.acknowledge_earlier for reader, held in sides]
         )
 
-    def _event(self) -> object:
-        is_app_stopping = any(source.event() is None for source in self._sources)
-        return None if is_app_stopping else 0  # a pair comes from two events
-
 
 @dataclass(frozen=True, slots=True)
 class _InnerRun:
@@ -83,10 +76,6 @@ class _InnerRun:
 
     origin: ReadItem
     run: Running
-
-    def close(self) -> Program[None, Any, Any]:
-        """Close it. Its finalizers still handle the event of its item."""
-        return for_event(self.origin.event, self.run.close)
 
 
 @final
@@ -103,10 +92,9 @@ class MergeMapRun:
         self._reader = ItemReader(self._forks, PULL, source)
         self._numbers = count()
         self._inner: dict[Hashable, _InnerRun] = {}  # by number, the oldest first
-        self._last_event = source.event()
 
     def running(self) -> Running:
-        return Running(self.pull(), self.close(), self._taken, self._event)
+        return Running(self.pull(), self.close(), self._taken)
 
     @program
     def pull(self) -> Do[Chunk | None, Any, Any]:
@@ -119,7 +107,7 @@ class MergeMapRun:
             yield from reader.pull()
         for number, inner in self._inner.items():
             if number not in forks.fibers:
-                yield from forks.pull(number, inner.run, inner.origin.event)
+                yield from forks.pull(number, inner.run)
         if not forks.fibers:
             return None
         items: Chunk | None
@@ -127,17 +115,13 @@ class MergeMapRun:
         if key == PULL:
             reader.receive(items)
         elif items is None:
-            yield from self._inner[key].close()
-            self._inner.pop(key).origin.pass_on()
+            yield from self._inner[key].run.close
+            del self._inner[key]
         else:
-            self._last_event = self._inner[key].origin.event
             return items
         return iter(())
 
     def _has_room(self) -> bool:
-        oldest = next(iter(self._inner.values()), None)
-        if oldest is not None and is_suspect(oldest.origin.event):
-            return False
         return len(self._inner) < self._concurrency
 
     def _begin_streams(self) -> None:
@@ -155,9 +139,3 @@ class MergeMapRun:
         of_source = self._reader.taken() if oldest is None else oldest.origin.acknowledge_earlier
         of_inner = [self._forks.taken(number, inner.run) for number, inner in self._inner.items()]
         return AcknowledgeAll([of_source, *of_inner])
-
-    def _event(self) -> object:
-        source_event = self._source.event()
-        if not source_event:  # there is no event, or the app is stopping
-            return source_event
-        return self._last_event

@@ -9,15 +9,12 @@ from typing import TYPE_CHECKING, Any, Final, final
 from effactor.programs._do import Do, program
 from effactor.programs._program import Program
 from effactor.programs._time_random_log import free_sleep
-from effactor.streams._forks import PULL, Forks, ItemReader, ReadItem, for_event
+from effactor.streams._forks import PULL, Forks, ItemReader, ReadItem
 from effactor.streams._running import (
     Acknowledge,
     AcknowledgeAll,
-    AgentEvent,
     Chunk,
     Running,
-    is_suspect,
-    unacknowledged,
 )
 from effactor.streams._steps import one_by_one
 
@@ -34,39 +31,24 @@ def merging(sources: list[Running]) -> Running:
     forks = Forks()
     runs: dict[Hashable, Running] = dict(enumerate(sources))
     idle = list(runs)  # the numbers of the streams whose items have all been taken
-    last = runs[0]  # the run that returned the last items
-    is_app_stopping = False  # the app of the stream agent that reads this stream
-
-    def must_wait() -> bool:
-        if not is_app_stopping:
-            return bool(forks.fibers)
-        # Streams without messages to acknowledge, such as `every`, must not delay the stop.
-        return any(runs[number].taken is not unacknowledged for number in forks.fibers)
 
     @program
     def pull() -> Do[Chunk | None, Any, Any]:
-        nonlocal last, is_app_stopping
         while idle:
             number = idle.pop(0)
             yield from forks.pull(number, runs[number])
-        while must_wait():
+        while forks.fibers:
             items: Chunk | None
             number, items = yield from forks.next()
-            last = runs[number]
             if items is not None:
                 idle.append(number)
                 return items
-            if last.event() is None:
-                is_app_stopping = True
         return None
 
     def taken() -> Acknowledge:
         return AcknowledgeAll([forks.taken(number, run) for number, run in runs.items()])
 
-    def event() -> object:
-        return last.event()
-
-    merged = Running(pull(), forks.close(*runs.values()), taken, event)
+    merged = Running(pull(), forks.close(*runs.values()), taken)
     return merged.simplified_for(*runs.values())
 
 
@@ -91,23 +73,22 @@ class ConcurrentTraversal:
         self._numbers = count()
         self._pending: dict[int, ReadItem] = {}  # the items whose results are not yet returned
         self._results: dict[int, object] = {}  # those that wait for an earlier one
-        self._last_event = source.event()
 
     def running(self) -> Running:
         close = self._forks.close(self._source)
-        return Running(self.pull(), close, self._taken, self._event).simplified_for(self._source)
+        return Running(self.pull(), close, self._taken).simplified_for(self._source)
 
     @program
     def pull(self) -> Do[Chunk | None, Any, Any]:
         forks = self._forks
         reader = self._reader
         while True:
-            while self._has_room():
+            while len(self._pending) < self._concurrency:
                 read = reader.take()
                 if read is not None:
                     number = next(self._numbers)
                     self._pending[number] = read
-                    yield from forks.start(number, self._program_for(read.item), read.event)
+                    yield from forks.start(number, self._program_for(read.item))
                 elif not reader.needs_pull:
                     break
                 elif not self._pending and reader.skips_chunk():
@@ -128,17 +109,8 @@ class ConcurrentTraversal:
             else:
                 return self._finish(key, value)
 
-    def _has_room(self) -> bool:
-        """Tell whether to begin another item. Events that have failed together now come alone."""
-        if not self._pending:
-            return True
-        oldest = next(iter(self._pending.values()))
-        return len(self._pending) < self._concurrency and not is_suspect(oldest.event)
-
     def _finish(self, number: int, result: object) -> Chunk:
-        read = self._pending.pop(number)
-        read.pass_on()
-        self._last_event = read.event
+        del self._pending[number]
         return iter((result,))
 
     def _taken(self) -> Acknowledge:
@@ -146,12 +118,6 @@ class ConcurrentTraversal:
             oldest = next(iter(self._pending.values()))
             return oldest.acknowledge_earlier
         return self._reader.taken()
-
-    def _event(self) -> object:
-        source_event = self._source.event()
-        if not source_event:  # there is no event, or the app is stopping
-            return source_event
-        return self._last_event
 
 
 def batching(run: Running, size: int, within: float | None) -> Running:
@@ -177,17 +143,10 @@ def batching(run: Running, size: int, within: float | None) -> Running:
                 # An empty result lets the consumer acknowledge before the next pull waits.
                 return iter(())
         yield from forks.stop(_TIME)
-        last = forks.event(PULL, run)
-        if len(batch) > 1 and isinstance(last, AgentEvent):
-            last.is_in_batch = True
         return iter((batch,)) if batch else None
 
     def fill(batch: list[object]) -> bool:
         """Add the items that are there to the batch, and return whether it is complete."""
-        if not batch:
-            batch += islice(items, 1)
-            if batch and is_suspect(run.event()):
-                return True
         batch += islice(items, size - len(batch))
         return len(batch) == size
 
@@ -203,8 +162,7 @@ def batching(run: Running, size: int, within: float | None) -> Running:
         return more
 
     taken = partial(forks.taken, PULL, run)
-    event = partial(forks.event, PULL, run)
-    return Running(pull(), forks.close(run), taken, event).simplified_for(run)
+    return Running(pull(), forks.close(run), taken).simplified_for(run)
 
 
 def throttling(run: Running, number: int, per: float) -> Running:
@@ -234,7 +192,7 @@ def running_each(run: Running, function: Callable[[object], Program[Any, Any, An
             return None
         if not next_item:
             return iter(())
-        result = yield from for_event(run.event(), function(*next_item))
+        result = yield from function(*next_item)
         return iter((result,))
 
     return run._replace(pull=pull())

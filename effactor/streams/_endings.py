@@ -1,8 +1,7 @@
 """Steps that decide how a stream ends: `take_while`, `refine`, `ensure`, `timeout`.
 
 Invariant: the message of a consumer group at which a stream ends or fails is not acknowledged,
-because no step has handled it. The next stream of the group gets it. Only a stream agent counts the
-event at which its loop ends as handled, as after a `break`.
+because no step has handled it. The next stream of the group gets it.
 """
 
 from __future__ import annotations
@@ -14,7 +13,7 @@ from effactor.programs._do import Do, program
 from effactor.programs._program import Fail, Program, Pure
 from effactor.programs._time_random_log import free_sleep
 from effactor.streams._forks import PULL, Forks
-from effactor.streams._running import Acknowledge, AcknowledgeAll, Chunk, Running
+from effactor.streams._running import Acknowledge, Chunk, Running
 from effactor.streams._steps import ended
 
 if TYPE_CHECKING:
@@ -49,10 +48,9 @@ class _Cutoff:
         run = self._source._replace(pull=Pure(None).bind(next_chunk), taken=self._taken)
         return run.simplified_for(self._source)
 
-    def cut(self, rest: Program[Chunk | None, Any, Any], *handled: Acknowledge) -> None:
-        """Let each further pull run *rest*; acknowledge only the earlier items, and *handled*."""
+    def cut(self, rest: Program[Chunk | None, Any, Any]) -> None:
+        """Let each further pull run *rest*, and acknowledge only the earlier items."""
         self._rest = rest
-        self._acknowledge_earlier = AcknowledgeAll([self._acknowledge_earlier, *handled])
 
     def _mark(self) -> None:
         self._acknowledge_earlier = self._source.taken()
@@ -68,7 +66,7 @@ def taking_while(run: Running, keeps: Callable[[Any], object]) -> Running:
     def wanted(items: Chunk) -> Chunk:
         for item in items:
             if not keeps(item):
-                cutoff.cut(ended(run), *run.positions_at_cut())
+                cutoff.cut(ended(run))
                 return
             yield item
 
@@ -131,10 +129,7 @@ class TimedRun:
     def running(self) -> Running:
         forks = self._forks
         run = Running(
-            self.pull(),
-            forks.close(self._source),
-            lambda: forks.taken(PULL, self._source),
-            lambda: forks.event(PULL, self._source),
+            self.pull(), forks.close(self._source), lambda: forks.taken(PULL, self._source)
         )
         return run.simplified_for(self._source)
 

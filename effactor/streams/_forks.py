@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections import deque
-from operator import itemgetter
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, final
 
 from typing_extensions import override
@@ -14,7 +13,7 @@ from effactor.programs._operation import InternalOperation
 from effactor.programs._parallel import gather
 from effactor.programs._program import Fail, Program
 from effactor.programs._structure import slotted
-from effactor.streams._running import Acknowledge, AgentEvent, Chunk, Running
+from effactor.streams._running import Acknowledge, Chunk, Running
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Hashable
@@ -25,13 +24,6 @@ if TYPE_CHECKING:
 
 PULL: Final = "pull"
 """The key in `Forks` of the pull of a step's only source."""
-
-
-class _ReadPosition(NamedTuple):
-    """What `Running.taken` and `Running.event` returned at one moment."""
-
-    acknowledge: Acknowledge
-    event: object
 
 
 class Forks:
@@ -49,30 +41,22 @@ class Forks:
         self.wake: Callable[[], None] | None = None
         # A pull in the background may already have taken items that the consumer has not seen. So
         # until its result is read, the progress from before the pull counts.
-        self._before_pull: dict[Hashable, _ReadPosition] = {}
+        self._before_pull: dict[Hashable, Acknowledge] = {}
 
-    def start(
-        self, key: Hashable, source: Program[Any, Any, Any], event: object = 0
-    ) -> Program[None, Any, Any]:
-        """Start a program, perhaps for the item of an *event*."""
-        return StartFork(self, key, source, pulls=False, event=event)
+    def start(self, key: Hashable, source: Program[Any, Any, Any]) -> Program[None, Any, Any]:
+        """Start a program."""
+        return StartFork(self, key, source, pulls=False)
 
-    def pull(self, key: Hashable, run: Running, event: object = 0) -> Program[None, Any, Any]:
-        """Pull a source, which may have been made for the item of an *event*."""
-        self._before_pull[key] = _ReadPosition(run.taken(), run.event())
-        return StartFork(self, key, run.pull, pulls=True, event=event)
+    def pull(self, key: Hashable, run: Running) -> Program[None, Any, Any]:
+        """Pull a source."""
+        self._before_pull[key] = run.taken()
+        return StartFork(self, key, run.pull, pulls=True)
 
     def taken(self, key: Hashable, run: Running) -> Acknowledge:
         """Return `run.taken()`, without the items of a pull whose result is not yet read."""
         if key in self._before_pull:
-            return self._before_pull[key].acknowledge
+            return self._before_pull[key]
         return run.taken()
-
-    def event(self, key: Hashable, run: Running) -> object:
-        """Return `run.event()`, without the items of a pull whose result is not yet read."""
-        if key in self._before_pull:
-            return self._before_pull[key].event
-        return run.event()
 
     def has_ended(self, key: Hashable) -> bool:
         """Tell whether a program has ended, and its result is not yet read."""
@@ -115,16 +99,12 @@ class Forks:
 @final
 @slotted
 class StartFork(InternalOperation[None]):
-    """Start a background program. One that *pulls* has no scope, so what it opens stays open.
-
-    If *event* is an `AgentEvent`, the program handles that event: what it sends counts with it.
-    """
+    """Start a background program. One that *pulls* has no scope, so what it opens stays open."""
 
     forks: Forks
     key: Hashable
     source: Program[Any, Any, Any]
     pulls: bool
-    event: object
 
     @override
     def describe(self) -> str:
@@ -143,36 +123,15 @@ class AwaitFork(InternalOperation[None]):
         return "wait for a part of a stream"
 
 
-def for_event(event: object, source: Program[Any, Any, Any]) -> Program[Any, Any, Any]:
-    """Return a program that handles the item of an event, whatever other steps take meanwhile.
-
-    Args:
-        event: What `Running.event` has returned for the item.
-        source: The program for the item.
-    """
-    if not isinstance(event, AgentEvent):
-        return source
-    forks = Forks()
-    start = StartFork(forks, PULL, source, pulls=True, event=event)
-    return start.then(forks.next()).map(itemgetter(1)).ensure(forks.close())
-
-
 class ReadItem(NamedTuple):
     """An item of a source.
 
     Attributes:
         acknowledge_earlier: Acknowledges the items before it.
-        event: What `Running.event` returned for it.
     """
 
     item: object
     acknowledge_earlier: Acknowledge
-    event: object
-
-    def pass_on(self) -> None:
-        """Note that the step has returned all that it makes of the item."""
-        if isinstance(self.event, AgentEvent):
-            self.event.read_ahead -= 1
 
 
 @final
@@ -215,18 +174,14 @@ class ItemReader:
         self._was_chunk_empty = True
 
     def take(self) -> ReadItem | None:
-        """Take the next item, and call its `pass_on` later. None if that needs a pull first."""
+        """Take the next item. Return None if that needs a pull first."""
         if self.is_pulling:
             return None
         acknowledge_earlier = self.taken()
         self._before_pull = None
         for item in self._items:
             self._was_chunk_empty = False
-            event = self._source.event()
-            # Counted now, because after a `break` the agent may end before the step is closed.
-            if isinstance(event, AgentEvent):
-                event.read_ahead += 1
-            return ReadItem(item, acknowledge_earlier, event)
+            return ReadItem(item, acknowledge_earlier)
         return None
 
     def skips_chunk(self) -> bool:

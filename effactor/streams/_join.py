@@ -3,14 +3,11 @@
 A join keeps an item as long as a partner may arrive, by the latest event time of both streams. So
 the memory is limited to the items of that time. A kept message counts as handled, because its lease
 at the broker may be shorter than the wait for a partner.
-
-The durable join of a stream agent shares `JoinRules` and `KeptItems` with this one.
 """
 
 from __future__ import annotations
 
 from bisect import bisect_left, bisect_right, insort
-from contextvars import ContextVar
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 from heapq import heappop, heappush
@@ -57,10 +54,6 @@ _GRACE_PERIOD: Final = 0.1
 """Seconds that a join waits for the slower stream, whose next item may be older."""
 
 
-IS_JOINED: Final = ContextVar("effactor_is_joined", default=False)
-"""Whether the stream that begins now is a source of a join in memory."""
-
-
 @final
 @dataclass(frozen=True, slots=True, kw_only=True)
 class JoinRules:
@@ -72,7 +65,6 @@ class JoinRules:
     time: Callable[[Any], Any] | None
     late: timedelta
     ahead: timedelta | None
-    name: str | None
 
     @property
     def sides_without_partner(self) -> tuple[int, ...]:

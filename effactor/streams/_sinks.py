@@ -16,7 +16,6 @@ from effactor.programs._call import free_call
 from effactor.programs._do import Do, program
 from effactor.programs._program import Program
 from effactor.programs._structure import is_program
-from effactor.streams._forks import for_event
 from effactor.topics._operations import free_publish
 from effactor.topics._topic import Topic
 
@@ -53,7 +52,7 @@ def run_each(function: Callable[[Any], Any], run: Running) -> Do[int, Any, Any]:
                     "for_each: the result of function must be a Program, got "
                     f"{quoted(item_program)}; for a plain function write to(function)"
                 )
-            yield from for_event(run.event(), item_program)
+            yield from item_program
             run.acknowledge()
             handled += 1
         # A filter may have dropped the last items, which must be acknowledged too.

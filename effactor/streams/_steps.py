@@ -7,7 +7,6 @@ from typing import TYPE_CHECKING, Any
 
 from effactor.programs._do import Do, program
 from effactor.programs._program import Program, Pure
-from effactor.streams._forks import for_event
 from effactor.streams._running import Acknowledge, AcknowledgeAll, Chunk, Running, unacknowledged
 
 if TYPE_CHECKING:
@@ -42,12 +41,7 @@ def taking(run: Running, number: int) -> Running:
     def pull(_: None) -> Program[Chunk | None, Any, Any]:
         return pull_limited if remaining else ended(run)
 
-    def taken() -> Acknowledge:
-        if remaining:
-            return run.taken()
-        return AcknowledgeAll([run.taken(), *run.positions_at_cut()])
-
-    return run._replace(pull=Pure(None).bind(pull), taken=taken).simplified_for(run)
+    return run._replace(pull=Pure(None).bind(pull))
 
 
 def ended(run: Running) -> Program[None, Any, Any]:
@@ -104,10 +98,10 @@ def flat_mapping(run: Running, begin_inner: Callable[[Any], Running]) -> Running
                 return iter(())
             current = begin_inner(*next_item)
             inner = current
-        items: Chunk | None = yield from for_event(run.event(), current.pull)
+        items: Chunk | None = yield from current.pull
         if items is not None:
             return items
-        yield from for_event(run.event(), current.close)
+        yield from current.close
         inner = None
         return iter(())
 
@@ -121,4 +115,4 @@ def flat_mapping(run: Running, begin_inner: Callable[[Any], Running]) -> Running
             return run.taken()
         return AcknowledgeAll([acknowledge_earlier, inner.taken()])
 
-    return Running(pull(), close(), taken, run.event)
+    return Running(pull(), close(), taken)

@@ -56,15 +56,8 @@ from effactor.streams._concurrent import (
 )
 from effactor.streams._endings import TimedRun, ensuring, refining, taking_while
 from effactor.streams._event_fields import LONGEST, Field, part_of
-from effactor.streams._join import IS_JOINED, How, JoinRules, JoinRun
-from effactor.streams._running import (
-    IS_RECOVERING,
-    Acknowledge,
-    Chunk,
-    Running,
-    agent_positions,
-    end_stream_at,
-)
+from effactor.streams._join import How, JoinRules, JoinRun
+from effactor.streams._running import Chunk, Running
 from effactor.streams._sinks import Sink, run_each, sending
 from effactor.streams._steps import changing, flat_mapping, scanning, taking
 
@@ -100,20 +93,13 @@ class Stream(FunctionValue, Generic[A_co, E_co, F_co]):
         return Scan(self, function, initial)
 
     def take(self, number: int) -> Stream[A_co, E_co, F_co]:
-        """Return only the first *number* items, then close the sources.
-
-        In a stream agent, the event of the last item counts as handled, even if `flat_map` would
-        make further items of it. If that item is only a part of a list of several events, the whole
-        list comes again, as do all events that steps have read ahead. An event that has come again
-        alone becomes a dead letter if that stream, too, ends before any event is handled.
-        """
+        """Return only the first *number* items, then close the sources."""
         return Take(self, count("take", "number", number, 0))
 
     def take_while(self, keeps: Callable[[A_co], bool]) -> Stream[A_co, E_co, F_co]:
         """End before the first item for which a function returns false.
 
-        If that item is a message of a consumer group, it is not acknowledged. In a stream agent it
-        counts as handled, like the last item of `take`.
+        If that item is a message of a consumer group, it is not acknowledged.
         """
         a_plain_function("take_while", "keeps", keeps, "whether to continue")
         return TakeWhile(self, keeps)
@@ -253,8 +239,8 @@ class Stream(FunctionValue, Generic[A_co, E_co, F_co]):
         """After a failure, close the sources and continue with another stream.
 
         Items that earlier steps were still working on are lost, unless they are messages of a
-        consumer group. These come again, also the one that has failed; a stream agent that reads
-        on makes dead letters of them. An exception is a failure only after `refine`.
+        consumer group. These come again, also the one that has failed. An exception is a failure
+        only after `refine`.
 
         Args:
             function: Called with the failure; returns the stream. To reconnect each time, let that
@@ -598,13 +584,9 @@ class RecoverItems(Applying[A_co, E_co, F_co]):
         recovery: Callable[[Any], Any] | None = self.function
 
         @program
-        def switch(
-            function: Callable[[Any], Any], passed_on: Acknowledge, error: object
-        ) -> Do[Chunk, Any, Any]:
+        def switch(function: Callable[[Any], Any], error: object) -> Do[Chunk, Any, Any]:
             nonlocal run, recovery
             yield from run.close  # first, so that the next stream can take over its consumer group
-            for position in agent_positions(passed_on):
-                position.abandon_later()
             stream: Stream[Any, Any, Any] = function(error)
             a_stream("recover_with", "the result of function", stream)
             recovery = None
@@ -612,27 +594,20 @@ class RecoverItems(Applying[A_co, E_co, F_co]):
                 # This run takes over its work. So a stream that reconnects for ever does not grow.
                 recovery = stream.function
                 stream = stream.source
-            # The later steps may still hold items of the failed stream, which are not handled.
-            token = IS_RECOVERING.set(True)
-            try:
-                run = stream.begin()
-            finally:
-                IS_RECOVERING.reset(token)
+            run = stream.begin()
             return iter(())
 
         def pull(_: None) -> Program[Chunk | None, Any, Any]:
             function = recovery
             if function is None:
                 return run.pull
-            passed_on = run.taken()
-            return run.pull.lash(lambda error: switch(function, passed_on, error))
+            return run.pull.lash(lambda error: switch(function, error))
 
         # Each of them looks the run up anew, because a failure replaces it.
         return Running(
             Pure(None).bind(pull),
             Pure(None).bind(lambda _: run.close),
             lambda: run.taken(),  # noqa: PLW0108
-            lambda: run.event(),  # noqa: PLW0108
         )
 
 
@@ -683,11 +658,7 @@ class JoinStreams(Stream[A_co, E_co, F_co]):
 
     @override
     def begin(self) -> Running:
-        token = IS_JOINED.set(True)
-        try:
-            runs = [source.begin() for source in self.sources]
-        finally:
-            IS_JOINED.reset(token)
+        runs = [source.begin() for source in self.sources]
         return JoinRun(runs, self.rules).running()
 
     @override
@@ -707,9 +678,9 @@ class JoinOptions(TypedDict, total=False):
     time: Field | None
     late: Duration
     ahead: Duration | None
-    name: str | None
 
 
+@final
 @slotted
 class Both(Stream[A_co | B_co, E_co, F_co], Generic[A_co, B_co, E_co, F_co]):
     """Two streams, `a & b`, to merge or join."""
@@ -746,12 +717,10 @@ class Both(Stream[A_co | B_co, E_co, F_co], Generic[A_co, B_co, E_co, F_co]):
         time: Field | None = None,
         late: Duration = 0,
         ahead: Duration | None = None,
-        name: str | None = None,
     ) -> Stream[tuple[Any, Any], E_co, F_co]:
         """Return pairs of items with the same key and similar times.
 
-        The join of a stream agent's stream with `topic.stream()` is durable: the broker has its
-        events, and each pair counts exactly once. Any other join keeps its items in memory.
+        The join keeps its items in memory, so a restart loses them.
 
         Args:
             on: The key: the name of a field, or a function of the item. For different keys, a pair
@@ -760,35 +729,39 @@ class Both(Stream[A_co | B_co, E_co, F_co], Generic[A_co, B_co, E_co, F_co]):
             within: The maximum difference between the times of a pair, in seconds.
             how: `"left"` also returns items of the left stream without a partner, as a pair with
                 None. `"outer"` does this for both streams.
-            time: The time of an item, as for `hopping`. None for the timestamp of its record in a
-                durable join, and else for the time when it was received.
+            time: The time of an item, as for `hopping`. None for the time when it was received.
             late: How many seconds an item may be behind the latest time of both streams. Later
-                items are dead letters. A durable join counts from its slowest partition.
+                items are dead letters.
             ahead: Seconds by which the time of an item may be after the present, as for `hopping`.
-                None for 900 in a durable join, and else for no limit.
-            name: Name of a durable join, which is part of the names of its topics; None for those
-                of the two topics that it reads.
+                None for no limit.
 
         Raises:
-            ValueError: If a length is out of range, or a stream of an app cannot be joined so.
+            ValueError: If a length is out of range.
         """
-        check_choice("join", "how", how, get_args(How))
-        keys: tuple[Field, Field] = on if isinstance(on, tuple) else (on, on)  # pyright: ignore[reportUnknownVariableType]
-        left, right = keys
-        check_type("join", "name", name, str | None, "a string")
-        rules = JoinRules(
-            on=(part_of("join", "on", left), part_of("join", "on", right)),
-            within=_length("within", within),
-            how=how,
-            time=None if time is None else part_of("join", "time", time),
-            late=_length("late", late),
-            ahead=None if ahead is None else _length("ahead", ahead),
-            name=name,
-        )
-        return self._joined(rules)
-
-    def _joined(self, rules: JoinRules) -> Stream[Any, E_co, F_co]:
+        rules = join_rules(on, within, how, time, late, ahead)
         return JoinStreams((self.left, self.right), rules)
+
+
+def join_rules(
+    on: Field,
+    within: Duration,
+    how: How,
+    time: Field | None,
+    late: Duration,
+    ahead: Duration | None,
+) -> JoinRules:
+    """Check the arguments of `Both.join`."""
+    check_choice("join", "how", how, get_args(How))
+    keys: tuple[Field, Field] = on if isinstance(on, tuple) else (on, on)  # pyright: ignore[reportUnknownVariableType]
+    left, right = keys
+    return JoinRules(
+        on=(part_of("join", "on", left), part_of("join", "on", right)),
+        within=_length("within", within),
+        how=how,
+        time=None if time is None else part_of("join", "time", time),
+        late=_length("late", late),
+        ahead=None if ahead is None else _length("ahead", ahead),
+    )
 
 
 def _length(argument: str, given: Duration) -> timedelta:
@@ -804,16 +777,7 @@ class Consume(Composite[A_co, E_co, F_co]):
     @override
     def expand(self) -> Program[A_co, E_co, F_co]:
         run = self.stream.begin()
-        start = run.taken()  # to end there acknowledges nothing that steps hold
-
-        def end(result: Any) -> Any:
-            run.end()
-            return result
-
-        consuming = self.consume(run).map(end)
-        if agent_positions(start):  # an interrupt is not the fault of the events that steps have
-            consuming = consuming.on_interrupt(Pure(start).map(end_stream_at))
-        return consuming.ensure(run.close)
+        return self.consume(run).ensure(run.close)
 
     def consume(self, run: Running) -> Program[Any, Any, Any]:
         """Return the program that consumes the items."""

@@ -107,9 +107,15 @@ class ConsumerGroup(Generic[M]):
         )
 
     def take(
-        self, member: M, ends: Sequence[int], now: float, *, ahead: bool = False
+        self,
+        member: M,
+        ends: Sequence[int],
+        now: float,
+        *,
+        ahead: bool = False,
+        most: int = MAX_BATCH_SIZE,
     ) -> Assigned | None:
-        """Find the next messages for a member.
+        """Find the next messages for a member, *most* of them at most.
 
         Returns:
             The messages; None if there are none that this member may have now.
@@ -124,7 +130,7 @@ class ConsumerGroup(Generic[M]):
             if ahead and partition.is_busy and partition.holder == member:
                 # `next` is further on if the partition has lost messages that nobody had taken.
                 first = max(partition.taken, partition.next)
-                end = min(ends[number], first + MAX_BATCH_SIZE)
+                end = min(ends[number], first + most)
                 if first < end:
                     partition.take_up_to(end, until)
                     return Assigned(number, first, end, 0, partition.lease)
@@ -134,7 +140,7 @@ class ConsumerGroup(Generic[M]):
                 earlier_attempts = partition.attempts
                 # Messages that a member has had before are delivered one at a time. So one that
                 # takes too long or stops its handler fails alone, and its attempts are counted.
-                size = 1 if first < partition.seen else MAX_BATCH_SIZE
+                size = 1 if first < partition.seen else most
                 end = min(ends[number], first + size)
                 partition.holder = member
                 partition.is_busy = True

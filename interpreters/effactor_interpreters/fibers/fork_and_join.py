@@ -13,7 +13,6 @@ from effactor.programs._names import name_of
 from effactor.programs._program import Fork
 from effactor.programs._resources import Finalize
 from effactor.streams._forks import AwaitFork, StartFork
-from effactor.streams._running import AgentEvent
 from effactor_interpreters.fibers.exception_notes import lost, together
 from effactor_interpreters.fibers.frames import innermost_waits
 from effactor_interpreters.fibers.outcomes import SUSPENDED
@@ -255,8 +254,6 @@ def _start_stream_fork(node: StartFork, fiber: Fiber) -> None:
     forked = start(fiber, name_of(node.source), node.source)
     if node.pulls:
         forked.fiber.scope_lender = fiber  # what it opens stays open until the end of the stream
-    if isinstance(node.event, AgentEvent):
-        forked.fiber.agent_event = node.event
     handle: ForkHandle[Any, Any] = ForkHandle(forked.name, forked)
     forks.fibers[key] = handle
 

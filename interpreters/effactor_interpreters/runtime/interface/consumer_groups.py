@@ -6,11 +6,13 @@ from typing import TYPE_CHECKING, Any, Final, Protocol, final
 
 from effactor_interpreters.runtime.persistence.encoding import encoding_of
 from effactor_interpreters.runtime.system.actor_system import system_of
+from effactor_interpreters.runtime.topics.message_loops import GroupSource, Messages
 from effactor_interpreters.runtime.topics.system_topics import topics_of
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Mapping, Sequence
 
+    from effactor.streams._sources import Opened
     from effactor.topics._broker import Batch, Broker, Output
     from effactor.topics._codecs import Codec, Encoded
     from effactor.topics._topic import Subscription, Topic
@@ -137,7 +139,6 @@ class ConsumerGroups:
         subscription: Subscription[Any],
         wake: Callable[[], None],
         *,
-        temporary: bool,
         shared: bool,
     ) -> ConsumerMember:
         """Become a member of a consumer group.
@@ -145,10 +146,26 @@ class ConsumerGroups:
         Args:
             subscription: The topic, the group and its rules.
             wake: Is called when there may be messages to take.
-            temporary: Whether the group ends with this member.
             shared: Whether it shares its partitions with other members in this system.
         """
-        return self._subscriptions.join(subscription, wake, temporary=temporary, shared=shared)
+        return self._subscriptions.join(subscription, wake, shared=shared)
+
+    def messages(
+        self,
+        subscription: Subscription[Any],
+        decode: Callable[[ConsumerMember, Batch, int], tuple[object] | tuple[()]],
+        *,
+        temporary: bool,
+    ) -> Opened:
+        """Open the messages of a consumer group for a stream, as `received` does.
+
+        Args:
+            subscription: The topic, the group and its rules.
+            decode: What is called in place of `ConsumerMember.decoded`.
+            temporary: Whether the group ends with this stream.
+        """
+        source = GroupSource(self._subscriptions, subscription, temporary=temporary, decode=decode)
+        return Messages(source)
 
     @property
     def readers(self) -> Collection[Reader]:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from asyncio import CancelledError
 from collections.abc import AsyncIterable, Callable, Iterator
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, cast, final
@@ -11,13 +10,6 @@ from typing_extensions import override
 
 from effactor.programs._do import Do, program
 from effactor.streams._iterated import Iterated
-from effactor.streams._running import (
-    HANDLED,
-    AcknowledgeEvents,
-    agent_positions,
-    end_stream_at,
-    no_event,
-)
 from effactor.streams._sources import AwaitSource, Open, Opened
 from effactor.streams._stream import Stream
 from effactor.topics._topic import Subscription
@@ -83,54 +75,23 @@ class Items(Iterated[Any]):
         super().__init__()
         self._available: Iterator[object] | None = iter(())  # None after the last item
         self._pump = _Pump(system, stream)
-        # A cancelled stream ends at this position, which acknowledges nothing that steps hold.
-        self._start = self._pump.run.taken()
-        self._outer_event: object = HANDLED.get()  # within which the whole loop runs
-        self._positions: list[AcknowledgeEvents] = []  # of stream agents, at the last item
 
     @override
     async def __anext__(self) -> Any:
         """Wait for the next item. Failures of the stream are raised."""
         pump = self._pump
-        has_events = pump.run.event is not no_event
-        if has_events:
-            for position in self._positions:
-                position.read_on()
-            self._leave_event()
         try:
             pump.acknowledge()  # the loop has handled the previous item
             while self._available is not None:
                 for item in self._available:
-                    if has_events:
-                        self._enter_event()
                     return item
                 pump.acknowledge()  # also the items that a filter has left out
                 self._available = await pump.more()
-                if self._available is None and not pump.was_cancelled:
-                    pump.run.end()
-        except BaseException as error:
-            if isinstance(error, CancelledError):  # not the fault of the events that steps have
-                end_stream_at(self._start)
+        except BaseException:
             # Close it now: a stored exception may keep the loop alive.
             await cancel_and_wait(pump.task)
             raise
         raise StopAsyncIteration
-
-    def _enter_event(self) -> None:
-        """Make the event of a stream agent the current one here: the pump's task has taken it."""
-        self._positions = agent_positions(self._pump.run.taken())
-        for position in self._positions:
-            position.reach()
-        event = cast("Any", self._pump.run.event())  # its class belongs to a library
-        if event:
-            event.enter()
-        else:
-            self._leave_event()  # a filter may have left one out in this task
-
-    def _leave_event(self) -> None:
-        event = HANDLED.get()
-        if event is not None and event is not self._outer_event:
-            event.leave()
 
     @override
     async def aclose(self) -> None:
@@ -156,11 +117,6 @@ class _Pump:
         self._stream = stream
         self._wanted: Future[None] | None = None  # what the program waits for
         self._given: Future[Iterator[Any] | None] | None = None  # what the loop waits for
-
-    @property
-    def was_cancelled(self) -> bool:
-        """Whether the stream was closed before its end."""
-        return self.task is not None and self.task.cancelled()
 
     def acknowledge(self) -> None:
         """Tell the stream's source that all items which were taken so far are handled."""

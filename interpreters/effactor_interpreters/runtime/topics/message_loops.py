@@ -14,6 +14,7 @@ from typing_extensions import override
 from effactor.streams._running import unacknowledged
 from effactor_interpreters.runtime.asking.reply_consumers import Pulled, on_its_thread
 from effactor_interpreters.runtime.state.dead_letters import SLOW
+from effactor_interpreters.runtime.topics.group_retries import Deliveries
 
 if TYPE_CHECKING:
     from asyncio import Future
@@ -159,20 +160,39 @@ class _TakenBatch(NamedTuple):
 
 @final
 class GroupSource(_MessageSource):
-    """The messages of a consumer group."""
+    """The messages of a consumer group.
 
-    def __init__(self, subscriptions: Subscriptions, subscription: Subscription[Any]) -> None:
+    Args:
+        temporary: Whether the group ends with this loop. Nobody else would get its messages, so
+            those that are there come before the end.
+        decode: What is called in place of `Deliveries.decoded`, or None.
+    """
+
+    def __init__(
+        self,
+        subscriptions: Subscriptions,
+        subscription: Subscription[Any],
+        *,
+        temporary: bool = False,
+        decode: Callable[[Deliveries, Batch, int], tuple[object] | tuple[()]] | None = None,
+    ) -> None:
         super().__init__(subscriptions, subscription)
+        self._drains = temporary
+        self._decode = decode or Deliveries.decoded
         self._batch: Batch | None = None
         self._next = 0  # the message of the batch that comes next
         self._taken = 0  # how many messages have been taken from all batches
         self._acknowledged = 0  # how many of these
         self._open: deque[_TakenBatch] = deque()
-        self._member = subscriptions.join(subscription, self.wake)
+        self._member = subscriptions.join(subscription, self.wake, temporary=temporary)
+
+    @property
+    def _may_take(self) -> bool:
+        return self._drains or not self.is_over
 
     @override
     def has_more(self) -> bool:
-        if self.is_over:
+        if not self._may_take:
             return False
         if self._batch is not None and self._next < len(self._batch.messages):
             return True
@@ -190,8 +210,8 @@ class GroupSource(_MessageSource):
         batch = self._batch if self.has_more() else None
         if batch is None:
             return
-        while self._batch is batch and self._next < len(batch.messages) and not self.is_over:
-            decoded = self._member.decoded(batch, self._next)
+        while self._batch is batch and self._next < len(batch.messages) and self._may_take:
+            decoded = self._decode(self._member, batch, self._next)
             if not decoded and self._member.ended.done():
                 self.end()
                 return
@@ -227,5 +247,6 @@ class GroupSource(_MessageSource):
 
     @override
     def leave(self) -> None:
+        self._drains = False
         super().leave()
         self._member.leave()
