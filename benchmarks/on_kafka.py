@@ -25,7 +25,13 @@ HERE: Final = Path(__file__).parent
 EVENTS: Final = 1_200_000  # memory is read after 100,000 and after 1,000,000
 KEYS: Final = 1000
 WHAT: Final = {"read": "read into a model", "table": "add to a table, exactly once"}
-TARGETS: Final = {("read", "faust"): 10, ("read", "quixstreams"): 1, ("table", "faust"): 9}
+NEW_KEYS: Final = "add to a table, exactly once, with keys that never repeat"
+TARGETS: Final = {
+    ("read", "faust"): 10,
+    ("read", "quixstreams"): 1,
+    ("table", "faust"): 9,
+    ("table", "quixstreams"): 1,
+}
 
 
 def filled(server: str, events: int, *, keys: int = KEYS, partitions: int = 4) -> str:
@@ -61,23 +67,35 @@ async def rows(effort: Effort) -> list[Row]:
     many = effort.times(EVENTS)
     sizes = {"effactor": many, "faust": many // 10, "quixstreams": many}
     results: dict[tuple[str, str], list[Any]] = {(w, name): [] for w in WHAT for name in sizes}
+    few = many // 4  # both keep each new key, quixstreams on disk
+    with_new_keys: dict[str, list[Any]] = {"effactor": [], "quixstreams": []}
     with node["any_kafka"]() as server:
         topics = {size: filled(server.address, size) for size in (many, many // 10)}
+        new_keys = filled(server.address, few, keys=few)
         for _ in range(max(1, effort.repetitions // 3)):
             for (work, name), found in results.items():
                 python = sys.executable if name == "effactor" else node["PEERS"]
                 size = sizes[name]
                 found.append(sample(python, name, work, server.address, topics[size], size))
+            for name, found in with_new_keys.items():
+                python = sys.executable if name == "effactor" else node["PEERS"]
+                found.append(sample(python, name, "table", server.address, new_keys, few))
 
     def against(work: str, other: str) -> Row:
         runs = {name: results[work, name] for name in ("effactor", other)}
+        return compared(WHAT[work], runs, sizes, TARGETS.get((work, other)))
+
+    def compared(
+        work: str, runs: dict[str, list[Any]], sizes: dict[str, int], target: int | None
+    ) -> Row:
+        _, other = runs
         times = Comparison({name: [it["seconds"] for it in runs[name]] for name in runs}, {})
         ours, theirs = (f"{1 / times.seconds(name):,.0f}" for name in runs)
-        what = f"{WHAT[work]}, against {other}"
+        what = f"{work}, against {other}"
         detail = f"{ours} against {theirs} events a second"
         lost = sum(abs(it["total"] - sizes[name]) for name in runs for it in runs[name])
         ratio = times.ratio(other, "effactor")
-        return Row(TOPIC, what, ratio, "x", detail, TARGETS.get((work, other)), lost=lost)
+        return Row(TOPIC, what, ratio, "x", detail, target, lost=lost)
 
     def growth(work: str) -> Row:
         used = [it["memory"] for it in results[work, "effactor"]]
@@ -87,4 +105,8 @@ async def rows(effort: Effort) -> list[Row]:
         return Row(TOPIC, what, more, "MB more", detail, 10, at_least=False)
 
     others = "faust", "quixstreams"
-    return [*(against(work, other) for work in WHAT for other in others), *map(growth, WHAT)]
+    return [
+        *(against(work, other) for work in WHAT for other in others),
+        compared(NEW_KEYS, with_new_keys, dict.fromkeys(with_new_keys, few), None),
+        *map(growth, WHAT),
+    ]

@@ -43,7 +43,7 @@ INSTEAD_OF_WAITING: Final = (
     "after some time, write stream.batch(n, within=seconds), or let an @app.timer send an event"
 )
 
-_ADVICE: Final = "catch errors inside of the loop, and write `continue`, not `break` or `return`"
+_ADVICE: Final = "catch errors inside of the loop, and use no break or return"
 
 
 class Refused(TypeError):
@@ -200,10 +200,10 @@ class AgentLoop:
         if consumer.is_over:
             return  # the next worker gets the unit
         if not self.is_idle:
-            what = "the agent has left its loop within an event, which counts for nothing"
-            if error is not None:
-                what = f"the agent has caught {quoted(error)} outside of its loop"
-            raise LoopLeft(f"{what}; {_ADVICE}") from error
+            text = f"the agent has left its loop within an event; {_ADVICE}"
+            raise LoopLeft(
+                text if error is None else f"{text}; it caught {quoted(error)}"
+            ) from error
         if self._is_repeated:
             raise LoopLeft(
                 f"the agent has begun a second loop, but it can have only one; {_ADVICE}"

@@ -252,10 +252,10 @@ class AssignedTables:
         prepare = partial(
             self._broker.prepare_entry, store.changelog, store.partition, store.position
         )
-        *others, last = starmap(prepare, entries.items())
+        first, *others = starmap(prepare, entries.items())
         store.unconfirmed += len(entries)
         # The broker stores all of them or none, so one can tell the outcome.
-        return [*map(Output, others), Output(last, partial(self._settle, store, len(entries)))]
+        return [Output(first, partial(self._settle, store, len(entries))), *map(Output, others)]
 
     def _settle(self, store: TableStore, entries: int, is_stored: bool) -> None:  # noqa: FBT001 - as `Output.done`
         store.settle(entries, is_stored=is_stored)

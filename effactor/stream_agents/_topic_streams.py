@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from effactor.streams._sources import Opened
     from effactor.topics._broker import Batch
     from effactor.topics._topic import Topic
-    from effactor_interpreters.runtime.interface.consumer_groups import ConsumerMember
+    from effactor_interpreters.runtime.interface.consumer_groups import ConsumerMember, Messages
 
 
 @final
@@ -41,9 +41,12 @@ class TopicStream(Stream[V]):
 
     @override
     def begin(self) -> Running:
-        group = self.group or f"{self.topic.app.id}-{uuid4().hex}"
+        group = self._group_of_run()
         runs = [self._begin_part(part, group) for part in self.topic.parts]
         return runs[0] if len(runs) == 1 else merging(runs)
+
+    def _group_of_run(self) -> str:
+        return self.group or f"{self.topic.app.id}-{uuid4().hex}"
 
     def _begin_part(self, part: Topic[Any], group: str) -> Running:
         opened: Opened | None = None
@@ -63,7 +66,7 @@ class TopicStream(Stream[V]):
 
         return Running(AwaitSource(self, pull), Pure(None).map(close), taken)
 
-    def _open(self, part: Topic[Any], group: str) -> Opened:
+    def _open(self, part: Topic[Any], group: str) -> Messages:
         app = self.topic.app
         system = app.connected().system
         decoder = EventDecoder(self.topic, system, None)
@@ -77,7 +80,11 @@ class TopicStream(Stream[V]):
 
     @override
     def __aiter__(self) -> AsyncIterator[V]:
-        return aiter(self.topic.app.connected().actor_system.items(self))
+        part, *others = self.topic.parts
+        if others:
+            return aiter(self.topic.app.connected().actor_system.items(self))
+        # Without a program in between, it begins at once, and gets all events before a stop.
+        return aiter(self._open(part, self._group_of_run()))
 
     @override
     def describe(self) -> str:

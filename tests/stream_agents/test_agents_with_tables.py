@@ -6,16 +6,14 @@ import asyncio
 from collections import Counter
 from dataclasses import dataclass, field
 from datetime import UTC, datetime, timedelta
-from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 import pytest
 from effort import SEED, scaled
 from held_commits import HeldCommits, stored_entries
-from worlds import Simulated, in_one_of_each, in_one_world
+from worlds import Simulated, in_one_world
 
-from effactor import free_call, free_sleep
 from effactor.interpreters import MemoryBroker, explore
 from effactor.stream_agents import App, Record, StreamT, Table, hopping, tumbling
 
@@ -24,7 +22,7 @@ if TYPE_CHECKING:
 
     from worlds import World
 
-    from effactor import ActorSystem, Program
+    from effactor import ActorSystem
     from effactor.interpreters import Simulation
 
 
@@ -419,87 +417,6 @@ async def test_an_event_whose_changes_the_broker_refuses_comes_again(
             commits.refuse(ends_epoch=ends_epoch)
             await asyncio.sleep(0.1)
         assert await sums.snapshot() == {"a": 111, "b": 111}
-
-
-async def test_the_events_of_a_merged_topic_cannot_use_tables(world: World) -> None:
-    """Those of the agent's own topic can, and each of them counts."""
-    broker = MemoryBroker()
-    app = App("bank", broker=broker)
-    sums = app.Table("sums", default=int)
-    more = app.topic("more")
-
-    @app.agent(name="books", max_attempts=1)
-    async def books(stream: StreamT[int]) -> None:
-        async for amount in stream & more.stream():
-            sums["a"] += amount
-
-    async with app:
-        await asyncio.sleep(0.1)
-        for _time in range(3):
-            await asyncio.gather(books.cast(1), more.send(value=100))
-        await asyncio.sleep(1)
-        assert await sums.snapshot() == {"a": 3}
-    dead_letters = await broker.dead_letters()
-    assert [each.topic for each in dead_letters] == ["more"] * 3
-    assert "app.topic(a, b) and group_by" in dead_letters[0].reason
-
-
-@in_one_of_each
-@pytest.mark.parametrize("second", ["reads", "adds"])
-async def test_an_event_that_has_overtaken_a_change_comes_again(world: World, second: str) -> None:
-    """`traverse` handles two events at once, and the second one reads before the first writes."""
-    app = App("bank")
-    sums = app.Table("sums", default=int)
-    totals = app.topic("totals")
-    heard: list[int] = []
-
-    async def handle(step: str) -> None:
-        if step == "adds slowly":
-            await asyncio.sleep(1)
-        if step != "reads":
-            sums["a"] += 1
-        await totals.send(value=sums["a"])
-
-    @app.agent(name="books", max_attempts=1)
-    async def books(stream: StreamT[str]) -> None:
-        async for _ in stream.traverse(partial(free_call, handle), 2):
-            pass
-
-    @app.agent(totals, name="hears")
-    async def hears(stream: StreamT[int]) -> None:
-        async for total in stream:
-            heard.append(total)  # noqa: PERF401 - one by one
-
-    async with app:
-        await books.cast("adds slowly")
-        await asyncio.sleep(0.1)
-        await books.cast(second)
-        await asyncio.sleep(5)
-    assert heard == [1, 1 if second == "reads" else 2]
-
-
-@in_one_of_each
-async def test_changes_for_several_events_at_once_are_made_again_for_each(world: World) -> None:
-    """The programs of a step cannot tell for which of its events they change a value in place."""
-    app = App("bank")
-    lists = app.Table("lists", default=list[int])
-
-    async def add(amount: int) -> None:
-        lists["a"].append(amount)
-
-    def add_later(amount: int) -> Program[None, Any, Any]:
-        return free_sleep(0.1).bind(lambda _: free_call(add, amount))
-
-    @app.agent(name="books", max_attempts=1)
-    async def books(stream: StreamT[int]) -> None:
-        async for _ in stream.traverse(add_later, 3):
-            pass
-
-    async with app:
-        for amount in (1, 10, 100):
-            await books.cast(amount)
-        await asyncio.sleep(1)
-        assert await lists.snapshot() == {"a": [1, 10, 100]}
 
 
 def test_the_events_of_two_topics_reach_the_changelog_in_order() -> None:

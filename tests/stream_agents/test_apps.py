@@ -9,9 +9,8 @@ from typing import TYPE_CHECKING, Any, cast
 import pytest
 
 from effactor.errors import ActorStopped
-from effactor.interpreters import Channel, MemoryBroker, simulate
+from effactor.interpreters import MemoryBroker, simulate
 from effactor.stream_agents import App, Record, StreamT
-from effactor.streams import every, stream_of
 from effactor.topics import Codec
 
 if TYPE_CHECKING:
@@ -135,13 +134,13 @@ def test_whoever_leaves_a_loop_leaves_its_group(world: World) -> None:
     assert world.run(body) == ([1, 1], [1, 1], [0, 0])
 
 
-def test_agents_stop_though_other_sources_continue(world: World) -> None:
+def test_a_stop_ends_the_loop_after_its_incomplete_list(world: World) -> None:
     async def body(_: ActorSystem) -> Any:
         app, got, clock = App("beats"), list[Any](), asyncio.get_running_loop().time
 
         @app.agent(name="beats")
         async def beats(stream: StreamT[str]) -> None:
-            async for each in stream.batch(2) & every(50) & stream_of(Channel[int](1)):
+            async for each in stream.batch(2):
                 got.append(each)
             got.append("ended")
 
@@ -151,7 +150,7 @@ def test_agents_stop_though_other_sources_continue(world: World) -> None:
             began = clock()
         return got, clock() - began < 1
 
-    assert world.run(body) == ([0, ["a"], "ended"], True)
+    assert world.run(body) == ([["a"], "ended"], True)
 
 
 def test_an_app_runs_once_at_a_time_and_again_on_another_loop() -> None:

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+import re
 from typing import TYPE_CHECKING, Any, Final
 
 import pytest
+from waiting import until
 from worlds import in_one_world
 
-from effactor import pure
 from effactor.stream_agents import App, StreamT
 from effactor.topics import topic
 
@@ -39,20 +40,29 @@ WRONG: Final[dict[str, Callable[[Any], object]]] = {
     "take: number must be": lambda s: s.take(0, 1),
     "take: within must be": lambda s: s.take(1, 0),
     "topic.stream: group must be a name": lambda s: s.topic.stream(group=""),
-    "traverse: function must be a plain function": lambda s: s.traverse(later),
-    "traverse: ordered must be True or False": lambda s: s.traverse(pure, 2, ordered="no"),
-    "flat_map: function must be a plain function": lambda s: s.flat_map(later),
-    "for_each: function must be a plain function": lambda s: s.for_each(later),
-    "join: on must be a plain function": lambda s: (s & s).join(later, within=1),
-    "join: time must be a plain function": lambda s: (s & s).join("id", within=1, time=later),
+    "map: function must be a plain function.*body of the loop": lambda s: s.map(later),
+    "join: on must be a plain function": lambda s: (s & s.topic.stream()).join(later, within=1),
+    "join: time must be a plain function": lambda s: (s & s.topic.stream()).join(
+        "id", within=1, time=later
+    ),
 }
 
 
 @pytest.mark.parametrize("text", WRONG)
 async def test_a_wrong_argument_is_refused_at_once(world: World, text: str) -> None:
-    async with App("shop") as app:
-        with pytest.raises((TypeError, ValueError), match=text):
-            WRONG[text](app.topic("orders").stream())
+    app = App("shop")
+    errors: list[Exception] = []
+
+    @app.agent(name="tries")
+    async def tries(stream: StreamT[int]) -> None:
+        try:
+            WRONG[text](stream)
+        except (TypeError, ValueError) as error:
+            errors.append(error)
+
+    async with app:
+        await until(lambda: errors)
+    assert re.search(text, str(errors[0]))
 
 
 async def test_the_keys_of_a_dict_are_not_taken_for_pairs(world: World) -> None:

@@ -10,11 +10,9 @@ from typing import TYPE_CHECKING, Any
 import pytest
 from worlds import in_one_of_each, in_one_world
 
-from effactor import free_call, pure
 from effactor.errors import ActorStopped, AskTimeout, HandlerFailed, MessageDropped
 from effactor.interpreters import MemoryBroker
 from effactor.stream_agents import App, Record, StreamT
-from effactor.streams import every, stream_of
 from effactor.topics import Encoded, Prefix, topic
 from effactor.topics._codecs import TopicEnvelope
 
@@ -23,7 +21,7 @@ if TYPE_CHECKING:
 
     from worlds import World
 
-    from effactor import ActorSystem, Program
+    from effactor import ActorSystem
 
 
 class Add(Record):
@@ -69,64 +67,13 @@ def test_an_ask_ends_with_the_first_value_or_the_reason_for_none(world: World) -
     assert repr(failed) == "ValueError('-1')"
 
 
-@pytest.mark.parametrize("ordered", [True, False])
-def test_each_ask_gets_what_was_made_of_its_own_event(world: World, *, ordered: bool) -> None:
-    """Also if the agent takes events ahead, and handles items of other streams between them."""
-
-    async def body(_: ActorSystem) -> Any:
-        app = App("pages")
-
-        async def fetch(number: int) -> str:
-            await asyncio.sleep(number * 7 % 5)
-            return f"page {number}"
-
-        def program(number: int) -> Program[str]:
-            return free_call(fetch, number)
-
-        @app.agent(name="pages")
-        async def pages(stream: StreamT[int]) -> AsyncIterator[str]:
-            async for page in stream.traverse(program, concurrency=3, ordered=ordered):
-                yield page
-
-        @app.agent(name="slow")
-        async def slow(stream: StreamT[int]) -> AsyncIterator[Any]:
-            async for each in stream.traverse(program).batch(2, within=3) & every(0.5):
-                await asyncio.sleep(0.3)
-                yield each
-
-        async with app:
-            return await pages.join(range(9)), await slow.ask(1), await slow.ask(0)
-
-    pages = [f"page {number}" for number in range(9)]
-    assert world.run(body) == (pages, ["page 1"], ["page 0"])
-
-
-def test_an_ask_for_one_of_several_events_says_how_to_reply(world: World) -> None:
-    async def body(_: ActorSystem) -> Any:
-        app = App("pairs")
-
-        @app.agent(name="pairs")
-        async def pairs(stream: StreamT[int]) -> AsyncIterator[Any]:
-            both = stream & stream_of([1, 2])
-            async for pair in both.join(abs, within=60):
-                yield pair
-
-        async with app:
-            return await asyncio.gather(*map(pairs.ask, (1, 2)), return_exceptions=True)
-
-    for error in world.run(body):
-        assert isinstance(error, MessageDropped)
-        assert "the agent sent no reply" in str(error)
-
-
-@pytest.mark.parametrize("has_step", [False, True])
-def test_no_ask_of_a_list_gets_the_reply_to_another(world: World, *, has_step: bool) -> None:
+def test_no_ask_of_a_list_gets_the_reply_to_another(world: World) -> None:
     async def body(_: ActorSystem) -> Any:
         app = App("lists")
 
         @app.agent(app.topic("numbers", partitions=1), name="echo")
         async def echo(stream: StreamT[int]) -> AsyncIterator[int]:
-            async for numbers in (stream.traverse(pure) if has_step else stream).batch(2):
+            async for numbers in stream.batch(2):
                 for number in numbers:
                     yield number
 
@@ -144,11 +91,10 @@ def test_asks_end_with_the_last_worker_that_can_reply(world: World, *, returns: 
         app, clock = App("ends"), asyncio.get_running_loop().time
 
         @app.agent(name="ends", max_attempts=5)
-        async def ends(stream: StreamT[int]) -> AsyncIterator[int]:
+        async def ends(stream: StreamT[int]) -> None:
             if not returns:
                 raise NameError("undefined")
-            async for value in stream.take(1):
-                yield value
+            await asyncio.sleep(1)
 
         async with app if returns else app.test_context():  # where the attempts to start end
             began = clock()

@@ -385,39 +385,6 @@ def test_no_topic_of_several_waits_for_the_others(world: World) -> None:
     assert 1 in world.run(body)[:250]
 
 
-def test_an_agent_that_returns_has_handled_its_event(
-    world: World, caplog: pytest.LogCaptureFixture
-) -> None:
-    async def body(_: ActorSystem) -> Any:
-        broker, got = MemoryBroker(), list[Any]()
-
-        def worker(name: str) -> App:
-            app = App("bank", broker=broker)
-
-            @app.agent(name="books")
-            async def books(stream: StreamT[int]) -> None:
-                async for value in stream.filter(lambda value: value > 0):
-                    got.append((name, value))
-                    if name == "first":
-                        return
-
-            return app
-
-        async with worker("first") as app:
-            for value in (1, 2, -3):
-                await app.agents["books"].cast(value)
-            await at_last(lambda: got)
-            await asyncio.sleep(0.1)
-            async with worker("second"):
-                await at_last(lambda: len(got) == 2)
-                await asyncio.sleep(0.1)
-                return got, list(broker.unacknowledged())
-
-    assert world.run(body) == ([("first", 1), ("second", 2)], [])
-    if world.name == "live":
-        assert caplog.text.count("no more events here: its function has returned") == 1
-
-
 def test_events_of_an_account_are_brought_together(world: World) -> None:
     async def body(_: ActorSystem) -> Any:
         broker, got = MemoryBroker(), list[tuple[int, str, int]]()
@@ -563,17 +530,16 @@ def test_a_reply_can_go_to_another_agent(world: World) -> None:
     assert world.run(body) == [8, 10]
 
 
-async def test_an_agent_replies_beside_other_streams(world: World) -> None:
+async def test_an_agent_replies_beside_another_topic(world: World) -> None:
     """The backchannel of Faust's guide."""
     app = App("backchannel")
     numbers = app.topic("numbers")
 
-    @app.agent(app.topic("questions"), name="sums")
-    async def sums(backchannel: StreamT[str]) -> AsyncIterator[int]:
+    @app.agent(app.topic("questions", "numbers"), name="sums")
+    async def sums(stream: StreamT[Any]) -> AsyncIterator[int]:
         total = 0
-        questions = backchannel.events()
-        async for event in questions & numbers.stream().events():
-            if event.topic in backchannel.source.topic.topics:
+        async for event in stream.events():
+            if event.topic == "questions":
                 yield total
             else:
                 total += int(event.value)
@@ -589,7 +555,7 @@ async def test_an_agent_replies_beside_other_streams(world: World) -> None:
                 break
             await asyncio.sleep(0)
         began = clock()
-    assert clock() - began < 1  # both streams end with the app
+    assert clock() - began < 1
     assert total == 10
 
 

@@ -24,7 +24,6 @@ from effactor.interpreters import KafkaBroker, MemoryBroker
 from effactor.programs import pure
 from effactor.schedules import spaced
 from effactor.stream_agents import App, Record, Serde, StreamT, tumbling
-from effactor.streams import stream_of
 from effactor.streams._join import KeptItems
 from effactor.topics import Subscription
 
@@ -540,68 +539,26 @@ def test_events_that_are_late_or_too_far_ahead_are_dead_letters(run: Run) -> Non
 # ---------------------------------------------------------------- steps after a join
 
 
-def is_even(pair: tuple[Order, Payment]) -> bool:
-    return pair[0].number % 2 == 0
-
-
-def if_even(pair: tuple[Order, Payment]) -> object:
-    return stream_of([pair] * is_even(pair))
-
-
-STEPS: Final[dict[str, Callable[[Any], Any]]] = {
-    "filter": lambda pairs: pairs.map(tuple).filter(is_even),
-    "traverse": lambda pairs: pairs.traverse(pure).filter(is_even).traverse(pure),
-    "take_while": lambda pairs: pairs.take_while(bool).filter(is_even),
-    "flat_map": lambda pairs: pairs.flat_map(if_even),
-    "timeout": lambda pairs: pairs.filter(is_even).throttle(100, 1).timeout(idle=1000),
-}
-
-
-@pytest.mark.parametrize("step", STEPS)
-def test_all_pairs_of_an_event_count_together_after_a_step(in_memory: Run, step: str) -> None:
+def test_all_pairs_of_an_event_count_together(in_memory: Run) -> None:
     async def scenario(shop: Shop) -> None:
-        shop.steps = STEPS[step]
-        shop.check = failing_for((4, 7))
+        shop.check = failing_for((2, 7))
         async with shop.worker():
-            for number in (1, 2, 3, 4, 5):
+            for number in (1, 2, 3):
                 await shop.order(number, "a", 0, partition=0)
             await asyncio.sleep(0.5)
             for number in (6, 7, 8):
                 await shop.pay(number, "a", 0, partition=0)
-            await shop.expect((2, 6), (4, 6), (2, 8), (4, 8))
-        assert await shop.counts.snapshot() == {"a": 4}
-
-    in_memory(scenario)
-
-
-def test_a_new_loop_continues_with_the_next_pair_of_the_same_event(in_memory: Run) -> None:
-    async def in_twos(pairs: Any) -> AsyncIterator[object]:
-        for _ in range(4):
-            async for pair in pairs.take(2):
-                yield pair
-
-    async def scenario(shop: Shop) -> None:
-        shop.steps = in_twos
-        for number in (1, 2, 3):
-            await shop.order(number, "a", 0)
-        app = shop.worker()
-        await app.start()
-        await asyncio.sleep(0.5)
-        await shop.pay(4, "a", 0, partition=0)
-        await shop.pay(5, "a", 0, partition=0)
-        await shop.expect(*[(order, payment) for order in (1, 2, 3) for payment in (4, 5)])
-        await app.stop()
+            await shop.expect(*[(order, payment) for order in (1, 2, 3) for payment in (6, 8)])
+        assert await shop.counts.snapshot() == {"a": 6}
 
     in_memory(scenario)
 
 
 REFUSED_STEPS: Final[list[tuple[str, Callable[[Any], Any]]]] = [
-    ("batch: a list cannot", lambda pairs: pairs.take(9, within=1)),
-    ("group_by: a durable join", lambda pairs: pairs.map(tuple).group_by("customer")),
-    ("through: a durable join", lambda pairs: pairs.through(pairs.topic)),
-    ("only one durable join", lambda pairs: (pairs & pairs.topic.stream()).join(str, within=1)),
-    ("a later step reads ahead", lambda pairs: pairs.traverse(pure, 2)),
-    ("reads ahead, such as batch", lambda pairs: pairs.take_while(bool).batch(2)),
+    ("take: batch and join must be the last step", lambda pairs: pairs.take(9, within=1)),
+    ("group_by: batch and join must be", lambda pairs: pairs.group_by("customer")),
+    ("&: batch and join must be", lambda pairs: pairs & pairs),
+    ("traverse: the stream of an agent lacks", lambda pairs: pairs.traverse(pure, 2)),
 ]
 
 
@@ -659,60 +616,6 @@ def test_an_agent_whose_join_cannot_work_ends(in_memory: Run, fault: str, reason
         assert reason in await why_it_ends(app)
 
     in_memory(scenario)
-
-
-def test_a_join_in_memory_shares_no_events_with_other_workers(in_memory: Run) -> None:
-    async def scenario(shop: Shop) -> None:
-        shared = shop.orders.stream(group="audit")
-        with pytest.raises(ValueError, match="remove group="):
-            (shared & shop.payments.stream()).join("customer", within=1)
-        with pytest.raises(ValueError, match="remove group="):
-            await anext(aiter((shared.take(5) & shop.payments.stream()).join(str, within=1)))
-
-        def worker() -> App:
-            app = shop.app()
-            orders, payments, _ = shop.topics(app)
-
-            @app.agent(orders, name="pair")
-            async def pair(stream: StreamT[Order]) -> None:
-                both = stream.take_while(bool) & payments.stream()
-                async for order, payment in both.join("customer", within=10):
-                    shop.results.append((order.number, payment.number))
-
-            return app
-
-        async with worker(), worker():
-            await asyncio.sleep(1)
-            for number in range(12):
-                await shop.order(number, f"c{number}", 0)
-                await shop.pay(number, f"c{number}", 0)
-            await shop.expect(*[(number, number) for number in range(12)])
-
-    in_memory(scenario)
-
-
-def test_a_pair_in_memory_whose_own_event_was_handled_before_changes_no_table(
-    in_memory: Run, caplog: pytest.LogCaptureFixture
-) -> None:
-    async def scenario(shop: Shop) -> None:
-        app = shop.app()
-        _, payments, _ = shop.topics(app)
-        counts = app.Table("counts", default=int)
-
-        @app.agent(name="pair")
-        async def pair(stream: StreamT[Order]) -> None:
-            async for _ in (stream.take_while(bool) & payments.stream()).join("at", within=10):
-                counts["all"] += 1
-
-        async with app:
-            await pair.cast(Order(1, "a", START))
-            await asyncio.sleep(1)
-            await shop.pay(2, "a", 0)
-            await asyncio.sleep(1)
-        assert await counts.snapshot() == {}
-
-    in_memory(scenario)
-    assert "only its agent, 'pair', can use it" in caplog.text
 
 
 # ---------------------------------------------------------------- new versions of the code

@@ -1,4 +1,4 @@
-"""Leases that end, pauses and stops lose no event, and blame none, while steps read ahead."""
+"""Leases that end, pauses and stops lose no event, and blame none."""
 
 from __future__ import annotations
 
@@ -10,106 +10,42 @@ from deployments import Deployment, reason_for_end
 from waiting import eventually
 from worlds import in_one_world
 
-from effactor import Program, free_sleep, pure
 from effactor.errors import Undecodable
 from effactor.interpreters import MemoryBroker
 from effactor.stream_agents import App, StreamT
 from effactor.topics import Output, Subscription, topic
 
 if TYPE_CHECKING:
-    import pytest
     from worlds import World
 
 pytestmark = in_one_world
 
 
-def after(seconds: float, value: Any) -> Program[Any]:
-    return free_sleep(seconds).then(pure(value))
-
-
-async def test_a_list_whose_lease_ends_takes_no_other_event_with_it(world: World) -> None:
-    """A step still has earlier lists, and acknowledges their numbers afterwards."""
+async def test_a_list_whose_lease_ends_while_it_is_collected_counts_once(world: World) -> None:
     broker: Any = MemoryBroker()
-    handled: set[str] = set()
-    errors = [OSError()]
-    seconds = {"a": 5, "c": 6, "e": 7, "x": 1}
+    lists: list[list[str]] = []
 
-    def worker(*, is_slow: bool) -> App:
-        app = App("shop", broker=broker, lease=4)
+    def worker(size: int) -> App:
+        app = App("shop", broker=broker, lease=10)
 
-        @app.agent(app.topic("in", partitions=2), name="reads")
+        @app.agent(app.topic("in", partitions=1), name="reads")
         async def reads(stream: StreamT[str]) -> None:
-            lists = stream.batch(2).traverse(lambda it: after(seconds.get(it[0], 0), it), 4)
-            async for texts in lists if is_slow else stream.map(list):
-                if "x" in texts and errors:
-                    raise errors.pop()
-                handled.update(texts)
+            async for texts in stream.batch(size):
+                lists.append(texts)  # noqa: PERF401 - one by one
 
         return app
 
-    slow = worker(is_slow=True)
-    events = slow.topic("in", partitions=2)
-    async with slow:
-        for text in "abcdef":
-            await events.send(value=text, partition=0)
-        await asyncio.sleep(3.5)
-        await events.send(value="g", partition=0)
-        await asyncio.sleep(0.1)
+    async with worker(2) as slow:
+        await slow.agents["reads"].cast("a")
+        await asyncio.sleep(1)
         rules: Any = broker._logs["in"].groups[slow.agents["reads"].group].rules
-        rules._partitions[0].until = 0  # its lease ends while "g" is in a list
-        async with worker(is_slow=False):
-            await asyncio.sleep(1.5)
-        for text in "xyz":
-            await events.send(value=text, partition=1)
+        rules._partitions[0].until = 0  # its lease ends while "a" is in a list
+        async with worker(1):
+            await asyncio.sleep(0.5)
+        await slow.agents["reads"].cast("b")
+        await slow.agents["reads"].cast("c")
         await asyncio.sleep(20)
-    assert handled == set("abcdefgxyz")
-
-
-async def test_the_end_of_a_pause_makes_no_suspects_of_the_events_in_a_step(
-    world: World, caplog: pytest.LogCaptureFixture
-) -> None:
-    app = App("shop")
-
-    def step(seconds: int) -> Program[Any]:
-        return after(seconds, seconds).map(lambda it: 1 // (it // 2))  # fails for 0 and 1
-
-    @app.agent(app.topic("in", partitions=2), name="reads", max_attempts=2)
-    async def reads(stream: StreamT[int]) -> None:
-        async for _ in stream.traverse(step, 3):
-            pass
-
-    async with app:
-        await reads.cast(0, partition=0)
-        await asyncio.sleep(0.001)
-        await reads.cast(5, partition=1)
-        await reads.cast(1, partition=1)
-        await asyncio.sleep(30)
-    assert "handling in/1/1 failed, attempt 2" in caplog.text
-    assert "handling in/1/0 failed" not in caplog.text
-
-
-async def test_a_merged_topic_after_a_step_belongs_to_the_agent_and_fails_alone(
-    world: World,
-) -> None:
-    broker = MemoryBroker()
-    app = App("shop", broker=broker)
-    other = app.topic("other")
-    handled: list[str] = []
-
-    @app.agent(name="reads", max_attempts=1)
-    async def reads(stream: StreamT[str]) -> None:
-        async for text in stream.traverse(lambda it: after(1, it)) & other.stream():
-            if text == "bad":
-                raise ValueError(text)
-            handled.append(text)
-
-    await reads.cast("own")
-    await other.send(value="bad")
-    await other.send(value="merged")
-    async with app:
-        await asyncio.sleep(10)
-    assert sorted(handled) == ["merged", "own"]
-    assert [each.topic for each in await broker.dead_letters()] == ["other"]
+    assert lists == [["a"], ["b", "c"]]
 
 
 async def test_a_stop_does_not_wait_for_a_stage_that_begins_during_it(world: World) -> None:
@@ -232,16 +168,15 @@ async def test_the_events_of_an_ended_lease_send_nothing_and_no_more_of_them_beg
     begun: list[str] = []
     heard: list[str] = []
 
-    def step(text: str) -> Program[Any]:
-        begun.append(text)
-        return after(3 if text == "a" else 0, text)
-
     def worker(*, is_slow: bool) -> App:
         app = App("shop", broker=broker, lease=2)
 
         @app.agent(app.topic("in", partitions=1), name="reads")
         async def reads(stream: StreamT[str]) -> None:
-            async for text in stream.traverse(step, 2) if is_slow else stream:
+            async for text in stream:
+                if is_slow:
+                    begun.append(text)
+                    await asyncio.sleep(3 if text == "a" else 0)
                 await app.topic("out").send(value=text)
 
         @app.agent(app.topic("out"), name="hears")
@@ -260,7 +195,7 @@ async def test_the_events_of_an_ended_lease_send_nothing_and_no_more_of_them_beg
             await asyncio.sleep(1.5)
         await slow.agents["reads"].cast("d")
         await asyncio.sleep(10)
-    assert begun == ["a", "b", "d"]
+    assert begun == ["a", "d"]
     assert sorted(heard) == ["a", "b", "c", "d"]
 
 
@@ -328,27 +263,6 @@ async def test_a_partition_whose_lease_ends_in_a_pause_is_read_when_it_returns(
         await asyncio.sleep(1)
         other.leave()
         await eventually(handled.copy, ["good", "bad"])
-
-
-async def test_an_event_counts_once_if_one_that_ends_with_it_must_come_again(world: World) -> None:
-    app = App("shop")
-    counts = app.Table("counts", default=int)
-    seen: list[int] = []
-
-    @app.agent(name="counts")
-    async def count(stream: StreamT[int]) -> None:
-        async for seconds in stream.traverse(lambda it: after(it, it), 2, ordered=False):
-            if seconds == 2:
-                counts["a"] += 1
-            else:
-                seen.append(counts["a"])
-
-    async with app:
-        await count.cast(2)
-        await count.cast(1)
-        await asyncio.sleep(10)
-        assert await counts.snapshot() == {"a": 1}
-    assert seen == [0, 1]
 
 
 async def test_no_event_counts_after_its_code_has_caught_a_failure_of_a_table(world: World) -> None:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 from dataclasses import dataclass
 from functools import partial, wraps
 from types import ModuleType
@@ -184,18 +183,11 @@ async def test_the_start_refuses_a_table_without_one_owner(
         await app.start()
 
 
-async def test_events_of_a_merged_topic_and_those_before_group_by_cannot_use_tables(
+async def test_events_before_group_by_cannot_use_tables(
     world: World,
 ) -> None:
     app = App("shop", broker=MemoryBroker())
-    merged_totals = app.Table("merged", default=int)
     grouped_totals = app.Table("grouped", default=int)
-    more = app.topic("more")
-
-    @app.agent(name="merges", max_attempts=1)
-    async def merges(stream: StreamT[str]) -> None:
-        async for key in stream & more.stream():
-            merged_totals[key] += 1
 
     @app.agent(name="groups")
     async def groups(stream: StreamT[str]) -> None:
@@ -205,12 +197,6 @@ async def test_events_of_a_merged_topic_and_those_before_group_by_cannot_use_tab
     async with app:
         with pytest.raises(RuntimeError, match="after its last group_by"):
             await groups.ask("a")
-        await merges.cast("own")
-        await more.send(value="merged")
-        await asyncio.sleep(1)
-        (dead_letter,) = await app.connected().system.groups.broker.dead_letters()
-        assert "of its own topic; read several topics with app.topic(a, b)" in dead_letter.reason
-        assert await merged_totals.snapshot() == {"own": 1}
 
 
 async def test_wrong_arguments_about_tables_are_refused(world: World) -> None:

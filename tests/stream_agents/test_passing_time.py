@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 from datetime import UTC, datetime
-from functools import partial
 from itertools import pairwise
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
@@ -14,7 +13,6 @@ from kafka_servers import new_name
 from waiting import until
 from worlds import Simulated
 
-from effactor import free_call
 from effactor.errors import ActorStopped
 from effactor.interpreters import MemoryBroker
 from effactor.schedules import spaced
@@ -236,7 +234,6 @@ async def test_records_that_have_waited_for_a_worker_are_not_late(world: World) 
 async def test_a_tick_waits_for_the_event_that_the_function_has(
     world: World, caplog: pytest.LogCaptureFixture
 ) -> None:
-    """With `traverse`, the next events are taken while that one is handled."""
     app = App("site")
     visits = app.Table("visits", default=int, expires=2)
     attempts: list[str] = []
@@ -250,8 +247,8 @@ async def test_a_tick_waits_for_the_event_that_the_function_has(
 
     @app.agent(name="count")
     async def count(stream: StreamT[str]) -> None:
-        async for _ in stream.traverse(partial(free_call, visit), 2):
-            pass
+        async for page in stream:
+            await visit(page)
 
     async with app:
         await count.cast("quick")

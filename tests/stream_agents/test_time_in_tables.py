@@ -309,7 +309,7 @@ async def test_ahead_says_how_far_in_the_future_an_event_may_be(world: World) ->
 
 
 @in_one_of_each
-@pytest.mark.parametrize("loop", ["plain", "lists", "returns"])
+@pytest.mark.parametrize("loop", ["plain", "lists"])
 def test_closed_windows_are_part_of_the_event_that_closes_them(world: World, loop: str) -> None:
     """The second call fails once. Then the first one does not count, and the event comes again."""
 
@@ -335,8 +335,6 @@ def test_closed_windows_are_part_of_the_event_that_closes_them(world: World, loo
                 sums["events"] += 1
                 for pages in views[view.page].values():
                     pages.append(view.page)
-                if loop == "returns" and view.page == "c":
-                    return
 
         @app.agent(closed)
         async def hear(stream: StreamT[str]) -> None:

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from effactor import Actor, SendOptions, free_call, pure
+from effactor import Actor, SendOptions
 from effactor.programs import step_key
 from effactor.stream_agents import App, StreamT
 
@@ -43,16 +43,9 @@ async def send_three(send: Callable[[int], Awaitable[Any]]) -> None:
     await asyncio.sleep(10)
 
 
-async def slowly(value: int) -> int:
-    await asyncio.sleep(1 / value)
-    return value
-
-
 STEPS: dict[str, Callable[[StreamT[int]], Any]] = {
     "plain": lambda stream: stream,
     "map": lambda stream: stream.map(abs),
-    "throttle": lambda stream: stream.throttle(1, per=1),
-    "traverse": lambda stream: stream.traverse(lambda n: free_call(slowly, n), concurrency=3),
     "group_by": lambda stream: stream.group_by(lambda _: "one", name="one"),
 }
 
@@ -79,7 +72,7 @@ def test_an_agent_has_the_variables_of_the_sender_only_with_propagate(
     assert world.run(body) == (["ada", "nobody", "bob"] if propagate else ["nobody"] * 3)
 
 
-@pytest.mark.parametrize("step", ["plain", "throttle"])
+@pytest.mark.parametrize("step", ["plain", "map"])
 def test_the_values_of_an_event_end_with_it(world: World, step: str) -> None:
     async def body(_: ActorSystem) -> list[object]:
         app = App("shop", propagate=True)
@@ -155,25 +148,6 @@ def test_a_loop_outside_of_agents_keeps_its_own_values(world: World) -> None:
             return reader
 
     assert world.run(body) == "bob"
-
-
-def test_a_second_loop_has_nothing_of_the_event_at_which_the_first_was_left(world: World) -> None:
-    async def body(_: ActorSystem) -> list[str]:
-        app = App("shop", propagate=True)
-        users: list[str] = []
-
-        @app.agent(name="witness")
-        async def witness(stream: StreamT[int]) -> None:
-            async for _value in stream:
-                break
-            async for in_step in stream.map(lambda _: user()).traverse(pure, concurrency=2):
-                users.extend([in_step, user()])
-
-        async with app:
-            await send_three(lambda value: witness.send(value=value))
-        return users
-
-    assert world.run(body) == ["nobody", "nobody", "bob", "bob"]
 
 
 def test_an_agent_does_not_get_the_key_of_the_work_that_sends_an_event(world: World) -> None:

@@ -47,7 +47,7 @@ def dead_letters(app: App) -> list[Any]:
     return [dead_letter.message for dead_letter in app.connected().actor_system.dead_letters]
 
 
-@pytest.mark.parametrize("step", ["plain", "throttle", "take"])
+@pytest.mark.parametrize("step", ["plain", "take"])
 async def test_what_a_failed_try_has_sent_is_discarded(world: World, step: str) -> None:
     app, failures = App("sends"), [OSError()]
     inner = app.topic("inner")
@@ -55,8 +55,7 @@ async def test_what_a_failed_try_has_sent_is_discarded(world: World, step: str) 
 
     @app.agent(name="sends")
     async def sends(stream: StreamT[int]) -> None:
-        steps: Any = {"throttle": stream.throttle(9, 1), "take": stream.take(9, within=1)}
-        async for _ in steps.get(step, stream):
+        async for _ in stream.take(9, within=1) if step == "take" else stream:
             await out.topic.send(value="topic")
             await out.send(value="send")
             await asyncio.gather(out.cast("task"))
@@ -137,15 +136,13 @@ async def test_a_value_that_cannot_be_stored_takes_back_all_of_its_event(
         assert len(dead_letters(app)) == 1
 
 
-@pytest.mark.parametrize("step", ["batch", "scan"])
-async def test_one_bad_event_of_a_list_costs_only_itself(world: World, step: str) -> None:
+async def test_one_bad_event_of_a_list_costs_only_itself(world: World) -> None:
     app, got = App("lists"), list[list[int]]()
     out, heard = hearing(app)
 
     @app.agent(name="stores", max_attempts=2)
     async def stores(stream: StreamT[int]) -> None:
-        source = stream if step == "batch" else stream.scan(lambda _, value: value, 0)
-        async for values in source.batch(3):
+        async for values in stream.batch(3):
             got.append(values)
             await out.cast(sum(values))
             if 1 in values:
@@ -197,18 +194,19 @@ async def test_a_list_is_given_when_it_is_full_or_has_waited(
     assert got == [(3, [1, 3, 5]), (6, [7, 9]), (6, [2]), (17, [4]), (17, [11])]
 
 
-async def test_items_are_pairs_and_take_without_a_time_ends_the_stream(world: World) -> None:
+async def test_items_are_pairs_of_key_and_value(world: World) -> None:
     app, got = App("pairs"), list[Any]()
 
     @app.agent(name="reads")
     async def reads(stream: StreamT[int]) -> None:
-        got.extend([pair async for pair in stream.items().take(2)])
+        async for pair in stream.items():
+            got.append(pair)
 
     async with app:
         for key, value in (("a", 1), (None, 2), ("c", 3)):
             await reads.cast(value, key=key)
         await asyncio.sleep(1)
-    assert got == [("a", 1), (None, 2)]
+    assert got == [("a", 1), (None, 2), ("c", 3)]
 
 
 async def test_a_list_is_counted_in_the_windows_of_each_of_its_events(world: World) -> None:

@@ -35,17 +35,18 @@ class Deployment:
     Attributes:
         id: The id of the apps. The names of all topics should begin with it.
         is_kafka: Whether the broker is Kafka, where time is real.
+        connect: Returns the broker for one more worker.
     """
 
     def __init__(self, connect: Callable[[], Broker], *, is_kafka: bool = False) -> None:
         self.id = new_name() if is_kafka else "shop"
         self.is_kafka = is_kafka
-        self._connect = connect
+        self.connect = connect
         self._stack = AsyncExitStack()
 
     def app(self, **options: Any) -> App:
         """Return an app that has not started."""
-        app = App(self.id, broker=self._connect(), **options)
+        app = App(self.id, broker=self.connect(), **options)
         self._stack.push_async_callback(app.stop)
         return app
 

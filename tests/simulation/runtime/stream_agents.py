@@ -11,11 +11,9 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from simulation.runtime.messages import Boom
 
-from effactor import free_call
 from effactor.errors import ActorStopped, AskTimeout, MessageDropped
 from effactor.interpreters import MemoryBroker
 from effactor.stream_agents import App, Record, StreamT, tumbling
-from effactor.streams import every
 from effactor.topics import Broker, Output
 from effactor.topics._changelog import Changelog, ChangelogPage, ReceivePage
 from effactor.topics._metadata import NO_METADATA, MessageMetadata
@@ -547,7 +545,7 @@ async def events_on_their_way(play: Play) -> None:
     """Events fail in steps, go through other topics, and are handled several at once."""
     broker = MemoryBroker()
     partitions, sends = play.random.randint(1, 3), play.random.choice(["group_by", "through"])
-    is_merged, ordered = play.chance(0.5), play.chance(0.5)
+    size = play.random.randint(1, 3)
     sums, latest, attempts = Counter[str](), Counter[str](), Counter[int]()
     begun = set[int]()
     tables: list[Any] = []
@@ -584,10 +582,11 @@ async def events_on_their_way(play: Play) -> None:
             return checked(deal).number
 
         @app.agent(name="fetches")
-        async def fetches(stream: StreamT[Deal]) -> AsyncIterator[int]:
-            made = stream.traverse(partial(free_call, waits), 3, ordered=ordered)
-            async for number in made & every(1) if is_merged else made:
-                yield number
+        async def fetches(stream: StreamT[Deal]) -> None:
+            async for events in stream.events().batch(size, within=1):
+                numbers = await asyncio.gather(*(waits(event.value) for event in events))
+                for event, number in zip(events, numbers, strict=True):
+                    await event.reply(number)
 
         return app
 
@@ -613,9 +612,7 @@ async def events_on_their_way(play: Play) -> None:
                 play.seen["AskTimeout"] += 1
             except RuntimeError as error:
                 play.seen[type(error).__name__] += 1
-                # Of events that are handled together, all hear of a failure.
-                own = name == "fetches" or fails
-                play.ledger.demand(own, "an ask hears of no other failure", deal)
+                play.ledger.demand(fails, "an ask hears of no other failure", deal)
 
     await asyncio.gather(*map(sends_deals, "abc"))
     await all_handled(broker, play)

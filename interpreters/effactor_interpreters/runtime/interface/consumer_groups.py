@@ -12,7 +12,6 @@ from effactor_interpreters.runtime.topics.system_topics import topics_of
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Mapping, Sequence
 
-    from effactor.streams._sources import Opened
     from effactor.topics._broker import Batch, Broker, Output
     from effactor.topics._codecs import Codec, Encoded
     from effactor.topics._topic import Subscription, Topic
@@ -156,7 +155,7 @@ class ConsumerGroups:
         decode: Callable[[ConsumerMember, Batch, int], tuple[object] | tuple[()]],
         *,
         temporary: bool,
-    ) -> Opened:
+    ) -> Messages:
         """Open the messages of a consumer group for a stream, as `received` does.
 
         Args:
