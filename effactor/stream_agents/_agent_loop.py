@@ -18,7 +18,7 @@ event. Each wrong guess commits half of an event, or loses one.
 
 from __future__ import annotations
 
-from asyncio import current_task, sleep
+from asyncio import current_task, get_running_loop, sleep
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, NoReturn, Self, TypeAlias, final
 from weakref import ref
 
@@ -84,6 +84,7 @@ class AgentLoop:
 
     def __init__(self, consumer: Callable[[], EventConsumer]) -> None:
         self._last_stage = consumer
+        self._event_loop = get_running_loop()  # with which `current_task` is much quicker
         self._task = current_task()
         self._units: Units | None = None
         self._iterator: ref[_Iterator] | None = None  # until the first item is asked for
@@ -128,7 +129,7 @@ class AgentLoop:
 
     async def next(self) -> Any:
         """Let the unit count, unless it has further pairs, and return the next item."""
-        if not self._is_open or current_task() is not self._task:
+        if not self._is_open or current_task(self._event_loop) is not self._task:
             await self._open()
         assert self._units is not None
         consumer, steps, size, _ = self._units

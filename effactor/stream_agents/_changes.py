@@ -154,8 +154,7 @@ class Changes(EventAttempt):
             if text in self.keys:
                 draft = self.draft(table)
                 if text not in draft.placed:
-                    self.tables.check_partition(table, text, self.position.batch)
-                    draft.placed.add(text)
+                    self._check_partition(draft, text)
                 # The key of a closed window is in its place, whichever of the texts has matched.
                 if len(texts) > 1 and not self.is_reporting:
                     placement = KeyPlacement(depth_of(texts[0]), is_whole=text == texts[0])
@@ -163,13 +162,21 @@ class Changes(EventAttempt):
                 return True
         return False
 
+    def _check_partition(self, draft: Draft, key: str) -> None:
+        if not self.tables.allows_any_key:
+            self.tables.check_partition(draft.store.table, key, self.position.batch)
+        draft.placed.add(key)
+
     def draft_for(self, table: TableDefinition, key: Any) -> Draft:
         """Return the draft of a table that it owns. Raise `ValueError` unless `may_use` is true."""
         draft = self.draft(table)
         _, batch, index = self.position
-        # Most events use their own key, which an earlier event of the batch has had checked.
-        is_own_key = type(key) is str and key == batch.messages[index][1] and not self.is_reporting
-        if (is_own_key and key in draft.placed) or self.may_use(table, key):
+        # The common case of `may_use`, without its set of keys.
+        if type(key) is str and key == batch.messages[index][1] and not self.is_reporting:
+            if key not in draft.placed:
+                self._check_partition(draft, key)
+            return draft
+        if self.may_use(table, key):
             return draft
         own = " or ".join(map(quoted, self.keys))
         event = f"an event with the key {own}" if own else "an event without a key"

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, final
 
 from effactor._quoting import quoted
 from effactor.errors import Undecodable
-from effactor.stream_agents._values import can_change
+from effactor.stream_agents._values import SCALARS, can_change
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
@@ -64,12 +64,14 @@ class Draft:
         self._assigned: dict[str, Any] = {}  # `NO_VALUE` removes a key
         self._lent: dict[str, _Lent] = {}
         self._lent_defaults: dict[str, None] = {}  # those of the lent keys that had no value
+        self._scalars: set[str] = set()  # keys whose entries were decoded, and have no fields
         self._growth = 0  # of the number of keys, by `_assigned`
 
     def undo(self) -> None:
         """Forget the open event. If it has counted, the store has its changes."""
         self.read.clear()
         self._assigned.clear()
+        self._scalars.clear()
         self._growth = 0
         self.keys_to_pop = ()
         if self._lent:
@@ -91,6 +93,9 @@ class Draft:
         data = None if key in self._assigned else self._entry(key)
         if data is not None:
             value = self.decode(data)
+            if type(value) in SCALARS:
+                self._scalars.add(key)
+                return value
             return self._lend(key, value, self.decode(data)) if can_change(value) else value
         default = self.store.table.default
         if default is None:
@@ -173,7 +178,7 @@ class Draft:
         entries: Entries = {}
         for key, value in self.changed().items():
             old = self.read[key]
-            if old is not None:
+            if old is not None and key not in self._scalars:
                 try:
                     store.table.values.check_replaceable(store.json_of(old))
                 except Undecodable as error:

@@ -12,7 +12,7 @@ from effactor._quoting import class_of
 from effactor.errors import Undecodable, Unencodable
 from effactor.topics._codecs import Codec, Encoded
 
-_IMMUTABLE: Final = {int, str, float, bool, type(None), bytes, Decimal, datetime, date, timedelta}
+SCALARS: Final = {int, str, float, bool, type(None), bytes, Decimal, datetime, date, timedelta}
 
 _NO_CONTENT: Final[tuple[object, ...]] = (None, "", [], {})
 """What a field may have that is dropped. Not 0 or False: the field's default may be another."""
@@ -20,7 +20,7 @@ _NO_CONTENT: Final[tuple[object, ...]] = (None, "", [], {})
 
 def can_change(value: Any) -> bool:
     """Tell whether a value may be changed in place: all but those of which we know better."""
-    if type(value) in _IMMUTABLE:
+    if type(value) in SCALARS:
         return False
     if isinstance(value, tuple | frozenset):
         return any(can_change(part) for part in value)  # pyright: ignore[reportUnknownVariableType]
@@ -61,7 +61,7 @@ class ValueCodec:
             data = self._codec.encode([value]).data[1:-1]
         except Unencodable as error:
             raise Unencodable(value, f"{self._where}: {error.reason}") from error
-        if cls is self._class or cls in _IMMUTABLE:
+        if cls is self._class or cls in SCALARS:
             return data
         decoded_class: type[Any] = class_of(self.decode(data))
         if decoded_class is not cls:
@@ -92,10 +92,8 @@ class ValueCodec:
         Raises:
             Undecodable: If it cannot be decoded, or has content in a field that its class lacks.
         """
-        if self._class is int and data.isdigit():
-            return
         value = self.decode(data)
-        if type(value) in _IMMUTABLE:
+        if type(value) in SCALARS:
             return
         try:
             known = self._codec.encode([value]).data[1:-1]
