@@ -120,6 +120,7 @@ _private = [
         "Services",
     ),
     *("AgentOptions", "Carried", "Hosts", "Pipe", "RealServers", "RunOptions"),
+    *("AgentLoop", "DurableJoinOptions", "JoinSource", "Step", "_Refusing"),
     *("AppTables", "BaseTable", "FailureDetails", "ObservedRun", "RunningHost", "TableDefinition"),
     *("_AsyncDecorator", "_Decorator"),
     "AnyFunction",
