@@ -149,7 +149,7 @@ def test_an_attempt_that_leaves_its_loop_counts_for_nothing(deploy: Deploy) -> N
 
 @in_one_world
 async def test_an_event_does_not_count_after_an_error_of_its_step_was_caught(world: World) -> None:
-    async def reads_on(stream: Any, transfer: Transfer) -> None:
+    async def reads_on(stream: StreamT[int], transfer: Transfer) -> None:
         events = aiter(stream.map(lambda cents: cents + 0 // (cents - 2)))
         while True:
             with suppress(Exception):
