@@ -43,6 +43,9 @@ INSTEAD_OF_WAITING: Final = (
     "after some time, write stream.batch(n, within=seconds), or let an @app.timer send an event"
 )
 
+_OWN_ERRORS: Final = (Outdated, RegistryUnavailable, EntryFailed, WrongTime)
+"""What a loop may raise for which `Attempts` has a treatment, even if the function catches it."""
+
 _ADVICE: Final = "catch errors inside of the loop, and use no break or return"
 
 
@@ -194,10 +197,9 @@ class AgentLoop:
         """Raise why the call has failed, if it has. Its function has raised no error of its own."""
         consumer = self._last_stage()
         error = self._error
-        if isinstance(error, Outdated | RegistryUnavailable | EntryFailed | WrongTime) or (
-            error is not None and error is consumer.broken
-        ):
-            raise error  # the library's own, each of which has its own treatment
+        is_own = isinstance(error, _OWN_ERRORS) or error is consumer.broken
+        if is_own and error is not None:
+            raise error
         if consumer.is_over:
             return  # the next worker gets the unit
         if not self.is_idle:

@@ -28,7 +28,10 @@ if TYPE_CHECKING:
     from effactor.streams._sources import Opened
     from effactor.topics._broker import Batch
     from effactor.topics._topic import Topic
-    from effactor_interpreters.runtime.interface.consumer_groups import ConsumerMember, Messages
+    from effactor_interpreters.runtime.interface.consumer_groups import (
+        ConsumerMember,
+        OpenedMessages,
+    )
 
 
 @final
@@ -66,7 +69,7 @@ class TopicStream(Stream[V]):
 
         return Running(AwaitSource(self, pull), Pure(None).map(close), taken)
 
-    def _open(self, part: Topic[Any], group: str) -> Messages:
+    def _open(self, part: Topic[Any], group: str) -> OpenedMessages:
         app = self.topic.app
         system = app.connected().system
         decoder = EventDecoder(self.topic, system, None)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, Final, Protocol, final
+from typing import TYPE_CHECKING, Any, Final, Protocol, TypeAlias, final
 
 from effactor_interpreters.runtime.persistence.encoding import encoding_of
 from effactor_interpreters.runtime.system.actor_system import system_of
@@ -110,6 +110,10 @@ class FailedAttempts(Protocol):
         ...
 
 
+OpenedMessages: TypeAlias = Messages
+"""The source of a stream, which can also be iterated by itself."""
+
+
 @final
 class ConsumerGroups:
     """The broker of a system, and its consumer groups. It is made on the system's event loop.
@@ -155,7 +159,7 @@ class ConsumerGroups:
         decode: Callable[[ConsumerMember, Batch, int], tuple[object] | tuple[()]],
         *,
         temporary: bool,
-    ) -> Messages:
+    ) -> OpenedMessages:
         """Open the messages of a consumer group for a stream, as `received` does.
 
         Args:
