@@ -135,9 +135,13 @@ campaign-versions: ## Python 3.12 to 3.14, and the lowest versions of the depend
 
 # -- Demos
 
-demo: venv ## run a shop, find its race, kill it, repair a bug, and refuse a bad deployment
+demo: venv ## the story of the README: find two races, kill a workflow, and crash it at each step
+	@$(INSTALL) -e ".[cli]" --group examples pytest
+	@python docs/examples/demo_readme.py build/demo
+
+demo-checkout: venv ## kill a shop among 500 orders, fix a bug, and refuse a bad deploy
 	@$(INSTALL) -e ".[cli,ui]"
-	@python docs/examples/checkout/demo.py build/demo
+	@python docs/examples/checkout/demo.py build/checkout
 
 demo-agents: venv ## let a flow of agents research a question
 	@$(INSTALL) -e ".[cli,yaml]"

@@ -1,7 +1,7 @@
 """Runs the checkout, finds its race, kills it, refuses a bad deployment, and repairs a bug.
 
-`make demo` runs this script. Its first argument is the folder for the page of the race and for the
-database. A second argument limits the orders.
+`make demo-checkout` runs this script. Its first argument is the folder for the page of the race and
+for the database. A second argument limits the orders.
 """
 
 import asyncio

@@ -40,7 +40,7 @@ def test_only_a_charge_without_a_key_is_doubled() -> None:
     assert verdict, str(verdict)
 
 
-# `make demo` does this with all 500 orders.
+# `make demo-checkout` does this with all 500 orders.
 @pytest.mark.campaign
 def test_the_demo_tells_its_story(tmp_path: Path) -> None:
     command = [sys.executable, str(DEMO), str(tmp_path), "200"]
