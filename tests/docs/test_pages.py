@@ -54,7 +54,7 @@ QUESTIONS = {
     "run blocking code in a thread": "actors/pools",
     "restart an actor after an exception": "actors/supervision",
     "how do I test with pytest": "testing/pytest",
-    "how to mock an HTTP call": "testing/io",
+    "how to mock an HTTP call": "testing/http",
     "find a deadlock": "start/find-race-conditions",
     "keep the state after a restart": "production/persist-state",
     "use it with FastAPI": "production/running-in-production",

@@ -11,13 +11,11 @@ import subprocess
 import sys
 from pathlib import Path
 from typing import TYPE_CHECKING
-from urllib.parse import urljoin
 
 import pytest
 from browsers import chromium, watched_page
-from sample_runs import idle_owner
 from sessions import plugin_options
-from ui_pictures import save_view, serving
+from ui_pictures import save_view
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -71,20 +69,10 @@ def python(*arguments: str, status: int = 0) -> str:
 
 def test_the_race_of_the_readme(page: Page, save: Callable[[str], None]) -> None:
     write_files(blocks_of("README.md"))
-    verdict = "explore_races(order, order, setup=open_shop, observe=left)"
-    page.set_content(python("-c", f"from shop import *; print({verdict}.failure.html())"))
+    python("-c", "from try_shop import verdict; verdict.failure.html('page.html')")
+    page.set_content(Path("page.html").read_text("utf-8"))
     assert "came between" in page.inner_text("main")
     save("readme-race.png")
-
-
-def test_the_runs_of_the_readme(page: Page, save: Callable[[str], None]) -> None:
-    write_files(blocks_of("README.md"))
-    python("-c", "from durable_shop import *; asyncio.run(sell(ORDERS))")
-    with idle_owner("shop.db"), serving("shop.db") as address:
-        page.goto(address)
-        page.goto(urljoin(address, "./"))
-        assert "has raised KeyError" in page.inner_text("main")
-        save("readme-runs.png")
 
 
 def test_the_late_message_of_the_tutorial(page: Page, save: Callable[[str], None]) -> None:
@@ -110,8 +98,11 @@ def test_the_statements_of_the_guide_on_databases(
     page: Page, save: Callable[[str], None], postgres_url: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("DATABASE_URL", postgres_url.replace("postgresql", "postgresql+asyncpg"))
-    example = blocks_of("docs/testing/io.md")[0].rstrip()
-    Path("wallet.py").write_text(example.removesuffix(")") + ".failure.html())", "utf-8")
-    page.set_content(python("wallet.py"))
+    database, wallet, search, *_ = blocks_of("docs/testing/databases.md")
+    write_files([database, wallet])
+    imports = "from database import URL, reset\nfrom wallet import pay\n"
+    Path("search.py").write_text(f"{imports}{search}verdict.failure.html('page.html')", "utf-8")
+    python("search.py")
+    page.set_content(Path("page.html").read_text("utf-8"))
     assert "SELECT balance" in page.inner_text("main")
     save("sql-race.png")
