@@ -124,6 +124,25 @@ def test_a_refusal_without_an_effect_is_right(status: int) -> None:
     assert {name.split()[0] for name in verdict.allowed} == {"refusal"}
 
 
+@pytest.mark.parametrize("status", [409, 500])
+def test_a_refusal_or_a_crash_with_an_effect_is_of_the_kind_data(status: int) -> None:
+    user: dict[str, object] = {}
+
+    async def register() -> Reply:
+        if user:
+            return Reply(400)
+        await asyncio.sleep(0)
+        is_taken = bool(user)
+        user["password"] = "hunter2" if is_taken else "open-sesame"
+        return Reply(status if is_taken else 201)
+
+    race = race_of(explore_races(register, register, setup=user.clear, observe=lambda: user))
+    assert race.kind == "data"
+    assert race.differences == (
+        "observe.password is a hidden value at once, and another one after the other",
+    )
+
+
 def test_another_result_alone_passes_and_is_listed() -> None:
     verdict = race_for_a_seat(lambda: Reply(201))
     assert verdict.ok
@@ -139,6 +158,31 @@ def test_what_differs_or_fails_in_serial_runs_is_not_comparable(
     verdict = explore_races(operation, operation, schedules=20)
     assert verdict.failure is not None
     assert isinstance(verdict.failure.error, NotComparable)
+
+
+def test_a_large_number_that_is_never_restored_is_not_taken_for_generated() -> None:
+    account = {"balance": 100_000}
+
+    async def pay() -> None:
+        balance = account.get("balance", 100_000)
+        await asyncio.sleep(0)
+        account["balance"] = balance - 1
+
+    verdict = explore_races(pay, pay, observe=lambda: account)
+    assert "a run began with what the run before it had left in observe" in str(verdict)
+    assert race_of(explore_races(pay, pay, setup=account.clear, observe=lambda: account))
+
+
+def test_a_cache_that_fills_in_the_first_run_does_no_harm() -> None:
+    cache: list[str] = []
+
+    async def look_up() -> bool:
+        is_known = bool(cache)
+        cache.append("known")
+        return is_known
+
+    verdict = explore_races(look_up, look_up, schedules=5)
+    assert verdict.ok, verdict
 
 
 @pytest.mark.parametrize(
@@ -199,10 +243,13 @@ def new_cart(sql: Sql, owner: str) -> int:
 def test_a_lost_update_is_found_beside_a_generated_value(sql: Sql) -> None:
     def add() -> None:
         total = sql("SELECT total FROM cart")
-        sql(f"UPDATE cart SET total = {total + 1}, code = '{uuid.uuid4()}'")
+        sql(f"UPDATE cart SET total = {total + 1}, owner = 'o{total}', code = '{uuid.uuid4()}'")
 
     verdict = sql.race(add, add)
-    assert race_of(verdict).differences == ("cart.total is 1 at once, and 2 one after the other",)
+    assert race_of(verdict).differences == (
+        "cart.owner is a text at once, and another one after the other",
+        "cart.total is 1 at once, and 2 one after the other",
+    )
     assert re.search(r"cause: +\w+ ran `SELECT total FROM cart` before", str(verdict))
 
 
@@ -244,6 +291,15 @@ def test_a_value_that_two_serial_runs_share_by_chance_is_no_race(sql: Sql) -> No
 
     verdict = sql.race(stamp, stamp)
     assert verdict.ok, verdict
+
+
+def test_a_database_that_is_too_large_is_no_failure_of_an_operation(tmp_path: Path) -> None:
+    sql = Sql(partial(sqlite3.connect, tmp_path / "shop.db", isolation_level=None), "INTEGER", [])
+    numbers = "WITH RECURSIVE n(i) AS (SELECT 0 UNION SELECT i + 1 FROM n WHERE i < 20000)"
+    sql(f"{numbers} INSERT INTO cart (total) SELECT i FROM n")
+    count_carts = partial(sql, "SELECT count(*) FROM cart")
+    with pytest.raises(ConnectionError, match="too large for the database of a test"):
+        explore_races(count_carts, count_carts)
 
 
 def test_sqlite_in_memory_is_refused() -> None:
