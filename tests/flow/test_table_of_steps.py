@@ -14,7 +14,7 @@ from effactor import exponential, flow, recurs
 from effactor.flow import from_dict
 from effactor.flow._step_table import STEPS
 
-GUIDE: Final = Path(__file__).parents[2] / "docs" / "agents" / "flows.md"
+GUIDE: Final = Path(__file__).parents[2] / "docs" / "reference" / "agent-guarantees.md"
 ROWS: Final = re.findall(r"(?m)^\| `(.+)` \| `(.+)` \|$", GUIDE.read_text(encoding="utf-8"))
 AGENTS: Final = {"Search": F, "Write": G}
 FUNCTIONS: Final = {"choose": onward, "excuse": same, "improve": g, "is_long": is_even, "join": f}

@@ -1,7 +1,7 @@
 """The interfaces of `returns`: what checkers know of programs without its mypy plugin.
 
 Without it, `flow(...)` is `Never` to mypy, so that the lines after it are unreachable, and
-unknown to pyright: where there is no plugin, write methods. docs/workflows/errors.md
+unknown to pyright: where there is no plugin, write methods. docs/workflows/returns.md
 says what the plugin knows.
 """
 
