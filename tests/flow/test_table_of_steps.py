@@ -1,4 +1,4 @@
-"""The guide shows how each step is written, and what it shows is true."""
+"""The reference shows how each step is written, and what it shows is true."""
 
 from __future__ import annotations
 
