@@ -10,7 +10,8 @@ and at no other moment.** A unit is an event, a list of `batch`, or a join's eve
 - The loop runs in the agent's own task. The context of that task says which unit its code handles,
   and another task could ask for the next unit while this one is not done.
 - Code around the loop often catches `Exception` and loops again. So a call that must end gets
-  `CallOver`, which is no `Exception`. Otherwise it would spin, and never let the app stop.
+  `CallOver`, which is no `Exception`. Otherwise it would spin, and never let the app stop. A
+  function that catches even that cannot be ended, so its agent ends without it.
 
 Rejected: to guess from the steps and the last item whether a loop that has ended is done with its
 event. Each wrong guess commits half of an event, or loses one.
@@ -26,7 +27,7 @@ from effactor._quoting import quoted
 from effactor.stream_agents._consumer import NOTHING
 from effactor.stream_agents._decoding import SKIPPED
 from effactor.stream_agents._serdes import RegistryUnavailable
-from effactor.stream_agents._stores import Outdated
+from effactor.stream_agents._stores import NotInEvent, Outdated
 from effactor.stream_agents._window_and_expiry_stores import EntryFailed, WrongTime
 from effactor_interpreters.fibers.context_variables import leave_values
 
@@ -44,6 +45,15 @@ INSTEAD_OF_WAITING: Final = (
 )
 
 _ADVICE: Final = "catch errors inside of the loop, and use no break or return"
+_CATCHES_ALL: Final = (
+    "its function catches BaseException around its loop, so it cannot be called again; write "
+    "`except Exception`, and catch errors inside of the loop"
+)
+_TABLE_BEFORE_LIST: Final = (
+    "batch: a map or filter before it uses a table, but only a whole list can do that; use the "
+    "table in the body of the loop"
+)
+_ABANDONED_PAUSE: Final = 1.0  # seconds that such a function waits in each round
 
 
 class Refused(TypeError):
@@ -80,16 +90,22 @@ class AgentLoop:
 
     Args:
         consumer: Returns the consumer that the function is to read. `group_by` changes that.
+        end_agent: Ends the agent for a reason, although the call goes on.
     """
 
-    def __init__(self, consumer: Callable[[], EventConsumer]) -> None:
+    def __init__(
+        self, consumer: Callable[[], EventConsumer], end_agent: Callable[[str], None]
+    ) -> None:
         self._last_stage = consumer
+        self._end_agent = end_agent
         self._event_loop = get_running_loop()  # with which `current_task` is much quicker
         self._task = current_task()
         self._units: Units | None = None
         self._iterator: ref[_Iterator] | None = None  # until the first item is asked for
         self._is_open = False  # whether it may ask for a unit
         self._is_repeated = False
+        self._is_told_to_end = False  # whether the function has got `CallOver`
+        self._has_ended = False  # whether the call has
         self._error: BaseException | None = None  # that has come out of it
         self._refusal: Refused | None = None
 
@@ -103,12 +119,23 @@ class AgentLoop:
         """Whether no event can be the reason for an error of the function."""
         return self._error is None and self._last_stage().unit is None
 
+    @property
+    def own_error(self) -> Exception | None:
+        """The library's error that has ended it, whatever the function has made of that."""
+        error = self._error
+        if isinstance(error, Outdated | RegistryUnavailable | EntryFailed | WrongTime):
+            return error
+        broken = self._last_stage().broken
+        return broken if error is broken else None
+
     def refuse(self, text: str) -> NoReturn:
-        """Raise `Refused`. The agent ends even if its function catches that."""
-        if self._refusal is not None and current_task() is self._task:
+        """Raise `Refused`. The agent ends even if its function catches that, or never gets it."""
+        if self._refusal is not None:
             raise CallOver
         self._refusal = Refused(text)
         self._is_open = False
+        if self._task is not None and self._task is not current_task() and not self._has_ended:
+            self._task.cancel()
         raise self._refusal
 
     def begin(self, units: Units) -> AsyncIterator[Any]:
@@ -121,11 +148,19 @@ class AgentLoop:
         if self._units is None:
             self._units = units
             self._iterator = ref(iterator)
-            consumer.collect_lists(units.size, units.within)
         else:
-            self._is_repeated = True
-            self._is_open = False
+            self.repeat()
         return iterator
+
+    def repeat(self) -> None:
+        """Note that a second loop begins, which gets no unit."""
+        self._is_repeated = True
+        self._is_open = False
+
+    def fail(self, error: BaseException) -> None:
+        """Let its unit not count, even if the function catches an error and asks for the next."""
+        self._error = error
+        self._is_open = False
 
     async def next(self) -> Any:
         """Let the unit count, unless it has further pairs, and return the next item."""
@@ -162,8 +197,9 @@ class AgentLoop:
                     return consumer.begin_list()
         except BaseException as error:
             if not is_waiting:  # a wait that is cancelled leaves all as it was
-                self._error = error
-                self._is_open = False
+                self.fail(error)
+            if size and isinstance(error, NotInEvent):  # which each event would fail with
+                self.refuse(_TABLE_BEFORE_LIST)
             raise
         self._is_open = False
         raise StopAsyncIteration
@@ -174,19 +210,25 @@ class AgentLoop:
         if current_task() is not self._task:
             what = "another task reads the agent's stream, as with wait_for(anext(...))"
             self.refuse(f"{what}, so nothing tells when an event is handled; {INSTEAD_OF_WAITING}")
-        if iterator is None or self._is_repeated or self._refusal is not None:
-            await sleep(0)  # a bare `except` must not block the event loop
+        if iterator is None or self._is_repeated or self._refusal or self._error is not None:
+            if self._is_told_to_end:
+                self._end_agent(_CATCHES_ALL)
+                await sleep(_ABANDONED_PAUSE)
+            self._is_told_to_end = True
             raise CallOver
         if iterator() is None:
             what = (
                 "anext(aiter(stream)) leaves the loop at its first event, which would never count"
             )
             self.refuse(f"{what}; {INSTEAD_OF_WAITING}")
+        assert self._units is not None
+        self._units.consumer.collect_lists(self._units.size, self._units.within)
         self._iterator = None
         self._is_open = True
 
-    def check_refusal(self) -> None:
-        """Raise what the function was refused, whatever it has made of that."""
+    def end(self) -> None:
+        """Note that the call has ended. Raise what it was refused, whatever it has made of that."""
+        self._has_ended = True
         if self._refusal is not None:
             raise self._refusal
 
@@ -194,10 +236,8 @@ class AgentLoop:
         """Raise why the call has failed, if it has. Its function has raised no error of its own."""
         consumer = self._last_stage()
         error = self._error
-        if isinstance(error, Outdated | RegistryUnavailable | EntryFailed | WrongTime) or (
-            error is not None and error is consumer.broken
-        ):
-            raise error  # the library's own, each of which has its own treatment
+        if self.own_error is not None:
+            raise self.own_error
         if consumer.is_over:
             return  # the next worker gets the unit
         if not self.is_idle:
@@ -215,12 +255,17 @@ class AgentLoop:
 class _Iterator:
     """What `async for` holds. If nothing holds it at its first item, there is no loop."""
 
-    __slots__ = ("__weakref__", "_loop")
+    __slots__ = ("__weakref__", "_is_in_loop", "_loop")
 
     def __init__(self, loop: AgentLoop) -> None:
         self._loop = loop
+        self._is_in_loop = False
 
     def __aiter__(self) -> Self:
+        # A function may keep `aiter(stream)`, and write its loops over that.
+        if self._is_in_loop and not self._loop.is_idle:
+            self._loop.repeat()
+        self._is_in_loop = True
         return self
 
     def __anext__(self) -> Coroutine[Any, Any, Any]:

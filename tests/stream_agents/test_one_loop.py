@@ -13,13 +13,15 @@ from waiting import eventually, until
 from worlds import in_one_world
 
 from effactor import pure
-from effactor.interpreters import MemoryBroker
+from effactor.errors import ActorStopped
+from effactor.interpreters import MemoryBroker, simulate
 from effactor.schedules import spaced
-from effactor.stream_agents import App, StreamT
+from effactor.stream_agents import App, StreamT, tumbling
 from effactor.streams import Stream, every, stream_of
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
+    from collections.abc import AsyncIterator, Awaitable, Callable
+    from datetime import datetime
 
     from worlds import World
 
@@ -130,7 +132,25 @@ async def leaves_a_list(stream: Any, transfer: Transfer) -> None:
                 return
 
 
-LEAVING: Final = [returns, breaks, catches_all, times_out, nests, leaves_a_list]
+async def keeps_its_iterator(stream: Any, transfer: Transfer) -> None:
+    await catches_all(aiter(stream), transfer)
+
+
+async def wraps_it(stream: Any, transfer: Transfer) -> None:
+    while True:
+        await returns((cents async for cents in stream), transfer)
+
+
+LEAVING: Final = [
+    returns,
+    breaks,
+    catches_all,
+    times_out,
+    nests,
+    leaves_a_list,
+    keeps_its_iterator,
+    wraps_it,
+]
 
 
 def test_an_attempt_that_leaves_its_loop_counts_for_nothing(deploy: Deploy) -> None:
@@ -164,6 +184,47 @@ async def test_an_event_does_not_count_after_an_error_of_its_step_was_caught(wor
         assert "it caught ZeroDivisionError" in reason
 
     await Deployment(MemoryBroker).run(scenario)
+
+
+@in_one_world
+async def test_an_event_whose_sink_fails_does_not_count_after_a_bare_except(world: World) -> None:
+    app = App("shop")
+    seen = app.Table("seen", default=int)
+
+    @app.agent(name="counts", sink=[lambda number: 1 // (number - 2)], max_attempts=1)
+    async def counts(stream: StreamT[int]) -> AsyncIterator[int]:
+        async for number in stream:
+            seen[number] += 1
+            with suppress(BaseException):
+                yield number
+
+    async with app:
+        for number in 1, 2, 3:
+            await counts.cast(number)
+        await eventually(seen.snapshot, {1: 1, 3: 1})
+
+
+@in_one_world
+async def test_a_window_is_blamed_for_its_error_also_if_the_function_wraps_it(world: World) -> None:
+    def report(_key: str, start: datetime, _count: int) -> None:
+        assert start.timestamp() > 0
+
+    app = App("shop")
+    seen = app.Table("seen", default=int)
+    windows = tumbling(10, time=float)
+    recent = app.Table("recent", default=int, windows=windows, on_window_close=report)
+
+    @app.agent(name="counts", max_attempts=1)
+    async def counts(stream: StreamT[int]) -> None:
+        async with asyncio.TaskGroup():
+            async for second in stream:
+                recent["all"] += 1
+                seen[second] += 1
+
+    async with app:
+        for second in 1, 11, 12:
+            await counts.cast(second)
+        await eventually(seen.snapshot, {1: 1, 11: 1, 12: 1})
 
 
 # ---------------------------------------------------------------- waiting, and stopping
@@ -233,6 +294,102 @@ def test_a_stop_ends_in_time_and_loses_nothing(deploy: Deploy) -> None:
     deploy(scenario)
 
 
+def test_an_agent_that_outlasts_the_stop_keeps_no_event_and_counts_none(deploy: Deploy) -> None:
+    async def scenario(deployment: Deployment) -> None:
+        may_go_on = asyncio.Event()
+        has_ended = asyncio.Event()
+
+        async def stubborn(stream: Any, transfer: Transfer) -> None:
+            async for cents in stream:
+                await transfer(cents)
+                while cents == 2 and not may_go_on.is_set():
+                    with suppress(asyncio.CancelledError):
+                        await may_go_on.wait()
+            has_ended.set()
+
+        bank = Bank(deployment, "bank", stubborn, deployment.app(lease=1000))
+        following = Bank(deployment, "bank", plain, deployment.app())
+        following.sent = bank.sent
+        await bank.app.start()
+        try:
+            await bank.send(1, 2, 3)
+            await until(lambda: 2 in bank.begun)
+            await bank.app.stop(timeout=0)
+            await following.app.start()
+            await following.expect(1, 2, 3)
+        finally:
+            may_go_on.set()
+        await has_ended.wait()
+        await following.send(4)
+        await following.expect(1, 2, 3, 4)
+
+    deploy(scenario)
+
+
+def test_all_tasks_share_one_second_for_their_cleanup() -> None:
+    async def scenario() -> None:
+        app = App("shop")
+        is_stopped = asyncio.Event()
+
+        @app.task
+        async def linger() -> None:
+            while not is_stopped.is_set():
+                with suppress(asyncio.CancelledError):
+                    await is_stopped.wait()
+
+        @app.agent(name="lingers")
+        async def lingers(_stream: StreamT[int]) -> None:
+            await linger()
+
+        await app.start()
+        async with asyncio.timeout(3.1):
+            await app.stop(timeout=2)
+        is_stopped.set()
+
+    assert simulate(scenario).error is None
+
+
+def test_an_agent_can_stop_its_app_and_its_event_counts(deploy: Deploy) -> None:
+    async def scenario(deployment: Deployment) -> None:
+        async def stops(stream: Any, transfer: Transfer) -> None:
+            async for cents in stream:
+                if cents == 2:
+                    await bank.app.stop()
+                await transfer(cents)
+
+        bank = Bank(deployment, "bank", stops, deployment.app())
+        await bank.app.start()
+        system = bank.app.connected()
+        await bank.send(1, 2)
+        await until(lambda: 2 in bank.begun and bank.app.connected() is not system)
+        following = Bank(deployment, "bank", plain, deployment.app())
+        following.sent = bank.sent
+        await following.app.start()
+        await following.send(3)
+        await following.expect(1, 2, 3)
+        assert following.begun == [3]
+
+    deploy(scenario)
+
+
+@in_one_world
+async def test_a_stop_ends_a_start(world: World, monkeypatch: pytest.MonkeyPatch) -> None:
+    broker = MemoryBroker()
+    bank = Bank(Deployment(MemoryBroker), "bank", plain, App("shop", broker=broker))
+
+    async def start_slowly() -> None:
+        if bank.app.connected().instances:
+            await asyncio.Event().wait()
+
+    monkeypatch.setattr(broker, "start", start_slowly)
+    starting = asyncio.create_task(bank.app.start())
+    await until(lambda: broker.members(bank.topic.name, "shop-bank"))
+    await bank.app.stop()
+    with pytest.raises(ActorStopped, match="before it had started"):
+        await starting
+    assert not broker.members(bank.topic.name, "shop-bank")
+
+
 # ---------------------------------------------------------------- what is refused
 
 
@@ -244,6 +401,26 @@ async def loop_over(items: Any) -> None:
 async def in_a_task(stream: Any) -> None:
     """As `wait_for` does before Python 3.12."""
     await asyncio.ensure_future(anext(aiter(stream)))
+
+
+async def in_tasks_for_ever(stream: Any) -> None:
+    events = aiter(stream)
+    while True:
+        with suppress(Exception, asyncio.CancelledError):
+            await asyncio.ensure_future(anext(events))
+
+
+async def in_a_forgotten_task(stream: Any) -> None:
+    task = asyncio.create_task(loop_over(stream))
+    task.add_done_callback(asyncio.Task[None].exception)
+    await asyncio.Event().wait()
+
+
+async def catches_even_its_end(stream: Any) -> None:
+    for _ in range(3):
+        with suppress(BaseException):
+            async for _ in stream:
+                break
 
 
 async def without_a_loop(stream: Any) -> None:
@@ -277,6 +454,9 @@ REFUSED: Final[dict[str, Callable[[Any], Any]]] = {
     "is no iterator; write `async for": lambda s: asyncio.wait_for(anext(s), 1),
     "another task reads the agent's stream, as": in_a_task,
     "another task reads": lambda s: loop_over(stream_of(s).traverse(pure, 3)),
+    "nothing tells when an event is handled": in_tasks_for_ever,
+    "in the agent's function": in_a_forgotten_task,
+    "write `except Exception`": catches_even_its_end,
     "leaves the loop at its first event": without_a_loop,
     "call it before the loop": groups_too_late,
 }
@@ -302,6 +482,21 @@ def test_a_refused_step_ends_the_agent_and_costs_no_event(deploy: Deploy) -> Non
 async def test_each_refusal_says_what_to_write(world: World, advice: str) -> None:
     broker = MemoryBroker()
     await Deployment(lambda: broker).run(lambda deployment: check_refusal(deployment, advice))
+
+
+@in_one_world
+async def test_a_step_before_a_list_cannot_use_a_table(world: World) -> None:
+    async def scenario(deployment: Deployment) -> None:
+        async def filters(stream: Any, _transfer: Transfer) -> None:
+            await loop_over(stream.filter(lambda cents: cents not in bank.accounts).batch(2))
+
+        bank = Bank(deployment, "bank", filters, deployment.app())
+        await bank.app.start()
+        await bank.send(1)
+        assert "use the table in the body of the loop" in await reason_for_end(bank.app)
+        assert await bank.dead_letters() == []
+
+    await Deployment(MemoryBroker).run(scenario)
 
 
 @in_one_world

@@ -1,0 +1,95 @@
+"""The events of a batch share a draft. Each sees a dict with the changes of those that counted."""
+
+from __future__ import annotations
+
+import asyncio
+from copy import deepcopy
+from typing import TYPE_CHECKING, Any, Final
+
+import pytest
+from effort import scaled
+from hypothesis import given, settings
+from hypothesis import strategies as st
+
+from effactor.interpreters import MemoryBroker, simulate
+from effactor.stream_agents import App, Record, StreamT
+
+if TYPE_CHECKING:
+    from collections.abc import MutableMapping
+
+    from effactor.interpreters import Simulation
+
+KEYS: Final = ["a", "1", 1]
+
+
+class Edit(Record):
+    """An event: operations with the index of their key, and how it fails after them, if at all."""
+
+    number: int
+    operations: list[tuple[str, int]]
+    fault: str
+
+
+def apply(edit: Edit, table: MutableMapping[Any, list[int]]) -> list[object]:
+    """Change a table or a dict, and return what could be seen of it."""
+    seen: list[object] = []
+    for operation, index in edit.operations:
+        key = KEYS[index]
+        if operation == "assign":
+            table[key] = [edit.number]
+        elif operation == "append":
+            table.setdefault(key, []).append(edit.number)
+        elif operation == "delete":
+            table.pop(key, None)
+        elif operation == "list":
+            seen.append(sorted(map(repr, table)))
+        seen.append((len(table), deepcopy(table.get(key))))
+    return seen
+
+
+_OPERATIONS: Final = st.tuples(
+    st.sampled_from(["assign", "append", "delete", "list"]), st.integers(0, len(KEYS) - 1)
+)
+_FAULTS: Final = st.sampled_from(["", "", "", "raises", "unencodable"])
+
+
+@pytest.mark.search
+@settings(max_examples=scaled(25), deadline=None)
+@given(
+    st.lists(st.tuples(st.lists(_OPERATIONS, max_size=4), _FAULTS), min_size=4, max_size=12),
+    st.sampled_from([0, 3]),
+    st.sampled_from([None, 1000]),
+)
+def test_a_failed_event_leaves_no_trace_between_good_ones(
+    plan: list[Any], size: int, expires: int | None
+) -> None:
+    edits = [Edit(number, *parts) for number, parts in enumerate(plan)]
+    expected: dict[Any, list[int]] = {}
+    expected_views = {edit.number: apply(edit, expected) for edit in edits if not edit.fault}
+    views: dict[int, list[object]] = {}
+    broker = MemoryBroker(encode=True)
+    app = App("shop", broker=broker)
+    table = app.Table("lists", default=list[int], expires=expires)
+
+    @app.agent(name="edits", tables=[table], max_attempts=1)
+    async def agent(stream: StreamT[Edit]) -> None:
+        async for unit in stream.batch(size, within=1) if size else stream.map(lambda it: [it]):
+            for edit in unit:
+                views[edit.number] = apply(edit, table)
+                assert edit.fault != "raises"
+                if edit.fault:
+                    table["bad"] = [object()]  # type: ignore[list-item]
+
+    async def scenario(sim: Simulation) -> None:
+        sim.allow(Exception)
+        for edit in edits:
+            await agent.cast(edit)
+        async with app:
+            await asyncio.sleep(10)
+            assert await table.snapshot() == expected
+        assert len(await broker.dead_letters()) == len(edits) - len(expected_views)
+
+    run = simulate(scenario)
+    if run.error is not None:
+        raise run.error
+    assert {number: views[number] for number in expected_views} == expected_views
