@@ -44,6 +44,9 @@ INSTEAD_OF_WAITING: Final = (
     "after some time, write stream.batch(n, within=seconds), or let an @app.timer send an event"
 )
 
+_OWN_ERRORS: Final = (Outdated, RegistryUnavailable, EntryFailed, WrongTime)
+"""What a loop may raise for which `Attempts` has a treatment, even if the function catches it."""
+
 _ADVICE: Final = "catch errors inside of the loop, and use no break or return"
 _CATCHES_ALL: Final = (
     "its function catches BaseException around its loop, so it cannot be called again; write "
@@ -123,7 +126,7 @@ class AgentLoop:
     def own_error(self) -> Exception | None:
         """The library's error that has ended it, whatever the function has made of that."""
         error = self._error
-        if isinstance(error, Outdated | RegistryUnavailable | EntryFailed | WrongTime):
+        if isinstance(error, _OWN_ERRORS):
             return error
         broken = self._last_stage().broken
         return broken if error is broken else None

@@ -20,6 +20,7 @@ if TYPE_CHECKING:
     from effactor.interpreters import Simulation
 
 KEYS: Final = ["a", "1", 1]
+UNENCODABLE: Final[Any] = [object()]
 
 
 class Edit(Record):
@@ -78,7 +79,7 @@ def test_a_failed_event_leaves_no_trace_between_good_ones(
                 views[edit.number] = apply(edit, table)
                 assert edit.fault != "raises"
                 if edit.fault:
-                    table["bad"] = [object()]  # type: ignore[list-item]
+                    table["bad"] = UNENCODABLE
 
     async def scenario(sim: Simulation) -> None:
         sim.allow(Exception)

@@ -13,7 +13,7 @@ from waiting import eventually, until
 from worlds import in_one_world
 
 from effactor import pure
-from effactor.errors import ActorStopped
+from effactor.errors import ActorStopped, Unencodable
 from effactor.interpreters import MemoryBroker, simulate
 from effactor.schedules import spaced
 from effactor.stream_agents import App, StreamT, tumbling
@@ -191,7 +191,10 @@ async def test_an_event_whose_sink_fails_does_not_count_after_a_bare_except(worl
     app = App("shop")
     seen = app.Table("seen", default=int)
 
-    @app.agent(name="counts", sink=[lambda number: 1 // (number - 2)], max_attempts=1)
+    def check(number: int) -> None:
+        assert number != 2
+
+    @app.agent(name="counts", sink=[check], max_attempts=1)
     async def counts(stream: StreamT[int]) -> AsyncIterator[int]:
         async for number in stream:
             seen[number] += 1
@@ -225,6 +228,30 @@ async def test_a_window_is_blamed_for_its_error_also_if_the_function_wraps_it(wo
         for second in 1, 11, 12:
             await counts.cast(second)
         await eventually(seen.snapshot, {1: 1, 11: 1, 12: 1})
+
+
+@in_one_world
+async def test_the_pairs_after_one_that_fails_come_only_with_the_next_attempt(world: World) -> None:
+    app = App("shop")
+    partners = app.topic("partners", value_type=int)
+    pairs: list[int] = []
+
+    def same(_number: int) -> int:
+        return 0
+
+    @app.agent(name="joins", pause=spaced(0.01))
+    async def joins(stream: StreamT[int]) -> None:
+        async for number, partner in (stream & partners.stream()).join(same, within=100):
+            pairs.append(number + partner)
+            assert pairs != [11, 12, 21]
+
+    async with app:
+        await joins.cast(10)
+        await partners.send(value=1)
+        await partners.send(value=2)
+        await eventually(pairs.copy, [11, 12])
+        await joins.cast(20)
+        await eventually(pairs.copy, [11, 12, 21, 21, 22])
 
 
 # ---------------------------------------------------------------- waiting, and stopping
@@ -488,7 +515,7 @@ async def test_each_refusal_says_what_to_write(world: World, advice: str) -> Non
 async def test_a_step_before_a_list_cannot_use_a_table(world: World) -> None:
     async def scenario(deployment: Deployment) -> None:
         async def filters(stream: Any, _transfer: Transfer) -> None:
-            await loop_over(stream.filter(lambda cents: cents not in bank.accounts).batch(2))
+            await loop_over(stream.filter(bank.accounts.__contains__).batch(2))
 
         bank = Bank(deployment, "bank", filters, deployment.app())
         await bank.app.start()
@@ -538,3 +565,31 @@ async def test_a_batch_makes_one_record_for_each_key_and_a_failed_event_is_undon
     monkeypatch.setattr(broker, "prepare_entry", recording)
     await Deployment(lambda: broker).run(scenario)
     assert records == [b"50", b"70"]
+
+
+@in_one_world
+async def test_an_entry_that_is_too_large_fails_its_event_and_not_its_batch(
+    world: World, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    broker = MemoryBroker()
+    prepare_entry = broker.prepare_entry
+
+    def limited(changelog: Any, partition: int, position: Any, key: str, data: Any) -> Any:
+        if len(data) > 1000:
+            raise Unencodable(data, "it is too large")
+        return prepare_entry(changelog, partition, position, key, data)
+
+    monkeypatch.setattr(broker, "prepare_entry", limited)
+    app = App("shop", broker=broker)
+    texts = app.Table("texts", default=str)
+
+    @app.agent(name="writes", max_attempts=1)
+    async def writes(stream: StreamT[int]) -> None:
+        async for length in stream:
+            texts["all"] += "x" * length
+
+    for length in 1, 2, 1000, 4:
+        await writes.cast(length)
+    async with app:
+        await eventually(texts.snapshot, {"all": "x" * 7})
+    assert len(await broker.dead_letters()) == 1
