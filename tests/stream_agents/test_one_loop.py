@@ -593,3 +593,15 @@ async def test_an_entry_that_is_too_large_fails_its_event_and_not_its_batch(
     async with app:
         await eventually(texts.snapshot, {"all": "x" * 7})
     assert len(await broker.dead_letters()) == 1
+
+
+@in_one_world
+async def test_a_failed_event_is_undone_also_if_nothing_is_acknowledged(world: World) -> None:
+    async def scenario(deployment: Deployment) -> None:
+        bank = Bank(deployment, "bank", returns, deployment.app())
+        await bank.send(FLAKY, 1)
+        await bank.app.start()
+        await bank.expect(FLAKY, 1)
+
+    broker = MemoryBroker()
+    await Deployment(lambda: broker).run(scenario)
