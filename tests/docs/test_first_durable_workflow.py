@@ -20,7 +20,7 @@ GUIDE = Path(__file__).parents[2] / "docs/durable/first-workflow.md"
 
 def start_shop(folder: Path, command: str) -> subprocess.Popen[str]:
     arguments = [sys.executable, "-u", "shop.py", command]
-    return subprocess.Popen(arguments, cwd=folder, stdout=subprocess.PIPE, text=True)  # noqa: S603
+    return subprocess.Popen(arguments, cwd=folder, stdout=subprocess.PIPE, text=True)
 
 
 async def until_the_order_waits(file: Path) -> None:
