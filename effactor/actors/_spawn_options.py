@@ -98,6 +98,11 @@ def props(where: str, options: SpawnOptions) -> Props:
     if not options:
         return DEFAULT
     unknown = [name for name in options if name not in SpawnOptions.__annotations__]
+    if "strategy" in unknown:
+        raise TypeError(
+            f"{where}: unknown option 'strategy'; write ActorSystem(strategy=...), or return the "
+            "strategy from supervisor_strategy() of the actor's parent"
+        )
     if unknown:
         known = ", ".join(SpawnOptions.__annotations__)
         raise TypeError(f"{where}: unknown option {quoted(unknown[0])}; the options are {known}")

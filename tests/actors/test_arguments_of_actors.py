@@ -299,6 +299,11 @@ CALLS: list[Use] = [
         TypeError,
         ("spawn: unknown option 'mailbocks'", "mailbox, middlewares"),
     ),
+    (
+        lambda s, r: s.spawn(Echo, strategy=None),
+        TypeError,
+        ("spawn: unknown option 'strategy'", "ActorSystem(strategy=...)", "supervisor_strategy()"),
+    ),
     (lambda s, r: an_echo().start(5), TypeError, ("start: name", "5")),
     (lambda s, r: an_echo().start(foo=5), TypeError, ("start: unknown option 'foo'",)),
     (lambda s, r: s.get_actor(None), TypeError, ("get_actor: path", "None")),
