@@ -153,7 +153,7 @@ class Programs:
         parts = self.values.loads(body)
         is_list = class_of(parts) is list
         if not is_list or [class_of(part) for part in parts] != [str, list, dict, dict]:
-            raise ValueError("it was not started by Durable.start; cancel it by force")
+            raise ValueError("it was not started by Durable.start; terminate it")
         seed, args, kwargs, trace = parts
         try:
             definition.signature.bind(*args, **kwargs)
