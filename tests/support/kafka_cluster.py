@@ -61,8 +61,8 @@ def acls_of_the_guide(app: str, reads: Iterable[str], writes: Iterable[str]) -> 
     """Return the rights that the guide lists for an app that *reads* and *writes* other topics."""
     names = {
         "prefix `shop-`": [f"{app}-"],
-        "others that it reads": list(reads),
-        "others that it writes": list(writes),
+        "any other topic that the app reads": list(reads),
+        "any other topic that the app writes": list(writes),
     }
     table = _GUIDE.read_text(encoding="utf-8").split("| resource | name | operations |\n")[1]
     acls: list[Acl] = []
