@@ -210,7 +210,8 @@ def test_a_twin_that_fails_is_told(
 
     monkeypatch.setattr(twins, "named", unfixed)
     assert twins.main(few) == 1
-    passed, none, failed, *_, one = capsys.readouterr().out.splitlines()
+    lines = capsys.readouterr().out.splitlines()
+    passed, none, failed, *_, one = (line for line in lines if not line.startswith(" "))
     assert passed.startswith("lost_update: 30 runs of ")
     assert (none, one) == ("0 of 1 failed", "1 of 1 failed")
     assert failed.startswith("lost_update: ")

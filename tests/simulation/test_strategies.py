@@ -165,7 +165,8 @@ def test_dpor_comes_to_the_outcomes_of_the_exhaustive_search(kind: str, programs
         comparison.compare(seed)
         seed += 1
     assert not comparison.wrong
-    assert comparison.total.full > 2 * comparison.total.reduced
+    # By how much depends on the few programs that were drawn; the benchmarks measure that.
+    assert comparison.total.reduced < comparison.total.full
 
 
 @pytest.mark.search
