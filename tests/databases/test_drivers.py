@@ -15,9 +15,9 @@ from redis.asyncio import BlockingConnectionPool, Redis
 from sqlalchemy import text
 from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
 
-from effactor import Do, free_sleep, free_thread, program
+from effactor import ActorSystem, Do, free_call, free_sleep, free_thread, program
 from effactor.errors import EscapedEffect
-from effactor.interpreters import Simulation, explore, simulate
+from effactor.interpreters import Durable, Simulation, explore, simulate
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Iterator
@@ -318,3 +318,24 @@ def test_a_statement_in_the_body_of_a_program_is_refused(url: str, psycopg: Any)
             sim.run(book(connection))
 
     assert "book uses a connection" in str(simulate(scenario, servers=[url]).error)
+
+
+def test_two_replicas_that_share_a_new_engine_each_initialize_its_dialect(url: str) -> None:
+    async def scenario() -> None:
+        engine = create_async_engine(url.replace("postgresql", "postgresql+asyncpg", 1))
+
+        async def connect() -> object:
+            async with engine.connect() as connection:
+                return connection.default_isolation_level
+
+        async with (
+            ActorSystem() as first,
+            ActorSystem() as second,
+            Durable(first, url, [], service="shop"),
+            Durable(second, url, [], service="shop"),
+        ):
+            runs = (each.run_free(free_call(connect)) for each in (first, second))
+            assert await asyncio.gather(*runs) == ["READ COMMITTED"] * 2
+
+    verdict = explore(scenario, 5, servers=[url])
+    assert verdict.ok, str(verdict)

@@ -80,7 +80,8 @@ def output_of(folder: Path, *arguments: str, **variables: str) -> str:
     result = subprocess.run(
         command(*arguments),
         cwd=folder,
-        env=os.environ | ENVIRONMENT | variables,
+        # In CI, pytest would repeat each report in its short summary.
+        env=os.environ | ENVIRONMENT | {"CI": ""} | variables,
         capture_output=True,
         text=True,
         check=False,

@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import asyncio
 import sys
+from inspect import getclosurevars, isfunction
 from typing import TYPE_CHECKING
 
 from effactor_interpreters.simulation.drivers.pools import (
@@ -67,7 +68,26 @@ def _new_pool(_engine: Foreign, used: Foreign) -> Foreign:
     if pool._dialect.is_async:
         # Early releases of 2.0 forget this, and the first connections then block the loop's thread.
         pool.dispatch.connect.for_modify(pool.dispatch)._set_asyncio()
+    _initialize_dialect_apart(pool)
     return pool
+
+
+def _initialize_dialect_apart(pool: Foreign) -> None:
+    """Let a new pool initialize the dialect by itself, unless that is done.
+
+    SQLAlchemy does so at the first connection of an engine, and only the other connections of the
+    same pool wait for that. So a second replica would use a dialect that is not ready.
+    """
+    only_once = sys.modules["sqlalchemy.util"].only_once
+    listeners = pool.dispatch.connect.for_modify(pool.dispatch).listeners
+    for listener in list(listeners):
+        wrapped = getclosurevars(listener).nonlocals.get("fn") if isfunction(listener) else None
+        if getattr(wrapped, "__name__", "") != "first_connect":
+            continue
+        index = listeners.index(listener)
+        del listeners[index]
+        if "default_isolation_level" not in vars(pool._dialect):
+            listeners.insert(index, only_once(wrapped, retry_on_exception=True))
 
 
 async def _dispose(pool: Foreign) -> None:
