@@ -129,5 +129,6 @@ if __name__ == "__main__":
     folder.mkdir(parents=True, exist_ok=True)
     os.environ["PYTHONUTF8"] = "1"  # the output is read as UTF-8, whatever the locale is
     os.environ["PYTEST_DISABLE_PLUGIN_AUTOLOAD"] = "1"  # other plugins take time, and print
+    os.environ["CI"] = os.environ["BUILD_NUMBER"] = ""  # with these, pytest prints a report twice
     with chdir(folder):
         main()

@@ -81,7 +81,7 @@ def output_of(folder: Path, *arguments: str, **variables: str) -> str:
         command(*arguments),
         cwd=folder,
         # In CI, pytest would repeat each report in its short summary.
-        env=os.environ | ENVIRONMENT | {"CI": ""} | variables,
+        env=os.environ | ENVIRONMENT | {"CI": "", "BUILD_NUMBER": ""} | variables,
         capture_output=True,
         text=True,
         check=False,
