@@ -148,7 +148,9 @@ class _OnPostgres(RecordTable):
             return
         # Not in the step's transaction, which would keep all other steps waiting until its end.
         with engine.connect() as connection:
-            connection.execution_options(isolation_level="AUTOCOMMIT")
+            # Early releases of SQLAlchemy 2.0 would not put an engine's own AUTOCOMMIT back.
+            if not is_in_autocommit(connection):
+                connection.execution_options(isolation_level="AUTOCOMMIT")
             connection.exec_driver_sql(self._creation)
         self._exists = True
 
