@@ -1,8 +1,8 @@
 """The settings of mailboxes: `MemoryMailbox`, `FastMailbox` and `ThreadedMailbox`.
 
 A `Mailbox` is a value that describes the settings; several actors may share it. Each actor opens
-its own `Inbox` from it, which keeps the messages in order: see `_mailbox_order`. To write another
-kind of mailbox, implement these two classes.
+its own `Inbox` from it, which keeps the messages in order: see `_mailbox_order_and_overflow`. To
+write another kind of mailbox, implement these two classes.
 """
 
 from __future__ import annotations

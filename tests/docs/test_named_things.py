@@ -44,23 +44,25 @@ FOREIGN_SCOPES: Final = (
 EXCEPTIONS: Final = {
     "the user's code, in an example": """
         Account.balance Down Get Look Payments.charge Transfer.cents balance billing.Cards.charge
-        billing.charge charge checkout shop shop.Order shop.Shop.serve shop.carts.Cart
-        steps.extend
+        billing.charge charge checkout shop.Order shop.Shop.serve shop.carts.Cart
+        steps.extend table.column
     """,
     "of a library that this test cannot import": """
         Agent.run AwareDatetime HTTPStatusError.response HttpUrl RayActorError ReqRepRequest
         ReqRepResponse RootModel assume message_history num_gpus pgcode ray.init ray.shutdown
-        rename reproduce_failure resources run_sync runtime_env
+        TestCase async_to_sync captured_kwargs orDie rename reproduce_failure resources run_sync
+        runtime_env
     """,
     "of Python or `returns`, outside the scopes above": """
         ContainerN ContainerN.left_identity_law Fold.collect check_all_laws object_hook pointfree
-        result_to_maybe subgroup
+        datetime.now result_to_maybe subgroup
     """,
     "an attribute of a span, whose prefix the code adds": """
         effactor.attempt effactor.run effactor.seconds_waited effactor.sender effactor.step
     """,
     "no name in Python": """
-        LogAppendTime NO_COLOR XREADGROUP api.example.com rest_for_one traceparent yes
+        COPY Date LogAppendTime NO_COLOR api.example.com deadlock_detected nextval rest_for_one
+        search_path traceparent yes
     """,
 }
 """Names that are not in the library's code, by the reason why a text may use them."""

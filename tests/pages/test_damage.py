@@ -164,6 +164,7 @@ def damages(where: str) -> list[Damage]:
             ["NULL", *by_type.get(kind, ()), *(() if is_postgres else _OF_ANY_TYPE)]
         )
         if (column, value) != ("wake", "NULL")  # it means that only a signal wakes the run
+        if (table.name, column) != ("inbox", "key")  # any text is the name of another signal
     ]
 
 

@@ -31,6 +31,8 @@ from effactor import (
     handler,
     perform,
     program,
+    spaced,
+    zip_,
 )
 from effactor.interpreters import Verdict, crash_sweep
 from effactor.programs import step_attempt, step_key
@@ -395,3 +397,32 @@ def test_it_finds_and_explains_the_bug_and_its_token_replays_it(bug: Bug) -> Non
 def test_it_passes_the_mended_twin(bug: Bug) -> None:
     verdict = bug.sweep(has_bug=False)
     assert verdict.ok, str(verdict)
+
+
+def test_the_same_function_in_another_branch_is_no_retry_of_a_lost_answer() -> None:
+    paid: set[str] = set()
+    shipped: set[str] = set()
+
+    async def pay(customer: str) -> None:
+        paid.add(customer)
+
+    async def ship(customer: str) -> None:
+        shipped.add(customer)
+
+    @program
+    def order(customer: str) -> Do[None, KeyError]:
+        never = spaced(1).while_(lambda _: False)  # so it takes a KeyError for a refusal
+        yield from free_call(pay, customer).refine(KeyError).retry(never)
+        yield from free_call(ship, customer)
+
+    @program
+    def orders() -> Do[None]:
+        yield from zip_(order("ada").attempt(), order("bob").delayed(1).attempt())
+
+    def reset() -> None:
+        paid.clear()
+        shipped.clear()
+
+    verdict = crash_sweep(orders(), lambda: paid == shipped, setup=reset, cancel=False)
+    assert verdict.ok, str(verdict)
+    assert "lost answers that the schedule of a retry does not repeat" in str(verdict)

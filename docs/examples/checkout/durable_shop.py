@@ -11,10 +11,12 @@ from collections import Counter
 from collections.abc import Iterable
 from functools import partial
 
-from effactor import Do, program, virtual
+from returns.result import Success
+
+from effactor import Do, free_sleep, program, virtual
 from effactor.interpreters import ActorSystem, Durable
 from orders import Malformed, Order
-from shop import STOCK, Shop, checkout, once_more, outcome
+from shop import STOCK, Shop, checkout, is_lost, outcome
 from shop_actors import Inventory, Ledger, Look, Payment, Reserve, Total
 
 
@@ -43,6 +45,7 @@ class StoredLedger(Ledger, persistent="ledger"):
 
 
 ACTORS = (partial(StoredInventory, STOCK), StoredPayment, StoredLedger)
+MAX_REPETITIONS = 100
 
 
 @program
@@ -54,8 +57,15 @@ def place(order: Order) -> Do[str]:
         virtual(StoredPayment, order.customer),
         virtual(StoredLedger, order.customer),
     )
-    # A retry repeats the messages that had a reply, which is safe: an order is known by its id.
-    return outcome((yield from checkout(shop, order).retry(once_more).attempt()))
+    # If a reply is lost, check out again, which is safe: an order is known by its id. Not with
+    # `retry`: the unanswered Charge would keep its key, and so get its stored reply after a Cancel.
+    result = yield from checkout(shop, order).attempt()
+    for _ in range(MAX_REPETITIONS):
+        if isinstance(result, Success) or not is_lost(result.failure()):
+            break
+        yield from free_sleep(0.2)
+        result = yield from checkout(shop, order).attempt()
+    return outcome(result)
 
 
 async def place_all(lines: Iterable[str], where: str, store: str | None = None) -> Counter[str]:

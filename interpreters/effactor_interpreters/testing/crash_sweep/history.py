@@ -227,7 +227,16 @@ class TrialHistory:
         return False
 
 
+def _are_concurrent(one: str, other: str) -> bool:
+    """Tell whether two positions are in different branches of one group, such as a `gather`."""
+    pairs = zip(one.split("."), other.split("."), strict=False)
+    first_difference = next((index for index, (a, b) in enumerate(pairs) if a != b), 0)
+    return first_difference % 2 == 1  # the numbers of operations and of branches alternate
+
+
 def _is_attempt_of(lost: DurableStep, step: DurableStep) -> bool:
-    """Tell whether a step of the same run calls the same function, with whatever arguments."""
+    """Tell whether a later step of its run calls the same function, with whatever arguments."""
+    if _are_concurrent(lost.position, step.position):
+        return False
     has_same_run = lost.key.rpartition("/")[0] == step.key.rpartition("/")[0]
     return has_same_run and function_of(lost.operation) == function_of(step.operation)
