@@ -13,7 +13,7 @@ import pytest
 from effactor import ActorRef
 from effactor.interpreters import Faults, Simulation, explore
 from processes import ACTORS
-from shop import ADA, BOB, EVE, Shop, checkout, once_more
+from shop import ADA, BOB, EVE, Shop, checkout, until_replied
 
 DEMO = Path(__file__).with_name("demo_redis.py")
 
@@ -28,7 +28,8 @@ def crashes(sim: Simulation) -> None:
 
         shop = Shop(ActorRef.at("/inventory"), ActorRef.at("/payment"), ActorRef.at("/ledger"))
         orders = (ADA, BOB, EVE)
-        sim.run_all([checkout(shop, order).retry(once_more).attempt() for order in orders])
+        # With a limit, a checkout whose last attempt meets a crash would keep its goods reserved.
+        sim.run_all([checkout(shop, order).retry(until_replied).attempt() for order in orders])
 
         sales = dict(database.execute("SELECT * FROM sales"))
         assert dict(database.execute("SELECT * FROM charged")) == sales
