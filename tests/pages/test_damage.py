@@ -164,7 +164,8 @@ def damages(where: str) -> list[Damage]:
             ["NULL", *by_type.get(kind, ()), *(() if is_postgres else _OF_ANY_TYPE)]
         )
         if (column, value) != ("wake", "NULL")  # it means that only a signal wakes the run
-        if (table.name, column) != ("inbox", "key")  # any text is the name of another signal
+        # Any text there is the name of another signal, so the run rightly keeps waiting.
+        if (table.name, column) != ("inbox", "key") or not value.startswith("'")
     ]
 
 

@@ -165,8 +165,7 @@ def test_dpor_comes_to_the_outcomes_of_the_exhaustive_search(kind: str, programs
         comparison.compare(seed)
         seed += 1
     assert not comparison.wrong
-    # By how much depends on the few programs that were drawn; the benchmarks measure that.
-    assert comparison.total.reduced < comparison.total.full
+    assert comparison.total.full > 2 * comparison.total.reduced
 
 
 @pytest.mark.search
