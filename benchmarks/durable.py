@@ -1,4 +1,4 @@
-"""Durable programs and persistent actors on SQLite, and DBOS on SQLite; both with full sync.
+"""Durable workflows and persistent actors on SQLite, and DBOS on SQLite; both with full sync.
 
 A step calls a function that does nothing, and the start and the end of a run are included. Steps
 wait for the disk, so their rates are by the clock, with the processor time beside them. Of the two

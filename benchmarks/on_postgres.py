@@ -1,4 +1,4 @@
-"""Durable programs on Postgres, and DBOS on the same server, which syncs each commit.
+"""Durable workflows on Postgres, and DBOS on the same server, which syncs each commit.
 
 Processor time is that of the process and of the server together. Each side gets a new process and
 a new database in each round, so that its polling does not count against the other. Of the two forms

@@ -1,4 +1,4 @@
-"""A step of a durable program on Temporal, against a plain activity of Temporal.
+"""A step of a durable workflow on Temporal, against a plain activity of Temporal.
 
 Both do nothing, and share a client and a development server. The processor time is that of this
 process, which has the client and both workers. The start and the end of a run are included.

@@ -122,7 +122,9 @@ def line_of_mark(mark: Mark) -> JournalLine:
 
 
 def _line(at: float, kind: str, key: str, what: str, value: str) -> JournalLine:
-    text = f"{what} -> {value}" if value else what
+    # The further lines are the notes of an exception, which each attempt of a step would repeat.
+    summary = value if kind == "end" else value.partition("\n")[0]
+    text = f"{what} -> {summary}" if value else what
     return JournalLine(datetime.fromtimestamp(at, UTC), kind, key, text, value)
 
 

@@ -84,7 +84,7 @@ async def checkpoint(name: str, function: Callable[..., Any], /, *args: Any, **k
         Exception: That of the function. If the step catches it and begins another checkpoint, it is
             stored, and a repetition gets it, too.
         ValueError: If concurrent checkpoints differ only in what a digest lacks, such as a lambda.
-        RuntimeError: In the body of a durable program, and in a handler on a host that a durable
+        RuntimeError: In the body of a durable workflow, and in a handler on a host that a durable
             run has asked. The function is not called.
     """
     check_type("checkpoint", "name", name, str, "a string")
@@ -94,7 +94,7 @@ async def checkpoint(name: str, function: Callable[..., Any], /, *args: Any, **k
     if outer is None:
         return await call.make()
     if outer is PROGRAM_BODY:
-        raise RuntimeError("checkpoint: the body of a durable program is no step; use free_call")
+        raise RuntimeError("checkpoint: the body of a durable workflow is no step; use free_call")
     scope = outer.inner(name, args, kwargs)
     scope.within = scope.path
     _check_unambiguous(outer, scope.identity, call)

@@ -291,7 +291,7 @@ current_scope: Final[ContextVar[KeyScope | None]] = ContextVar("effactor_scope",
 """That of the running code; None if it has no key."""
 
 PROGRAM_BODY: Final = KeyScope(KeyedWork("", str, None))
-"""Marks the code of a durable program, which is no step."""
+"""Marks the code of a durable workflow, which is no step."""
 
 
 @asynccontextmanager
@@ -332,12 +332,12 @@ def step_key() -> str:
         random key; so call it once, and keep the result. In a simulation it comes from the seed.
 
     Raises:
-        RuntimeError: In the body of a durable program, which runs again at each replay.
+        RuntimeError: In the body of a durable workflow, which runs again at each replay.
     """
     scope = current_scope.get()
     if scope is PROGRAM_BODY:
         raise RuntimeError(
-            "step_key: the body of a durable program is no step, and has no key; call it in a "
+            "step_key: the body of a durable workflow is no step, and has no key; call it in a "
             "function of free_call, or write yield from free_call(step_key) or free_uuid()"
         )
     return os.urandom(16).hex() if scope is None else scope.key
@@ -354,12 +354,12 @@ def step_attempt() -> int:
         The number. Outside of a durable run it is 1.
 
     Raises:
-        RuntimeError: In the body of a durable program, which runs again at each replay.
+        RuntimeError: In the body of a durable workflow, which runs again at each replay.
     """
     scope = current_scope.get()
     if scope is PROGRAM_BODY:
         raise RuntimeError(
-            "step_attempt: the body of a durable program is no step; call it in a function of "
+            "step_attempt: the body of a durable workflow is no step; call it in a function of "
             "free_call"
         )
     if scope is None or scope.work.records is None:

@@ -200,7 +200,7 @@ class _TransactionStep:
         if not isinstance(records, StepCheckpoints):
             raise RuntimeError(  # noqa: TRY004 - no argument is wrong
                 f"{self.__name__}: a handler on a host cannot run a @transaction for a durable "
-                "run; call it in the durable program"
+                "run; call it in the durable workflow"
             )
         step = records.step
         use = _KeyUse(thread_call)

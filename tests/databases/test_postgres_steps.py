@@ -75,7 +75,7 @@ def test_a_double_spend_is_found_explained_and_replayed(url: str, tmp_path: Path
     assert failure is not None
     assert failure.conflict == (
         "spend#2 ran `SELECT balance FROM account WHERE id = 1` before spend#1 committed "
-        "`UPDATE account SET balance = 0 WHERE id = 1`; in the other order, the test passes"
+        "`UPDATE account SET balance = 0 WHERE id = 1`; in the other order, nothing goes wrong"
     )
     report = failure.explain(width=200)
     assert report.count("<- cause") == 2

@@ -34,4 +34,4 @@ def test_a_stack_has_its_outcome(
     result: Result = in_a_process(search, stack, address, 10)
     assert result.outcome is stack.expected, result.report
     if result.outcome is Outcome.FOUND:
-        assert "in the other order, the test passes" in " ".join(result.report.split())
+        assert "in the other order, nothing goes wrong" in " ".join(result.report.split())

@@ -168,7 +168,7 @@ async def test_a_line_that_connects_is_logged_once(
     (error,) = await logged(engine, in_body, caplog, connect)
     line = in_body.__wrapped__.__code__.co_firstlineno + 2  # type: ignore[attr-defined]  # pyright: ignore[reportFunctionMemberAccess]
     assert error.startswith(
-        f"in_body opens a connection in the body of a durable program (line {line} of {__file__})"
+        f"in_body opens a connection in the body of a durable workflow (line {line} of {__file__})"
     )
 
 

@@ -1,4 +1,4 @@
-"""Durable programs in real processes, which are killed, paused, forked and out of space."""
+"""Durable workflows in real processes, which are killed, paused, forked and out of space."""
 
 from __future__ import annotations
 

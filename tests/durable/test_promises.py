@@ -1,4 +1,4 @@
-"""The nine promises of durable programs, and their hard parts, in virtual time."""
+"""The nine promises of durable workflows, and their hard parts, in virtual time."""
 
 from __future__ import annotations
 

@@ -141,6 +141,7 @@ async def test_a_bug_stops_a_run_which_takes_a_signal_and_is_resumed_with_its_ke
         assert status.step == "call act('book')"
         assert [status.step_key] == provider.keys["book"]
         assert "in act\n" in status.traceback
+        assert "effactor_interpreters" not in status.traceback
         assert status.unread_signals == ("paid",)
         assert provider.calls == ["charge", "book"]
 

@@ -65,7 +65,7 @@ def race_of(verdict: Verdict) -> RaceFound:
 def test_two_buyers_are_found_without_an_assertion() -> None:
     race = race_of(race_on_stock(buy(), buy()))
     assert race.kind == "data"
-    assert race.differences == ("observe is -1 at once, and 0 one after the other",)
+    assert race.differences == ("the observed value is -1 at once, and 0 one after the other",)
 
 
 def test_a_failure_is_shrunk_replays_and_has_a_page() -> None:

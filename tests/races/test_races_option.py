@@ -142,7 +142,7 @@ def test_a_finding_shows_the_column_the_statements_and_their_lines(shop: str) ->
     ]
     assert re.search(r"cause: .*`SELECT balance .* before \w+ committed `UPDATE account", shop)
     assert re.search(r"test_shop.py:\d+: balance = db.scalar", shop)
-    assert re.search(r"page: +\S+\.html", shop)
+    assert re.search(r"page: +\S+\.html\n  test: +\S+\.py::test_", shop)
     assert "failed:  duplicate key value violates unique constraint" in shop
 
 

@@ -128,7 +128,7 @@ def story_of(page: str) -> list[str]:
             "statements",
             (
                 "pay#2 ran `SELECT balance FROM wallet` before pay#1 committed "
-                "`UPDATE wallet SET balance = 0`; in the other order, the test passes"
+                "`UPDATE wallet SET balance = 0`; in the other order, nothing goes wrong"
             ),
             ["execute_fetchall", "SELECT", "balance = 0", "balance = 0", "db.commit.*COMMIT"],
         ),

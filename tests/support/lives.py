@@ -1,4 +1,4 @@
-"""What the tests of durable programs share: one life of a process, and a workload."""
+"""What the tests of durable workflows share: one life of a process, and a workload."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A durable program with each kind of step, whose result says what its actor must have stored."""
+"""A durable workflow with each kind of step, whose result says what its actor must have stored."""
 
 from __future__ import annotations
 

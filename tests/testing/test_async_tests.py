@@ -247,7 +247,7 @@ async def test_waits(seconds): await asyncio.wait_for(asyncio.sleep(0.01), secon
     result.stdout.fnmatch_lines(
         [
             "*= effactor =*",
-            "timers out of reach: * and 1 more; max_delay=4* reaches the shortest *",
+            "timers out of reach: * and 1 more; max_delay=4* the shortest in *test_waits?5? *",
             "4 passed*",
         ],
         consecutive=True,

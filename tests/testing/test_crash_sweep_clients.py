@@ -220,7 +220,7 @@ def test_a_schedule_fails_the_sweep_unless_the_client_cancels_it() -> None:
         await durable.cancel("daily")
 
     error = failure_of(crash_sweep(starts(a=daily()), programs=[daily], max_steps=300)).error
-    assert "cancel a schedule" in str(error)
+    assert "cancel a cron schedule" in str(error)
     assert crash_sweep(two_days, programs=[daily], orders=1).ok
 
 

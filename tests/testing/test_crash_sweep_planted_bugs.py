@@ -425,4 +425,4 @@ def test_the_same_function_in_another_branch_is_no_retry_of_a_lost_answer() -> N
 
     verdict = crash_sweep(orders(), lambda: paid == shipped, setup=reset, cancel=False)
     assert verdict.ok, str(verdict)
-    assert "lost answers that the schedule of a retry does not repeat" in str(verdict)
+    assert "lost answers that the retry policy does not repeat" in str(verdict)

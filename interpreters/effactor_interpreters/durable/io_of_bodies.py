@@ -1,4 +1,4 @@
-"""Log the I/O of a durable program's body. It is not refused: runs that wait would be stuck.
+"""Log the I/O of a durable workflow's body. It is not refused: runs that wait would be stuck.
 
 The first durable run outside of a simulation wraps the few functions that open a connection or
 start a process. A wrapper reads one context variable, and calls the function. It stays in place,
@@ -70,7 +70,7 @@ class BodyIoLog(Part):
         if line not in self._lines:
             self._lines.add(line)
             LOG.error(
-                "%s %s in the body of a durable program (%s); each replay does that again, as "
+                "%s %s in the body of a durable workflow (%s); each replay does that again, as "
                 "after a wait, so move it into a step: yield from free_thread(function, ...)",
                 body.f_code.co_name,
                 action,
@@ -79,7 +79,7 @@ class BodyIoLog(Part):
 
 
 current_io_log: Final[ContextVar[BodyIoLog | None]] = ContextVar("effactor_io_log", default=None)
-"""Is set while a durable program reacts to an event."""
+"""Is set while a durable workflow reacts to an event."""
 
 
 def io_log_of(system: System) -> BodyIoLog | None:

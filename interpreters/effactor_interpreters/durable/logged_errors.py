@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from traceback import format_exception
+from traceback import TracebackException
 from typing import Final
 
 from effactor._declared import declared_fields
 from effactor._quoting import class_of, error_text, text_of, without_credentials
+from effactor_interpreters.fibers.source_lines import OWN_FOLDERS
 
 _MAX_DEPTH: Final = 10
 _LONGEST_TRACEBACK: Final = 10_000  # characters
@@ -24,11 +25,21 @@ def without_secrets(error: BaseException) -> BaseException:
 
 def traceback_of(error: BaseException) -> str:
     """Write the traceback of an exception, as `without_secrets` has it; of a long one, the ends."""
-    text = without_credentials("".join(format_exception(without_secrets(error))).rstrip())
+    traceback = TracebackException.from_exception(without_secrets(error), compact=True)
+    _drop_own_frames(traceback)
+    text = without_credentials("".join(traceback.format()).rstrip())
     if len(text) <= _LONGEST_TRACEBACK:
         return text
     half = _LONGEST_TRACEBACK // 2
     return f"{text[:half]}\n...\n{text[-half:]}"
+
+
+def _drop_own_frames(traceback: TracebackException) -> None:
+    """Leave out effactor's frames before the user's last one; later ones may show the cause."""
+    stack = traceback.stack
+    is_own = [frame.filename.startswith(OWN_FOLDERS) for frame in stack]
+    last = max((index for index, own in enumerate(is_own) if not own), default=0)
+    stack[:] = [frame for index, frame in enumerate(stack) if index >= last or not is_own[index]]
 
 
 def _parts(error: BaseException) -> list[BaseException]:

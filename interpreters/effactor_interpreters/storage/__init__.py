@@ -1,6 +1,6 @@
 """What outlives a process: values as tagged JSON, and the databases that store them.
 
-Persistent actors (in the runtime) and durable programs both use it.
+Persistent actors (in the runtime) and durable workflows both use it.
 
 * `values` encodes and decodes what is stored.
 * `transactions` is how SQL is written once for all databases; `schema.sql` has the tables.

@@ -294,8 +294,7 @@ class FindingCollector:
 
     def pytest_terminal_summary(self, terminalreporter: pytest.TerminalReporter) -> None:
         """Tell the notes, and what was not tried."""
-        findings = self._findings.values()
-        lines = [*dict.fromkeys(self._notes), *session_summary.out_of_reach(findings)]
+        lines = [*dict.fromkeys(self._notes), *session_summary.out_of_reach(self._findings)]
         if lines:
             terminalreporter.section("effactor", yellow=True)
             for line in lines:

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any, Final
 from effactor_interpreters.testing.regressions import KeptToken
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Generator, Iterable, Iterator, Mapping
+    from collections.abc import Callable, Generator, Iterator, Mapping
 
 
 _TIMERS: Final = 3  # that the summary names
@@ -49,14 +49,23 @@ def finding_of(data: Mapping[str, Any]) -> Finding:
     return replace(Finding(**data), failed=failed, fixed=fixed)
 
 
-def out_of_reach(findings: Iterable[Finding]) -> Iterator[str]:
-    """Name the shortest timers that no schedule of their test reached, in one line."""
-    timers = sorted((delay, name) for each in findings for name, delay in each.out_of_reach.items())
-    if names := list(dict.fromkeys(name for _, name in timers)):
+def out_of_reach(findings: Mapping[str, Finding]) -> Iterator[str]:
+    """Name the shortest timers that no schedule of their test reached, in one line.
+
+    Args:
+        findings: By the id of their test.
+    """
+    timers = sorted(
+        (delay, name, test)
+        for test, finding in findings.items()
+        for name, delay in finding.out_of_reach.items()
+    )
+    if names := list(dict.fromkeys(name for _, name, _ in timers)):
+        delay, _, test = timers[0]
         more = f" and {len(names) - _TIMERS:,} more" if len(names) > _TIMERS else ""
         yield (
-            f"timers out of reach: {', '.join(names[:_TIMERS])}{more}; max_delay={timers[0][0]} "
-            "reaches the shortest (--effactor-max-delay)"
+            f"timers out of reach: {', '.join(names[:_TIMERS])}{more}; max_delay={delay} "
+            f"reaches the shortest in {test} (--effactor-max-delay)"
         )
 
 

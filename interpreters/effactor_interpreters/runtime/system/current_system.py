@@ -86,7 +86,7 @@ def note_new_system(system: System) -> None:
 def binding_here(where: str, ref: ActorRef[Any]) -> Binding | MissingActor:
     """Bind the ref of a virtual actor in the one system that it can mean, or raise `UnboundRef`."""
     if current_scope.get() is PROGRAM_BODY:
-        reason = "the body of a durable program would send the message again in each replay"
+        reason = "the body of a durable workflow would send the message again in each replay"
         raise UnboundRef(ref.path, reason)
     systems = OWNING_SYSTEMS.get() or _systems_of_this_loop()
     if len(systems) > 1:

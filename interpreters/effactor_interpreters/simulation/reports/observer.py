@@ -223,7 +223,7 @@ class StepObserver(Accesses):
         if isinstance(subject, DatabaseRequest):
             line = _line_of_thread(world, subject.sender) or line
         if line is None or given["source"] in world.participants.clients.durable_steps:
-            # The body of a durable program only builds a step, and another task performs it.
+            # The body of a durable workflow only builds a step, and another task performs it.
             built = given["subject"].function if given["kind"] == "call" else subject
             _, line = self._built.get(id(built), (None, None))
         self._latest = ObservedEntry(world.participants.clients.names, self._copy(subject), line)

@@ -45,7 +45,7 @@ _TRANSPORT: Final = re.compile(
 )
 """The records of how statements get to a server: by name lookups, sockets and threads."""
 
-OTHER_ORDER_PASSES: Final = "; in the other order, the test passes"
+OTHER_ORDER_PASSES: Final = "; in the other order, nothing goes wrong"
 """Ends the sentence on two statements."""
 
 

@@ -459,7 +459,7 @@ class Execution:
         lines = [f"  {_description_of(status)}" for status in self._unfinished[:_SHOWN_RUNS]]
         if len(self._unfinished) > _SHOWN_RUNS:
             lines.append(f"  and {len(self._unfinished) - _SHOWN_RUNS} more")
-        way_out = "let the client send their signals, and cancel a schedule when it has run enough"
+        way_out = "let the client send their signals, and cancel a cron schedule at its end"
         if self._subject.client is None:
             way_out = "sweep a client, `async def scenario(durable)`, that signals or cancels them"
         finding = "some runs wait for ever"

@@ -438,7 +438,7 @@ class _Sweep:
         if error is not None and not execution.has_started:
             raise error  # an argument is wrong
         if execution.history.has_lost_in_vain:
-            self._leave_out("lost answers that the schedule of a retry does not repeat")
+            self._leave_out("lost answers that the retry policy does not repeat")
             return True
         if execution.counter.has_skipped_points:
             self._leave_out(f"more than {MAX_ROUNDS} rounds of a loop inside a step")
@@ -520,4 +520,4 @@ class _Sweep:
         yield "not tried: other orders of sets, which another process may have"
         yield "not tried: a crash inside of a plain def function, other than at a commit"
         yield f"not tried: {other_trials}, failures of your fakes"
-        yield "variables of modules, and objects in shared=, survive its crashes, but no real one"
+        yield "not tried: the loss of module variables and of objects in shared= in a crash"

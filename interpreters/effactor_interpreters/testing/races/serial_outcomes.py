@@ -226,6 +226,7 @@ def _differences(
                 ours.get(place, ()), theirs.get(place, ()), fillvalue="missing"
             ):
                 name = ".".join(filter(None, place)).replace(".[", "[")
+                name = "the observed value" if name == OBSERVED else name
                 text = f"{name} is {a} {in_one}, and {'another' if a == b else b} {in_other}"
                 yield _Difference(".".join(place[:2]), text)
     more.subtract(map(_table_of, only_in_other))

@@ -336,6 +336,7 @@ def _accepted_races(config: pytest.Config) -> list[AcceptedRace]:
 
 def _report(item: pytest.Item, result: PairResult) -> str:
     lines = [f"race ({result.kind}): {routes_in_words(result.routes)}", "", result.report]
+    lines.append(f"  test:    {item.nodeid}")  # in a TestCase, the error lands on another test
     test = "" if item.get_closest_marker("effactor_races") else test_for(item, result.routes)
     if test:
         lines += ["", f"  With --races, this test beside {item.name} repeats it:", "", test]
