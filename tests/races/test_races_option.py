@@ -460,6 +460,19 @@ def test_a_path_without_its_first_slash_has_the_same_route(tmp_path: Path) -> No
     assert kinds_in(output) == {"POST /accounts/{name}/payments twice": "data"}
 
 
+@pytest.mark.process
+def test_a_marked_pair_with_a_refused_request_says_why_it_is_not_raced(tmp_path: Path) -> None:
+    refused = """
+@pytest.mark.effactor_races("POST /accounts/{name}/payments", "POST /accounts/{name}/payments")
+def test_refused(client):
+    test_pay(client)
+    assert client.post("/accounts/bob/payments").status_code == 415
+"""
+    (tmp_path / "test_bank.py").write_text(FLASK + refused, encoding="utf-8")
+    output = output_of(tmp_path, "--races=sqlite:///bank.db", "-k", "test_refused")
+    assert "a request that is refused without a change does not count" in output
+
+
 # ---------------------------------------------------------------- mocks and settings
 
 MOCKED: Final = """

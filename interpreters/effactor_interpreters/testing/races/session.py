@@ -74,6 +74,10 @@ _NO_REQUEST: Final = (
     "no test that passed has sent a request that changes a row, other than by GET, to an "
     "application of FastAPI, Starlette, Django or Flask in this process"
 )
+_MUST_CHANGE: Final = (
+    "the test must send one such request for each route in the marker, and a request that is "
+    "refused without a change does not count"
+)
 
 
 @dataclass(slots=True)
@@ -176,7 +180,8 @@ class RaceSession:
         if marked and not planned:
             reasons = [recorder.skipped[route] for route in marked if route in recorder.skipped]
             sent = ", ".join(dict.fromkeys(each.sent.route for each in requests)) or "none"
-            reason = reasons[0] if reasons else f"the requests that changed something are: {sent}"
+            changed = f"the requests that changed something are: {sent}; {_MUST_CHANGE}"
+            reason = reasons[0] if reasons else changed
             message = f"{routes_in_words(marked)} was not raced: {reason}"
             if hasattr(item, "callspec") and not reasons:
                 pytest.skip(message)  # another case of its parameters sends these requests
