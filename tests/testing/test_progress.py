@@ -2,6 +2,13 @@
 
 from __future__ import annotations
 
+import sys
+
+import pytest
+
+from effactor import Do, free_sleep, program
+from effactor.interpreters import crash_sweep
+from effactor_interpreters.testing import session_summary
 from effactor_interpreters.testing.session_summary import ProgressLine
 
 
@@ -48,3 +55,19 @@ def test_a_file_gets_a_line_of_its_own_seldom() -> None:
         progress(100, 1000)
     progress.end()
     assert [line.count("\n") for line in terminal.written] == [2, 1]
+
+
+@program
+def nap() -> Do[None]:
+    yield from free_sleep(1)
+
+
+@pytest.mark.parametrize("is_terminal", [True, False])
+def test_a_crash_sweep_counts_its_runs_only_on_a_terminal(
+    capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch, *, is_terminal: bool
+) -> None:
+    monkeypatch.setattr(session_summary, "QUIET_PERIOD", 0)
+    monkeypatch.setattr(sys.stderr, "isatty", lambda: is_terminal)
+    assert crash_sweep(nap(), max_downtime=0, cancel=False).ok
+    written = capsys.readouterr().err
+    assert written.startswith("\rcrash_sweep: 1 run") if is_terminal else not written

@@ -47,6 +47,8 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     parser.getgroup("effactor").addoption(
         "--races",
         action="append",
+        nargs="?",  # only so that a missing URL gets an error with an example
+        const="",
         metavar="URL",
         help="send the requests of each test again, two at once, and report those that end as they "
         "would not one after the other; this rewrites rows in the database at URL, and restores "

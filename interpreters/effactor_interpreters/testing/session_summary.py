@@ -101,13 +101,13 @@ class ProgressLine:
     """Says how far an exploration has come; a callable for `explore(progress=)`.
 
     Args:
-        schedules: How many there will be at most.
+        schedules: How many there will be at most; None for a crash sweep, which does not know.
         clock: Tells the seconds.
     """
 
     write: Callable[[str], object]
     test: str
-    schedules: int
+    schedules: int | None
     live: bool
     clock: Callable[[], float] = perf_counter
 
@@ -123,7 +123,8 @@ class ProgressLine:
             return
         self._next = now + _EVERY[self.live]
         speed = runs / (now - self._began)
-        line = f"{self.test}: {runs:,} of {self.schedules:,} schedules, {speed:,.0f}/s"
+        of_all = "runs" if self.schedules is None else f"of {self.schedules:,} schedules"
+        line = f"{self.test}: {runs:,} {of_all}, {speed:,.0f}/s"
         if self.live:
             self.write("\r" + line.ljust(self._width))
         else:

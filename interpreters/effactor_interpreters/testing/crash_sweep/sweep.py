@@ -11,6 +11,7 @@ from __future__ import annotations
 import inspect
 import logging
 import math
+import sys
 from collections.abc import Awaitable, Callable, Generator, Iterable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager
 from functools import partial
@@ -63,6 +64,7 @@ from effactor_interpreters.testing.crash_sweep.subject import (
 )
 from effactor_interpreters.testing.crash_sweep.trials import Trial
 from effactor_interpreters.testing.crash_sweep.world import without_reports
+from effactor_interpreters.testing.session_summary import ProgressLine
 
 if TYPE_CHECKING:
     from effactor_interpreters.simulation.scenario.run import Run
@@ -130,6 +132,8 @@ def crash_sweep(
     The `finally` blocks of a dead process run after the check, so reset fakes with *setup*.
     Their errors mean nothing, so during a sweep Python reports no unraisable exception, not even
     that of your own `__del__`.
+
+    After three seconds, it counts its runs on standard error, if that is a terminal (`pytest -s`).
 
     It is a search, and no proof. A verdict that passes names what it has never reached. In a test,
     write `verdict = crash_sweep(...)` and `assert verdict.ok, str(verdict)`.
@@ -237,8 +241,8 @@ def crash_sweep(
         servers=real_servers(SWEEP, servers, reset),
         max_steps=max_steps,
     )
-    with _sweeping():
-        sweep = _Sweep(subject, needs_travel=temporal)
+    with _sweeping(), _progress_line() as progress:
+        sweep = _Sweep(subject, progress, needs_travel=temporal)
         if reset is not None:
             # It only warms up: what a process does once, such as filling a cache, is in no trial.
             Execution(subject, Trial(0, 0 if is_client else None)).run()
@@ -261,6 +265,23 @@ def _sweeping() -> Generator[None]:
         LOG.addFilter(quiet)
         cleanup.callback(LOG.removeFilter, quiet)
         yield
+
+
+@contextmanager
+def _progress_line() -> Generator[ProgressLine]:
+    """Count the runs on a terminal, because a sweep on a real database can take minutes."""
+    stream = sys.stderr
+    is_terminal = stream is not None and stream.isatty()  # pyright: ignore[reportUnnecessaryComparison] - None under pythonw
+
+    def write(text: str) -> None:
+        if is_terminal:
+            print(text, end="", file=stream, flush=True)
+
+    line = ProgressLine(write, SWEEP, None, live=True)
+    try:
+        yield line
+    finally:
+        line.end()
 
 
 def _observe(subject: Subject, token: str) -> ObservedRun:
@@ -346,8 +367,9 @@ class _SweepVerdict(Verdict):
 class _Sweep:
     """Runs the trials of one call, and keeps what they have shown."""
 
-    def __init__(self, subject: Subject, *, needs_travel: bool) -> None:
+    def __init__(self, subject: Subject, progress: ProgressLine, *, needs_travel: bool) -> None:
         self._subject = subject
+        self._progress = progress
         self._needs_travel = needs_travel
         self._runs = 0
         self._audit = Audit()
@@ -433,6 +455,7 @@ class _Sweep:
         """Run a trial; return whether the search continues."""
         self._runs += 1
         run = execution.run()
+        self._progress(self._runs, 0)
         self._warnings |= dict.fromkeys(run.recorded.warnings)
         error = execution.error
         if error is not None and not execution.has_started:

@@ -89,6 +89,11 @@ class NamedDatabases:
         self._postgres: list[_PostgresServer] = []
         self._redis: list[ServerUrl] = []
         for url in urls:
+            if not url:
+                raise ValueError(
+                    "name the database of your tests, as in --races=sqlite:///test.db or "
+                    "--races=postgresql://user:password@localhost/shop_test"
+                )
             if url.startswith("sqlite"):
                 path = unquote(url.partition("://")[2].removeprefix("/").partition("?")[0])
                 if path == ":memory:" or "://" not in url:
