@@ -300,9 +300,15 @@ def copy_notebooks(app: Sphinx) -> None:
     shutil.copytree(Path(app.srcdir).parent / "notebooks", copies)
 
 
+def link_to_copies_of_notebooks(_app: Sphinx, _page: str, source: list[str]) -> None:
+    """Let a link that works in the repository lead to the notebook's page."""
+    source[0] = source[0].replace("](../../notebooks/", "](../notebooks/")
+
+
 def setup(app: Sphinx) -> None:
     """Register what is above."""
     app.connect("builder-inited", copy_notebooks)
+    app.connect("source-read", link_to_copies_of_notebooks)
     app.connect("missing-reference", link_to_public_name)
     app.connect("autodoc-process-docstring", leave_out_rules)
     app.connect("autodoc-process-docstring", shorten_types_of_attributes, priority=600)
