@@ -8,8 +8,9 @@ themselves as ``__main__``. Four fences are run:
 * ``output`` holds what the block before it printed; ``...`` stands for any text;
 * ``console`` holds a call of pytest or effactor after ``$``, and what it prints. It runs in a
   folder of the page, where each ``python`` or ``yaml`` block is a file whose first line is a
-  comment with its name (a file of tests is not executed otherwise). Calls of other programs
-  are not run.
+  comment with its name. A file of tests, or a file in a subfolder, is not executed otherwise: so
+  Django, which a process can configure only once, stays out of this one. Calls of other
+  programs are not run.
 
 A page whose Python reads ``DATABASE_URL`` or ``REDIS_URL`` gets the URL of a private server.
 Code that is not to run has another fence, such as ``text``.
@@ -179,11 +180,15 @@ class Page(Document):
     @override
     def evaluate(self, example: Example, evaluator: Evaluator) -> None:
         output = StringIO()
-        header = re.match(r"# (\w+)\.py\n", str(example.parsed))
+        header = re.match(r"# ([\w/]+)\.py\n", str(example.parsed))
         if header is not None:
             module_name = header[1]
-            (self.folder / f"{module_name}.py").write_text(str(example.parsed), encoding="utf-8")
-            if module_name.startswith("test_"):
+            path = self.folder / f"{module_name}.py"
+            path.parent.mkdir(parents=True, exist_ok=True)
+            if "/" in module_name:  # or an example's module of the same name would be found first
+                (self.folder / module_name.partition("/")[0] / "__init__.py").touch()
+            path.write_text(str(example.parsed), encoding="utf-8")
+            if module_name.startswith("test_") or "/" in module_name:
                 return  # pytest runs it, in a console block
             self.files.append(module_name)
         # An example may have a module of the same name.
@@ -226,6 +231,8 @@ def run_session(example: Example) -> str | None:
     if prompt != "$" or program not in {"pytest", "effactor"}:
         return None  # of another program
     options = plugin_options() if program == "pytest" else ()
+    if "--ds=" in command:
+        options += ("-p", "django")
     result = subprocess.run(  # noqa: S603 - the arguments are ours
         [sys.executable, "-m", program, *options, *arguments],
         cwd=page.folder,

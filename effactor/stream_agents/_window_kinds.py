@@ -37,7 +37,7 @@ class Windows:
         size: Length of a window.
         step: Time from one start to the next, counted from 1970-01-01 in UTC.
         late: How long a window stays open after its end.
-        time: Returns the time of an event; None for the time when it was received.
+        time: Returns the time of an event; None for the timestamp of its record.
         ahead: How far the time of an event may be after the present.
     """
 

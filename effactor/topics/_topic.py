@@ -171,6 +171,8 @@ class Topic(Generic[Published]):
         message = self.codec.decode(encoded)
         if not isinstance(message, self.classes):
             what = f"topic {self.name!r} has messages of {named(self.type)}"
+            if not name:
+                what += "; the record names no class, so give the topic a single type, or dict"
             raise UndecodableError(name, data, what)
         return message
 

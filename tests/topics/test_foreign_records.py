@@ -49,6 +49,11 @@ def test_a_record_that_does_not_fit_its_topic_is_undecodable(kind: Any, data: by
         topic("prices", kind).decode(Encoded("", data))
 
 
+def test_a_record_without_a_name_is_refused_by_a_union_with_the_way_out() -> None:
+    with pytest.raises(Undecodable, match="names no class, so give the topic a single type"):
+        topic("prices", Price | int).decode(Encoded("", b"{}"))
+
+
 def test_the_offsets_of_a_batch_may_have_gaps() -> None:
     batch = Batch("prices", 0, 0, [(1, None), (2, None)], 0, 1, ids=[3, 7])
     assert batch.offset_of(1) == 7
