@@ -479,6 +479,29 @@ def test_refused(client):
     assert "a request that is refused without a change does not count" in output
 
 
+def test_a_marked_test_that_passes_does_not_hide_an_earlier_finding(tmp_path: Path) -> None:
+    tests = """
+@app.post("/spend")
+def spend():
+    [(balance,)] = sql("SELECT balance FROM account")
+    sql(f"UPDATE account SET balance = {'balance' if app.config['ATOMIC'] else balance} - 30")
+    return {}
+
+def test_spend_lost(client):
+    app.config["ATOMIC"] = False
+    client.post("/spend")
+
+@pytest.mark.effactor_races("POST /spend")
+def test_spend_atomic(client):
+    app.config["ATOMIC"] = True
+    client.post("/spend")
+"""
+    (tmp_path / "test_bank.py").write_text(FLASK + tests, encoding="utf-8")
+    output = output_of(tmp_path, "--races=sqlite:///bank.db", "-k", "test_spend")
+    assert "1 failed, 1 passed" in output
+    assert "1 pair raced: 1 data" in output
+
+
 # ---------------------------------------------------------------- mocks and settings
 
 MOCKED: Final = """

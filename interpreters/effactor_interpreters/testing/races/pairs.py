@@ -38,6 +38,8 @@ if TYPE_CHECKING:
 
 NOT_RACED: Final = "not raced"
 FAILING_KINDS: Final = ("data", "error")
+KINDS: Final = (*FAILING_KINDS, "accepted", "response", "ok", NOT_RACED)
+"""Those of results, beginning with the one that a reader most needs to see."""
 
 _ATTEMPTS: Final = 3
 """So often a pair of routes that could not be raced is tried, with other requests."""
@@ -98,7 +100,7 @@ class Ledger:
     """What a session has tried.
 
     Attributes:
-        results: The latest of each pair of routes.
+        results: For each pair of routes, the latest of the first kind in `KINDS`.
         attempts: How often each was tried.
     """
 
@@ -106,9 +108,10 @@ class Ledger:
     attempts: Counter[Routes] = field(default_factory=Counter[Routes])
 
     def add(self, result: PairResult) -> None:
-        """Note a result. One that was raced is not replaced by one that was not."""
+        """Note a result. A marked test that races a pair again does not hide a finding."""
         self.attempts[result.routes] += 1
-        if result.kind != NOT_RACED or not self.is_raced(result.routes):
+        earlier = self.results.get(result.routes, result)
+        if KINDS.index(result.kind) <= KINDS.index(earlier.kind):
             self.results[result.routes] = result
 
     def is_raced(self, routes: Routes) -> bool:

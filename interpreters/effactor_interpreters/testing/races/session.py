@@ -44,6 +44,7 @@ from effactor_interpreters.testing.races.named_databases import NamedDatabases
 from effactor_interpreters.testing.races.outcomes import changed_tables
 from effactor_interpreters.testing.races.pairs import (
     FAILING_KINDS,
+    KINDS,
     NOT_RACED,
     AcceptedRace,
     Ledger,
@@ -68,7 +69,6 @@ from effactor_interpreters.testing.races.report import test_for
 SCHEDULES: Final = 20
 """So many orders of statements are tried for a pair, unless `--effactor-schedules` is given."""
 
-_KINDS: Final = (*FAILING_KINDS, "accepted", "response", "ok", NOT_RACED)
 _BAR: Final = 20  # characters
 _NO_REQUEST: Final = (
     "no test that passed has sent a request that changes a row, other than by GET, to an "
@@ -297,7 +297,7 @@ class RaceSession:
         tried = {route for routes in self._ledger.results for route in routes}
         skipped = {route: reason for route, reason in self._skipped.items() if route not in tried}
         rows = [PairResult((route,), NOT_RACED, reason) for route, reason in skipped.items()]
-        return sorted([*self._ledger.results.values(), *rows], key=lambda r: _KINDS.index(r.kind))
+        return sorted([*self._ledger.results.values(), *rows], key=lambda r: KINDS.index(r.kind))
 
     def pytest_terminal_summary(self, terminalreporter: pytest.TerminalReporter) -> None:
         """Print the table of routes."""
