@@ -258,7 +258,7 @@ def test_a_forked_process_harms_no_later_test_and_no_repetition_hides_a_race(fla
         ("after-dying", "has died"),
         ("held", "database is locked"),
         ("unnamed", "other.db, and --races does not name it"),
-        ("memory", "SQLite in memory"),
+        ("memory", "SQLite in memory.*In SQLAlchemy.*in Django"),
         ("uncommitted", "a transaction that is rolled back"),
     ],
 )

@@ -48,8 +48,9 @@ _EACH_ROUTE: Final = 3
 """So many requests of one route are kept of a test."""
 
 _IN_MEMORY: Final = (
-    "it uses SQLite in memory, to which two requests cannot connect; use a file, as with "
-    'DATABASES["default"]["TEST"]["NAME"] in Django, and name that in --races'
+    "it uses SQLite in memory, to which two requests cannot connect; use a file, and name it in "
+    '--races. In SQLAlchemy, write create_engine("sqlite:///test.db") without StaticPool; in '
+    'Django, set DATABASES["default"]["TEST"]["NAME"]'
 )
 _ROLLED_BACK: Final = (
     "the test runs in a transaction that is rolled back, so no other connection sees its rows; let "
