@@ -322,8 +322,8 @@ class Program(structure.ProgramNode, ResultLikeProgram[A_co, E_co, F_co]):
 
         It works like `timeout`, and also passes the time limit on: asks in forks, and asks of the
         actors that handle this program's asks, fail with `AskTimeout` after the limit. The limit
-        does not apply to acquisitions, finalizers and uninterruptible programs. For nested
-        deadlines, the earliest applies.
+        does not apply to this program's acquisitions, finalizers and uninterruptible parts. It does
+        apply to all asks of those actors' handlers. For nested deadlines, the earliest applies.
 
         Args:
             seconds: The time limit. A negative one counts as 0, as `due - now` may be.

@@ -12,6 +12,7 @@ import sys
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
+from textwrap import dedent
 from typing import TYPE_CHECKING, Final
 
 import asyncpg  # noqa: F401 - pytester would unload it after a session, which it does not survive
@@ -466,17 +467,56 @@ def test_a_path_without_its_first_slash_has_the_same_route(tmp_path: Path) -> No
     assert kinds_in(output) == {"POST /accounts/{name}/payments twice": "data"}
 
 
-@pytest.mark.process
-def test_a_marked_pair_with_a_refused_request_says_why_it_is_not_raced(tmp_path: Path) -> None:
-    refused = """
-@pytest.mark.effactor_races("POST /accounts/{name}/payments", "POST /accounts/{name}/payments")
-def test_refused(client):
-    test_pay(client)
-    assert client.post("/accounts/bob/payments").status_code == 415
+LOANS: Final = """
+@app.post("/loans/<tool>")
+def borrow(tool):
+    if tool == "unknown":
+        return {}, 404
+    if app.config["ATOMIC"]:
+        sql(f"INSERT INTO loan SELECT '{tool}' WHERE (SELECT count(*) FROM loan) < 4 "
+            "ON CONFLICT DO NOTHING")
+    elif sql("SELECT count(*) FROM loan") < [(4,)]:
+        sql(f"INSERT INTO loan VALUES ('{tool}') ON CONFLICT DO NOTHING")
+    return {}, 201 if sql(f"SELECT 1 FROM loan WHERE tool = '{tool}'") else 409
+
+@pytest.fixture(autouse=True)
+def loans():
+    app.config["ATOMIC"] = bool(os.environ.get("ATOMIC"))
+    sql("DROP TABLE IF EXISTS loan")
+    sql("CREATE TABLE loan (tool TEXT PRIMARY KEY)")
+
+def test_loan_of_an_unknown_tool(client):
+    assert [client.post(f"/loans/{t}").status_code for t in ("a", "unknown")] == [201, 404]
+
+def test_loan_over_the_limit(client):
+    assert [client.post(f"/loans/{t}").status_code for t in "abcde"] == [201] * 4 + [409]
 """
-    (tmp_path / "test_bank.py").write_text(FLASK + refused, encoding="utf-8")
-    output = output_of(tmp_path, "--races=sqlite:///bank.db", "-k", "test_refused")
-    assert "a request that is refused without a change does not count" in output
+REFUSAL: Final = "POST /loans/{tool} with refused POST /loans/{tool}"
+
+
+def output_of_loans(folder: Path, keyword: str, tests: str = "", **variables: str) -> str:
+    (folder / "test_bank.py").write_text(FLASK + LOANS + tests, encoding="utf-8")
+    return output_of(folder, "--races=sqlite:///bank.db", "-k", keyword, **variables)
+
+
+def test_the_test_of_a_limit_finds_that_two_requests_take_the_last_place(tmp_path: Path) -> None:
+    output = output_of_loans(tmp_path, "test_loan")
+    assert kinds_in(output)[REFUSAL] == "data"
+    assert "loan has 1 row more at once" in output
+    marked = output.partition("repeats it:")[2].partition("client=client)")
+    repeated = output_of_loans(tmp_path, "test_no_race", dedent(marked[0] + marked[1]))
+    assert kinds_in(repeated) == {REFUSAL: "data"}
+
+
+def test_a_limit_that_holds_is_ok(tmp_path: Path) -> None:
+    output = output_of_loans(tmp_path, "test_loan", ATOMIC="yes")
+    assert kinds_in(output)[REFUSAL] == "ok"
+    assert "exit status 0" in output
+
+
+def test_a_request_that_is_refused_in_any_order_has_no_line(tmp_path: Path) -> None:
+    output = output_of_loans(tmp_path, "unknown_tool")
+    assert "1 pair raced: 1 ok\n" in output
 
 
 def test_a_marked_test_that_passes_does_not_hide_an_earlier_finding(tmp_path: Path) -> None:

@@ -3,6 +3,10 @@
 Each request is raced with itself, and with each other one that touches a table which it writes.
 Each pair of routes is raced once in a session.
 
+A test of a limit takes the last place, and checks that the next request is refused. So a refused
+request is raced with the latest one of its route that has changed something, if it succeeds in the
+state before that one.
+
 Two requests need a state in which either could come first. That is the state before the earlier
 one; or, if the later one needs what has happened between them, the state before the later one.
 """
@@ -27,7 +31,11 @@ from effactor_interpreters.simulation.sandbox.guard import guarded
 from effactor_interpreters.simulation.servers.interleaving import NEVER_INTERLEAVED
 from effactor_interpreters.testing.races.databases import Location
 from effactor_interpreters.testing.races.named_databases import RestoringDatabases
-from effactor_interpreters.testing.races.recording import RecordedRequest, django_transactions
+from effactor_interpreters.testing.races.recording import (
+    REFUSED,
+    RecordedRequest,
+    django_transactions,
+)
 from effactor_interpreters.testing.races.report import finding_in_words
 from effactor_interpreters.testing.races.scenario import RaceScenario
 from effactor_interpreters.testing.races.search import RaceSearch, SerialRunFailed
@@ -70,7 +78,7 @@ class Pair(NamedTuple):
         """What is raced only once."""
         if self.earlier is self.later:
             return (self.earlier.sent.route,)
-        return tuple(sorted(each.sent.route for each in self))
+        return tuple(sorted(each.label for each in self))
 
 
 @dataclass(frozen=True, slots=True)
@@ -114,6 +122,14 @@ class Ledger:
         if KINDS.index(result.kind) <= KINDS.index(earlier.kind):
             self.results[result.routes] = result
 
+    def shown(self) -> list[PairResult]:
+        """List the results, but not those of refusals for another cause, such as bad input."""
+        return [
+            result
+            for result in self.results.values()
+            if result.kind != NOT_RACED or not result.routes[-1].startswith(REFUSED)
+        ]
+
     def is_raced(self, routes: Routes) -> bool:
         """Tell whether some requests of these routes have run at once."""
         return routes in self.results and self.results[routes].kind != NOT_RACED
@@ -130,6 +146,9 @@ class Ledger:
         alone = [(each.sent.route,) for each in pair]
         if any(routes in self.results and not self.is_raced(routes) for routes in alone):
             return False
+        if pair.later.refused_after is not None:
+            # It is often the same request again, which would only repeat a finding.
+            return alone[0] not in self.results or self.results[alone[0]].kind == "ok"
         return self._writes_into(*pair) or self._writes_into(pair.later, pair.earlier)
 
     def _writes_into(self, writer: RecordedRequest, other: RecordedRequest) -> bool:
@@ -140,8 +159,11 @@ class Ledger:
 
 def all_pairs(requests: Sequence[RecordedRequest]) -> list[Pair]:
     """List each request with itself, which shows what it reads; then with each other one."""
-    twice = [Pair(each, each) for each in requests]
-    return [*twice, *(Pair(*each) for each in combinations(requests, 2))]
+    writers = [each for each in requests if each.refused_after is None]
+    twice = [Pair(each, each) for each in writers]
+    different = [Pair(*each) for each in combinations(writers, 2)]
+    refusals = [Pair(each.refused_after, each) for each in requests if each.refused_after]
+    return [*twice, *different, *refusals]
 
 
 class AcceptedRace(NamedTuple):
@@ -256,11 +278,12 @@ class _PairRace:
             try:
                 return self._race_from(earlier, later)
             except _OtherBehavior:
-                if earlier is later:
+                if earlier is later or later.refused_after is not None:
                     raise
                 return self._race_from(later, earlier)
         except _OtherBehavior as other:
-            reason = str(other) if earlier is later else _NO_COMMON_STATE
+            has_one_state = earlier is later or later.refused_after is not None
+            reason = str(other) if has_one_state else _NO_COMMON_STATE
         except SerialRunFailed as failed:
             reason = _reason(failed.run)
         except ConnectionError as error:
@@ -317,6 +340,10 @@ class _PairRace:
         alone = run.value[1]
         ((index, result),) = alone.results.items()
         status = self._pair[index].sent.status
+        if self._pair[index].refused_after is not None:
+            if result.error or not alone.changed_rows:
+                raise _OtherBehavior(f"the refused request gives {result.text} when it comes first")
+            return
         if run.refused and result.status != status:
             raise _OtherBehavior(
                 f"it connects to {run.refused[0]}, which is outside of the test; name a Postgres "

@@ -16,7 +16,7 @@ import sys
 import threading
 from collections.abc import Callable, Generator, Sequence
 from contextlib import closing, contextmanager
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import cached_property, partial
 from http import HTTPStatus
 from pathlib import Path
@@ -44,8 +44,11 @@ from effactor_interpreters.testing.races.overrides import (
 )
 from effactor_interpreters.testing.races.requests import SentRequest, listening
 
+REFUSED: Final = "refused "
+"""Stands before the route of a request that was refused in its test."""
+
 _EACH_ROUTE: Final = 3
-"""So many requests of one route are kept of a test."""
+"""So many requests of one route are kept of a test, and as many that were refused."""
 
 _IN_MEMORY: Final = (
     "it uses SQLite in memory, to which two requests cannot connect; use a file, and name it in "
@@ -64,17 +67,25 @@ _NO_CHANGE: Final = (
 
 @dataclass(frozen=True, slots=True)
 class RecordedRequest:
-    """A request that has changed something.
+    """A request that has changed something, or that was refused after one that has.
 
     Attributes:
         before: The databases as they were before it.
         written: The tables that it has changed, by their database.
+        refused_after: If it was refused without a change, the latest request of its route that
+            has changed something.
     """
 
     sent: SentRequest
     before: dict[Location, Snapshot] = field(repr=False)
     written: dict[Location, list[str]]
     overrides: Overrides
+    refused_after: RecordedRequest | None = None
+
+    @property
+    def label(self) -> str:
+        """Its route as the table and the marker spell it."""
+        return self.sent.route if self.refused_after is None else f"{REFUSED}{self.sent.route}"
 
     @property
     def written_tables(self) -> set[str]:
@@ -103,6 +114,7 @@ class Recorder:
         self._transactions = django_transactions()  # an async test has another thread
         self._databases: dict[Location, Database] = {}
         self._open: list[_OpenRequest] = []
+        self._latest_writers: dict[str, RecordedRequest] = {}  # by route
         self._list_mocks: Callable[[], list[Mocked]] = list
         self._lock = threading.RLock()  # clients and applications have threads of their own
 
@@ -164,16 +176,19 @@ class Recorder:
                 self.skipped.setdefault(sent.route, problem)
 
     def _keep(self, request: _OpenRequest, sent: SentRequest) -> str:
-        """Keep a request if it has changed something; otherwise, say why not."""
-        if sum(each.sent.route == sent.route for each in self.requests) == _EACH_ROUTE:
-            return ""
+        """Keep a request if it can be raced; otherwise, say why not."""
         written: dict[Location, list[str]] = {}
         for location, before in request.before.items():
             if names := changed_tables(before.tables, self._read(location).tables):
                 written[location] = names
+        overrides = Overrides(self._list_mocks(), DjangoSettings())
+        recorded = RecordedRequest(sent, request.before, written, overrides)
         if written:
-            overrides = Overrides(self._list_mocks(), DjangoSettings())
-            self.requests.append(RecordedRequest(sent, request.before, written, overrides))
+            self._latest_writers[sent.route] = recorded
+            self._add(recorded)
+            return ""
+        if sent.status >= HTTPStatus.BAD_REQUEST and sent.route in self._latest_writers:
+            self._add(replace(recorded, refused_after=self._latest_writers[sent.route]))
             return ""
         databases = [self._databases[location] for location in request.before]
         of_postgres = [each for each in databases if isinstance(each, PostgresDatabase)]
@@ -183,6 +198,10 @@ class Recorder:
         if unnamed := self._named.created_beside():
             return f"{_NO_CHANGE}; the tests have created {', '.join(unnamed)} on that server"
         return _NO_CHANGE
+
+    def _add(self, request: RecordedRequest) -> None:
+        if sum(each.label == request.label for each in self.requests) < _EACH_ROUTE:
+            self.requests.append(request)
 
 
 def _problem(error: Exception) -> str:

@@ -74,10 +74,6 @@ _NO_REQUEST: Final = (
     "no test that passed has sent a request that changes a row, other than by GET, to an "
     "application of FastAPI, Starlette, Django or Flask in this process"
 )
-_MUST_CHANGE: Final = (
-    "the test must send one such request for each route in the marker, and a request that is "
-    "refused without a change does not count"
-)
 
 
 @dataclass(slots=True)
@@ -179,9 +175,9 @@ class RaceSession:
         planned = {pair.routes for pair in pairs(Ledger() if marked else self._ledger)}
         if marked and not planned:
             reasons = [recorder.skipped[route] for route in marked if route in recorder.skipped]
-            sent = ", ".join(dict.fromkeys(each.sent.route for each in requests)) or "none"
-            changed = f"the requests that changed something are: {sent}; {_MUST_CHANGE}"
-            reason = reasons[0] if reasons else changed
+            sent = ", ".join(dict.fromkeys(each.label for each in requests)) or "none"
+            kept = f"the test must send one request for each route, and has sent: {sent}"
+            reason = reasons[0] if reasons else kept
             message = f"{routes_in_words(marked)} was not raced: {reason}"
             if hasattr(item, "callspec") and not reasons:
                 pytest.skip(message)  # another case of its parameters sends these requests
@@ -297,7 +293,7 @@ class RaceSession:
         tried = {route for routes in self._ledger.results for route in routes}
         skipped = {route: reason for route, reason in self._skipped.items() if route not in tried}
         rows = [PairResult((route,), NOT_RACED, reason) for route, reason in skipped.items()]
-        return sorted([*self._ledger.results.values(), *rows], key=lambda r: KINDS.index(r.kind))
+        return sorted([*self._ledger.shown(), *rows], key=lambda r: KINDS.index(r.kind))
 
     def pytest_terminal_summary(self, terminalreporter: pytest.TerminalReporter) -> None:
         """Print the table of routes."""
@@ -353,8 +349,9 @@ def _restoring(job: _Job) -> Generator[list[Location]]:
     """Yield a list for the databases that the child rewrites. End the child, and restore these."""
     left: dict[Location, Snapshot] = {}
     rewritten: list[Location] = []
+    requests = [*job.requests, *(each.refused_after for each in job.requests if each.refused_after)]
     try:
-        for location in dict.fromkeys(each for request in job.requests for each in request.before):
+        for location in dict.fromkeys(each for request in requests for each in request.before):
             with closing(database_at(location)) as database:
                 left[location] = database.read()
         yield rewritten
@@ -365,7 +362,7 @@ def _restoring(job: _Job) -> Generator[list[Location]]:
             ]
             with ExitStack() as each_of_them:  # also after one has failed
                 for location in dict.fromkeys(rewritten):
-                    each_of_them.callback(_restore, location, left[location], job.requests)
+                    each_of_them.callback(_restore, location, left[location], requests)
 
 
 def _restore(location: Location, snapshot: Snapshot, requests: Sequence[RecordedRequest]) -> None:
