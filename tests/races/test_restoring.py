@@ -116,7 +116,9 @@ def test_ctrl_c_restores_a_database_of_which_the_parent_has_not_heard_yet(tmp_pa
         sqlite(file, "UPDATE counter SET n = 2")
         signal.pause()
 
-    request = SimpleNamespace(before={file: database_at(file).read()}, written={})
+    request = SimpleNamespace(
+        refused_after=None, before={file: database_at(file).read()}, written={}
+    )
     job: Any = SimpleNamespace(requests=[request], child=ChildProcess(work))
     with _restoring(job):
         next(job.child.run(None))
