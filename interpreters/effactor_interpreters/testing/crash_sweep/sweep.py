@@ -271,7 +271,7 @@ def _sweeping() -> Generator[None]:
 def _progress_line() -> Generator[ProgressLine]:
     """Count the runs on a terminal, because a sweep on a real database can take minutes."""
     stream = sys.stderr
-    is_terminal = stream is not None and stream.isatty()  # pyright: ignore[reportUnnecessaryComparison] - None under pythonw
+    is_terminal = stream is not None and stream.isatty()  # it is None under pythonw
 
     def write(text: str) -> None:
         if is_terminal:
