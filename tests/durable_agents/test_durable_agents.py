@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import asyncio
 import json
+import re
 import sqlite3
+import subprocess
 import sys
 from contextlib import closing, suppress
 from dataclasses import dataclass, field
@@ -900,6 +902,33 @@ async def test_the_example_of_the_guide_takes_a_compatible_endpoint(
         example = import_module("clerk")
         async with example.Clerk.agent, process(example.settle) as durable:
             assert await durable.run(example.PAY_ALL, id="r") == "Nothing is due."
+
+
+def test_the_example_of_the_guide_is_killed_and_continues(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.delenv("MODEL", raising=False)
+    page = (Path(__file__).parents[2] / "docs/agents/durable-agents.md").read_text("utf-8")
+    for name, code in re.findall(r"(?ms)^```python\n# (\w+\.py)\n(.*?)^```$", page):
+        (tmp_path / name).write_text(code, "utf-8")
+    sessions = re.findall(r"(?ms)^\$ python (.*?)\n(.*?)^```$", page)
+    printed = ""
+    for (arguments, _), status in zip(sessions, (-9, 0), strict=True):
+        result = subprocess.run(  # noqa: S603 - the arguments are ours
+            [sys.executable, *arguments.split()],
+            cwd=tmp_path,
+            capture_output=True,
+            encoding="utf-8",
+            check=False,
+            timeout=120,
+        )
+        assert result.returncode == status, result.stderr
+        printed += result.stdout
+    key = re.compile(r"march/\S+")
+    assert key.sub("", printed) == key.sub("", "".join(expected for _, expected in sessions))
+    first, killed, repeated, last = key.findall(printed)
+    assert killed == repeated
+    assert len({first, killed, last}) == 3
 
 
 def test_wrong_uses_are_refused_at_once() -> None:
