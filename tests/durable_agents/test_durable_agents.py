@@ -914,7 +914,7 @@ def test_the_example_of_the_guide_is_killed_and_continues(
     sessions = re.findall(r"(?ms)^\$ python (.*?)\n(.*?)^```$", page)
     printed = ""
     for (arguments, _), status in zip(sessions, (-9, 0), strict=True):
-        result = subprocess.run(  # noqa: S603 - the arguments are ours
+        result = subprocess.run(
             [sys.executable, *arguments.split()],
             cwd=tmp_path,
             capture_output=True,
