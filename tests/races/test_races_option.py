@@ -519,6 +519,36 @@ def test_a_request_that_is_refused_in_any_order_has_no_line(tmp_path: Path) -> N
     assert "1 pair raced: 1 ok\n" in output
 
 
+def test_a_limit_that_cannot_be_raced_has_a_line_with_the_reason(tmp_path: Path) -> None:
+    tests = """
+PARENT = os.getpid()
+
+@app.before_request
+def limit_the_rate():
+    if os.getpid() != PARENT and flask.request.path == "/loans/d":
+        return {}, 429
+"""
+    output = output_of_loans(tmp_path, "over_the_limit", tests)
+    assert re.search(f"not raced: it gave 201 in its test.*\n +{re.escape(REFUSAL)}", output)
+
+
+def test_bad_input_does_not_hide_a_limit_in_the_same_transaction(tmp_path: Path) -> None:
+    tests = """
+@pytest.fixture(scope="module", autouse=True)
+def as_in_a_test_case_of_django():
+    with pytest.MonkeyPatch.context() as patch:
+        name = "effactor_interpreters.testing.races.session.django_transactions"
+        patch.setattr(name, lambda: ["open"])
+        yield
+
+@pytest.mark.parametrize("tools", [["a", "b", "unknown"], "abcde"])
+def test_waiting(client, tools):
+    for tool in tools:
+        client.post(f"/loans/{tool}")
+"""
+    assert kinds_in(output_of_loans(tmp_path, "test_waiting", tests)).get(REFUSAL) == "data"
+
+
 def test_a_marked_test_that_passes_does_not_hide_an_earlier_finding(tmp_path: Path) -> None:
     tests = """
 @app.post("/spend")

@@ -106,7 +106,10 @@ def test_the_url_of_a_server_names_no_database_that_was_there_before(
 
 
 @pytest.mark.process
-def test_ctrl_c_restores_a_database_of_which_the_parent_has_not_heard_yet(tmp_path: Path) -> None:
+@pytest.mark.parametrize("is_before_a_refusal", [False, True])
+def test_ctrl_c_restores_a_database_of_which_the_parent_has_not_heard_yet(
+    tmp_path: Path, *, is_before_a_refusal: bool
+) -> None:
     file = tmp_path / "shop.db"
     sqlite(file, "CREATE TABLE counter AS SELECT 1 AS n")
 
@@ -119,6 +122,8 @@ def test_ctrl_c_restores_a_database_of_which_the_parent_has_not_heard_yet(tmp_pa
     request = SimpleNamespace(
         refused_after=None, before={file: database_at(file).read()}, written={}
     )
+    if is_before_a_refusal:  # the refused request itself has not used the database
+        request = SimpleNamespace(refused_after=request, before={}, written={})
     job: Any = SimpleNamespace(requests=[request], child=ChildProcess(work))
     with _restoring(job):
         next(job.child.run(None))

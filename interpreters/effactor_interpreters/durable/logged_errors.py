@@ -45,7 +45,8 @@ def _drop_own_frames(traceback: TracebackException) -> None:
 def _parts(error: BaseException) -> list[BaseException]:
     """List the other exceptions that the traceback of this one shows."""
     members = error.exceptions if isinstance(error, BaseExceptionGroup) else ()  # pyright: ignore[reportUnknownMemberType, reportUnknownVariableType]
-    earlier = error.__cause__ or error.__context__
+    context = None if error.__suppress_context__ else error.__context__
+    earlier = error.__cause__ or context
     return [*members] if earlier is None else [earlier, *members]
 
 

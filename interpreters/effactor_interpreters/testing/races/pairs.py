@@ -31,11 +31,7 @@ from effactor_interpreters.simulation.sandbox.guard import guarded
 from effactor_interpreters.simulation.servers.interleaving import NEVER_INTERLEAVED
 from effactor_interpreters.testing.races.databases import Location
 from effactor_interpreters.testing.races.named_databases import RestoringDatabases
-from effactor_interpreters.testing.races.recording import (
-    REFUSED,
-    RecordedRequest,
-    django_transactions,
-)
+from effactor_interpreters.testing.races.recording import RecordedRequest, django_transactions
 from effactor_interpreters.testing.races.report import finding_in_words
 from effactor_interpreters.testing.races.scenario import RaceScenario
 from effactor_interpreters.testing.races.search import RaceSearch, SerialRunFailed
@@ -92,6 +88,7 @@ class PairResult:
         orders: The number of orders of statements that were tried.
         is_complete: Whether no order with another conflict is left.
         tables: Those that the statements of the requests have named.
+        is_shown: False if a request was refused for another cause than a limit, such as bad input.
     """
 
     routes: Routes
@@ -101,6 +98,7 @@ class PairResult:
     orders: int = 0
     is_complete: bool = True
     tables: frozenset[str] = frozenset()
+    is_shown: bool = True
 
 
 @dataclass(slots=True)
@@ -119,16 +117,9 @@ class Ledger:
         """Note a result. A marked test that races a pair again does not hide a finding."""
         self.attempts[result.routes] += 1
         earlier = self.results.get(result.routes, result)
-        if KINDS.index(result.kind) <= KINDS.index(earlier.kind):
+        is_hiding = earlier.is_shown and not result.is_shown
+        if KINDS.index(result.kind) <= KINDS.index(earlier.kind) and not is_hiding:
             self.results[result.routes] = result
-
-    def shown(self) -> list[PairResult]:
-        """List the results, but not those of refusals for another cause, such as bad input."""
-        return [
-            result
-            for result in self.results.values()
-            if result.kind != NOT_RACED or not result.routes[-1].startswith(REFUSED)
-        ]
 
     def is_raced(self, routes: Routes) -> bool:
         """Tell whether some requests of these routes have run at once."""
@@ -148,7 +139,7 @@ class Ledger:
             return False
         if pair.later.refused_after is not None:
             # It is often the same request again, which would only repeat a finding.
-            return alone[0] not in self.results or self.results[alone[0]].kind == "ok"
+            return alone[0] not in self.results or self.results[alone[0]].kind not in FAILING_KINDS
         return self._writes_into(*pair) or self._writes_into(pair.later, pair.earlier)
 
     def _writes_into(self, writer: RecordedRequest, other: RecordedRequest) -> bool:
@@ -207,6 +198,10 @@ RaceMessage: TypeAlias = Trying | Rewriting | PairResult
 
 class _OtherBehavior(Exception):
     """A request that runs alone does not do what it did in its test."""
+
+
+class _AlwaysRefused(Exception):
+    """A request that was refused in its test changes nothing when it comes first, either."""
 
 
 def race_pairs(
@@ -271,18 +266,21 @@ class _PairRace:
 
     def result(self) -> PairResult:
         earlier, later = self._pair
+        is_refusal = later.refused_after is not None
+        has_one_state = earlier is later or is_refusal
         if names := earlier.overrides.differences(later.overrides):
             reason = f"the test changes {', '.join(names)} between the two"
-            return PairResult(self._pair.routes, NOT_RACED, reason)
+            return PairResult(self._pair.routes, NOT_RACED, reason, is_shown=not is_refusal)
         try:
             try:
                 return self._race_from(earlier, later)
             except _OtherBehavior:
-                if earlier is later or later.refused_after is not None:
+                if has_one_state:
                     raise
                 return self._race_from(later, earlier)
+        except _AlwaysRefused as refused:
+            return PairResult(self._pair.routes, NOT_RACED, str(refused), is_shown=False)
         except _OtherBehavior as other:
-            has_one_state = earlier is later or later.refused_after is not None
             reason = str(other) if has_one_state else _NO_COMMON_STATE
         except SerialRunFailed as failed:
             reason = _reason(failed.run)
@@ -342,7 +340,7 @@ class _PairRace:
         status = self._pair[index].sent.status
         if self._pair[index].refused_after is not None:
             if result.error or not alone.changed_rows:
-                raise _OtherBehavior(f"the refused request gives {result.text} when it comes first")
+                raise _AlwaysRefused(f"the refused request gives {result.text} when it comes first")
             return
         if run.refused and result.status != status:
             raise _OtherBehavior(

@@ -44,9 +44,6 @@ from effactor_interpreters.testing.races.overrides import (
 )
 from effactor_interpreters.testing.races.requests import SentRequest, listening
 
-REFUSED: Final = "refused "
-"""Stands before the route of a request that was refused in its test."""
-
 _EACH_ROUTE: Final = 3
 """So many requests of one route are kept of a test, and as many that were refused."""
 
@@ -85,7 +82,7 @@ class RecordedRequest:
     @property
     def label(self) -> str:
         """Its route as the table and the marker spell it."""
-        return self.sent.route if self.refused_after is None else f"{REFUSED}{self.sent.route}"
+        return self.sent.route if self.refused_after is None else f"refused {self.sent.route}"
 
     @property
     def written_tables(self) -> set[str]:

@@ -183,7 +183,9 @@ class RaceSession:
                 pytest.skip(message)  # another case of its parameters sends these requests
             pytest.fail(message, pytrace=False)
         for job in () if marked else self._waiting:
-            planned -= {pair.routes for pair in all_pairs(job.requests)}
+            # The refusal of a waiting test may turn out to be bad input, and not be raced.
+            certain = [pair for pair in all_pairs(job.requests) if pair.later.refused_after is None]
+            planned -= {pair.routes for pair in certain}
         if not planned:
             return None
         settings = self._settings_for(item, is_marked=bool(marked))
@@ -293,7 +295,8 @@ class RaceSession:
         tried = {route for routes in self._ledger.results for route in routes}
         skipped = {route: reason for route, reason in self._skipped.items() if route not in tried}
         rows = [PairResult((route,), NOT_RACED, reason) for route, reason in skipped.items()]
-        return sorted([*self._ledger.shown(), *rows], key=lambda r: KINDS.index(r.kind))
+        shown = [result for result in self._ledger.results.values() if result.is_shown]
+        return sorted([*shown, *rows], key=lambda r: KINDS.index(r.kind))
 
     def pytest_terminal_summary(self, terminalreporter: pytest.TerminalReporter) -> None:
         """Print the table of routes."""
