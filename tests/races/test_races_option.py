@@ -525,11 +525,12 @@ PARENT = os.getpid()
 
 @app.before_request
 def limit_the_rate():
-    if os.getpid() != PARENT and flask.request.path == "/loans/d":
+    is_sent_again = os.getpid() != PARENT and flask.request.path == "/loans/d"
+    if is_sent_again and len(sql("SELECT 1 FROM loan")) < 4:
         return {}, 429
 """
     output = output_of_loans(tmp_path, "over_the_limit", tests)
-    assert re.search(f"not raced: it gave 201 in its test.*\n +{re.escape(REFUSAL)}", output)
+    assert re.search(f"not raced: it gave 201 .*, and 429.*\n +{re.escape(REFUSAL)}", output)
 
 
 def test_bad_input_does_not_hide_a_limit_in_the_same_transaction(tmp_path: Path) -> None:
