@@ -40,7 +40,7 @@ async def with_a_kill(where: str, store: str) -> dict[str, int]:
     doomed, survivor = [await start_shop(where, store) for _ in range(2)]
     try:
         async with ActorSystem() as system:
-            runs = Durable(system, where, []).runs  # it is not entered, so it performs nothing
+            runs = Durable(system, where, []).runs  # it is not entered, so it runs no step
             while not (ended := len(await runs("succeeded"))) and survivor.returncode is None:  # noqa: ASYNC110
                 await asyncio.sleep(0.2)
         if doomed.returncode is not None:

@@ -51,7 +51,7 @@ class RunStatus:
     Attributes:
         id: The id of the run.
         program: The call that started it, as text.
-        state: "running" also while no process performs runs; "stuck"; or how it has ended:
+        state: "running" also while no worker is running; "stuck"; or how it has ended:
             "succeeded", "failed" or "cancelled" (also by `terminate`).
         started: The time of its start.
         changed: The time of its last event.
