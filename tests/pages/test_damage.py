@@ -282,6 +282,10 @@ def test_no_wrong_value_in_any_column_stops_another_run_or_fails_a_view(where: s
             raise
 
 
+def test_a_time_to_wake_before_all_times_stops_only_its_run(where: str) -> None:
+    assert try_damage(where, Damage("runs", "wake", "-1e300")) == "stuck"
+
+
 def test_the_reason_names_the_damaged_column(tmp_path: Path) -> None:
     async def reasons() -> dict[str, str]:
         await fill(file, Damage("runs", "generation", "'x'"))

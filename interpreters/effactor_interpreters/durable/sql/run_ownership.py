@@ -23,7 +23,7 @@ from __future__ import annotations
 
 import math
 from itertools import pairwise
-from typing import TYPE_CHECKING, Final, NamedTuple, get_args
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, get_args
 
 from effactor.errors import RunStuck
 from effactor_interpreters.durable.damage import (
@@ -396,8 +396,8 @@ def news(name: str) -> Transaction[News]:
     [[_, begun_wake, new_wake]] = [row for row in rows if row[0] is None]
     counts = {run: count for run, count, _ in rows if run is not None}
     return News(
-        begun_wake if is_time(begun_wake) else math.inf,
-        new_wake if is_time(new_wake) else math.inf,
+        _time_to_wake(begun_wake),
+        _time_to_wake(new_wake),
         {run: int(count) for run, count in counts.items() if _is_inbox_count(count)},
         has_terminations=0 in counts.values(),
     )
@@ -543,3 +543,10 @@ def clear_strikes(name: str, runs: list[str]) -> Transaction[None]:
     """Note that their owner has survived the turn of these runs. It is one statement."""
     sql = "UPDATE effactor_runs SET strikes = 0 WHERE owner = $1 AND id {IN $2}"
     yield from execute(sql, name, runs)
+
+
+def _time_to_wake(earliest: Any) -> float:
+    """Read the earliest `wake` of some runs. One that is far too early must not hide the others."""
+    if isinstance(earliest, int | float) and earliest < 0:
+        return 0
+    return earliest if is_time(earliest) else math.inf
