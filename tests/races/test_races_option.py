@@ -499,6 +499,7 @@ def output_of_loans(folder: Path, keyword: str, tests: str = "", **variables: st
     return output_of(folder, "--races=sqlite:///bank.db", "-k", keyword, **variables)
 
 
+@pytest.mark.process
 def test_the_test_of_a_limit_finds_that_two_requests_take_the_last_place(tmp_path: Path) -> None:
     output = output_of_loans(tmp_path, "test_loan")
     assert kinds_in(output)[REFUSAL] == "data"
@@ -508,17 +509,20 @@ def test_the_test_of_a_limit_finds_that_two_requests_take_the_last_place(tmp_pat
     assert kinds_in(repeated) == {REFUSAL: "data"}
 
 
+@pytest.mark.process
 def test_a_limit_that_holds_is_ok(tmp_path: Path) -> None:
     output = output_of_loans(tmp_path, "test_loan", ATOMIC="yes")
     assert kinds_in(output)[REFUSAL] == "ok"
     assert "exit status 0" in output
 
 
+@pytest.mark.process
 def test_a_request_that_is_refused_in_any_order_has_no_line(tmp_path: Path) -> None:
     output = output_of_loans(tmp_path, "unknown_tool")
     assert "1 pair raced: 1 ok\n" in output
 
 
+@pytest.mark.process
 def test_a_limit_that_cannot_be_raced_has_a_line_with_the_reason(tmp_path: Path) -> None:
     tests = """
 PARENT = os.getpid()
@@ -533,6 +537,7 @@ def limit_the_rate():
     assert re.search(f"not raced: it gave 201 .*, and 429.*\n +{re.escape(REFUSAL)}", output)
 
 
+@pytest.mark.process
 def test_bad_input_does_not_hide_a_limit_in_the_same_transaction(tmp_path: Path) -> None:
     tests = """
 @pytest.fixture(scope="module", autouse=True)
@@ -550,6 +555,7 @@ def test_waiting(client, tools):
     assert kinds_in(output_of_loans(tmp_path, "test_waiting", tests)).get(REFUSAL) == "data"
 
 
+@pytest.mark.process
 def test_a_marked_test_that_passes_does_not_hide_an_earlier_finding(tmp_path: Path) -> None:
     tests = """
 @app.post("/spend")
