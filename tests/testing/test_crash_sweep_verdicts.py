@@ -138,7 +138,7 @@ def test_without_late_signals_the_verdict_names_the_timeout_and_its_branch() -> 
 def test_with_late_signals_all_is_reached_but_the_verdict_claims_no_proof() -> None:
     verdict = crash_sweep(approval(), signals={"approved": 1})
     assert "never reached" not in str(verdict)
-    assert "variables of modules" in str(verdict)
+    assert "not tried: the loss of module variables" in str(verdict)
     assert not verdict.exhausted
 
 
