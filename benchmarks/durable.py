@@ -16,7 +16,7 @@ import multiprocessing
 import sys
 import time
 from collections.abc import Awaitable, Callable, Mapping
-from concurrent.futures import ProcessPoolExecutor
+from concurrent.futures import ProcessPoolExecutor, ThreadPoolExecutor
 from contextlib import ExitStack, redirect_stderr, redirect_stdout, suppress
 from dataclasses import dataclass
 from functools import partial
@@ -242,10 +242,13 @@ async def _resume_all(effort: Effort, path: Path) -> Row:
             logging.disable(logging.NOTSET)
         mailer.is_mended = True
         used = time.process_time()
-        with redirect_stdout(io.StringIO()), redirect_stderr(io.StringIO()):
-            await asyncio.to_thread(
-                command, ["runs", "resume", str(path), ids[0], "--all", "--yes"]
-            )
+        arguments = ["runs", "resume", str(path), ids[0], "--all", "--yes"]
+        with (
+            ThreadPoolExecutor(1) as thread,  # DBOS has shut down the loop's default executor
+            redirect_stdout(io.StringIO()),
+            redirect_stderr(io.StringIO()),
+        ):
+            await asyncio.get_running_loop().run_in_executor(thread, command, arguments)
         await asyncio.gather(*map(durable.result, ids))
         seconds = time.process_time() - used
     if mailer.most_at_once > MAILS.size:
