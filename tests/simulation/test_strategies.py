@@ -153,28 +153,19 @@ def test_a_strategy_that_does_not_exist_is_refused(strategy: Any) -> None:
 # ------------------------------------------------------------ partial-order reduction
 
 
-def compared(kind: str, programs: int, seed: int) -> Comparison:
-    limit = {"programs": 50, "tasks": 200, "sharing": 100}[kind]
-    comparison = Comparison(limit=limit, clients=2, kind=kind)
-    while comparison.programs < programs:
-        comparison.compare(seed)
-        seed += 1
-    return comparison
-
-
 @pytest.mark.campaign
 @pytest.mark.parametrize(("kind", "programs"), [("programs", 12), ("tasks", 8), ("sharing", 16)])
 def test_dpor_comes_to_the_outcomes_of_the_exhaustive_search(kind: str, programs: int) -> None:
     """On programs made at random; `comparing` takes as many as there is time for."""
-    assert not compared(kind, scaled(programs), SEED).wrong
-
-
-@pytest.mark.campaign
-@pytest.mark.parametrize(("kind", "programs"), [("programs", 12), ("tasks", 8), ("sharing", 16)])
-def test_dpor_needs_less_than_half_of_the_runs(kind: str, programs: int) -> None:
-    """On fixed programs: with tasks the average is so near to half that random ones often miss."""
-    total = compared(kind, programs, seed=0).total
-    assert total.full > 2 * total.reduced
+    comparison = Comparison(
+        limit={"programs": 50, "tasks": 200, "sharing": 100}[kind], clients=2, kind=kind
+    )
+    seed = SEED
+    while comparison.programs < scaled(programs):
+        comparison.compare(seed)
+        seed += 1
+    assert not comparison.wrong
+    assert comparison.total.full > 2 * comparison.total.reduced
 
 
 @pytest.mark.search

@@ -45,8 +45,6 @@ class LogToNotes(logging.Handler):
         # asyncpg leaves this error in a future if an attempt to connect is canceled.
         is_expected = record.exc_info is None or "unexpected connection_lost() call" in text
         is_expected |= "has raised KeyError" in record.getMessage()  # the bug of some orders
-        # That bug is also logged if its step is interrupted just as it raises.
-        is_expected |= "replaced by an interrupt" in text and "KeyError: 'order " in text
         note("logged" if is_expected else "crashed", text)
 
 

@@ -1,4 +1,4 @@
-"""`Recorder`: the requests of one test that have changed something, with the state before each.
+"""`Recorder`: the requests of one test that can be raced, with the state before each.
 
 Invariant: nothing that goes wrong here reaches the test. It becomes a reason why a request was not
 raced.

@@ -352,7 +352,9 @@ def _restoring(job: _Job) -> Generator[list[Location]]:
     """Yield a list for the databases that the child rewrites. End the child, and restore these."""
     left: dict[Location, Snapshot] = {}
     rewritten: list[Location] = []
-    requests = [*job.requests, *(each.refused_after for each in job.requests if each.refused_after)]
+    # The request before a refusal is raced even if its route had too many for it to be kept.
+    before_refusals = [each.refused_after for each in job.requests if each.refused_after]
+    requests = [*job.requests, *before_refusals]
     try:
         for location in dict.fromkeys(each for request in requests for each in request.before):
             with closing(database_at(location)) as database:
