@@ -154,12 +154,18 @@ def test_a_strategy_that_does_not_exist_is_refused(strategy: Any) -> None:
 
 
 @pytest.mark.campaign
-@pytest.mark.parametrize(("kind", "programs"), [("programs", 12), ("tasks", 8), ("sharing", 16)])
-def test_dpor_comes_to_the_outcomes_of_the_exhaustive_search(kind: str, programs: int) -> None:
-    """On programs made at random; `comparing` takes as many as there is time for."""
-    comparison = Comparison(
-        limit={"programs": 50, "tasks": 200, "sharing": 100}[kind], clients=2, kind=kind
-    )
+@pytest.mark.parametrize(
+    ("kind", "programs", "limit"),
+    [("programs", 48, 200), ("tasks", 32, 1000), ("sharing", 16, 100)],
+)
+def test_dpor_comes_to_the_outcomes_of_the_exhaustive_search(
+    kind: str, programs: int, limit: int
+) -> None:
+    """On programs made at random; `comparing` takes as many as there is time for.
+
+    The saving grows with the program. With a few small ones, the seed would decide the test.
+    """
+    comparison = Comparison(limit=limit, clients=2, kind=kind)
     seed = SEED
     while comparison.programs < scaled(programs):
         comparison.compare(seed)
