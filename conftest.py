@@ -13,7 +13,7 @@ themselves as ``__main__``. Four fences are run:
   programs are not run.
 
 A page whose Python reads ``DATABASE_URL`` or ``REDIS_URL`` gets the URL of a private server.
-Code that is not to run has another fence, such as ``text``.
+Lines that are no script have the fence ``text``, and a test of their own: see ``fragments.py``.
 """
 
 from __future__ import annotations

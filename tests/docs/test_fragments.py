@@ -1,0 +1,514 @@
+"""The `text` blocks of the guides on programs and actors do what their comments say."""
+
+import ast
+import asyncio
+import subprocess
+import sys
+import threading
+from collections.abc import AsyncIterator, Callable, Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass
+from datetime import datetime, timedelta
+from pathlib import Path
+from textwrap import indent
+from types import ModuleType, SimpleNamespace
+from typing import Any, Final
+from unittest.mock import Mock
+
+import pytest
+from common import Put, log, outcome
+from fragments import (
+    DOCS,
+    as_program,
+    blocks,
+    define,
+    evaluate,
+    file_of,
+    fragment,
+    pair,
+    ways_of,
+)
+
+from effactor import (
+    Actor,
+    ActorRef,
+    ActorSystem,
+    AfterIdle,
+    Do,
+    Message,
+    StopPolicy,
+    Timeout,
+    flow,
+    free_ask,
+    free_call,
+    free_now,
+    free_sleep,
+    free_tell,
+    free_thread,
+    handler,
+    program,
+    race,
+    recurs,
+    virtual,
+)
+from effactor.interpreters import Simulation, dry_run, simulate
+from effactor.stream_agents import App, Record, StreamT, tumbling
+from effactor.streams import received
+from effactor.topics import Subscription, topic
+
+# These blocks are no code: they quote an output, or settings.
+QUOTATIONS: Final = [
+    ("reference/determinism.md", "invite opens a connection"),
+    ("examples/billing/README.md", "3 invoices are stuck"),
+    ("examples/primes/README.md", "$ python primes.py 2000000"),
+    ("examples/primes/README.md", "$ python primes.py 50000000"),
+    ("help/error-messages.md", "Incompatible types"),
+    ("help/error-messages.md", "Argument 1"),
+    ("production/redis-mailboxes.md", "appendonly yes"),
+    ("testing/find-races.md", "data      POST /loans"),
+    ("testing/fix-races.md", "race (data)"),
+    ("workflows/effects-and-services.md", "error: Argument 1"),
+]
+
+
+def blocks_that_tests_read() -> list[str]:
+    found = []
+    for path in Path(__file__).parents[1].glob("*/test_fragments*.py"):
+        for node in ast.walk(ast.parse(path.read_text(encoding="utf-8"))):
+            match node:
+                case ast.Call(ast.Name("pair" | "fragment"), [ast.Constant() as page, start]):
+                    found.append(fragment(page.value, ast.literal_eval(start)))
+    return found
+
+
+def test_each_text_block_has_a_test_or_is_a_quotation() -> None:
+    known = blocks_that_tests_read() + [fragment(*each) for each in QUOTATIONS]
+    pages = [str(path.relative_to(DOCS)) for path in sorted(DOCS.rglob("*.md"))]
+    shown = [block for page in pages for block in blocks(page, "text")]
+    assert [block for block in shown if block not in known] == []
+
+
+def simulated(scenario: Callable[..., Any]) -> Any:
+    """Return the result of a scenario, or the name of its error."""
+    run = simulate(scenario)
+    return run.value if run.ok else type(run.error).__name__
+
+
+# ------------------------------------------------------------ workflows
+
+
+@pair("workflows/operations.md", 'buy("tea")', wrong=[], right=["tea"])
+def test_a_forgotten_yield_from_skips_the_step(
+    code: str, expected: list[str], recwarn: pytest.WarningsRecorder
+) -> None:
+    @program
+    def shop() -> Do[None, Any]:
+        yield from as_program(code + "\ndone = True", buy=lambda item: free_call(log.append, item))
+
+    assert simulate(shop()).ok
+    assert log == expected
+    assert any("is never run" in str(each.message) for each in recwarn) == (not expected)
+
+
+@pair("workflows/draw.md", "requests.post(url)", wrong=["/orders"], right=[])
+def test_a_dry_run_sends_a_request_that_is_no_step(code: str, expected: list[str]) -> None:
+    def post(url: str) -> None:
+        log.append(url)
+
+    requests = SimpleNamespace(post=post)
+    dry_run(as_program(code, requests=requests, url="/orders", free_thread=free_thread))
+    assert log == expected
+
+
+@pair("workflows/concurrency.md", "race(pay", wrong=["mastercard", "visa"], right=["visa"])
+def test_a_race_of_payments_charges_both_cards(code: str, expected: list[str]) -> None:
+    async def charge(card: str) -> None:
+        log.append(card)
+        await asyncio.sleep(1)
+
+    names = {"race": race, "visa": "visa", "mastercard": "mastercard"}
+    assert simulate(evaluate(code, pay=lambda card: free_call(charge, card), **names)).ok
+    assert sorted(log) == expected
+
+
+@pair("workflows/concurrency.md", "yield from send_receipt", wrong=[], right=["order-7"])
+def test_a_fork_ends_with_its_workflow(code: str, expected: list[str]) -> None:
+    async def send(order: str) -> None:
+        await asyncio.sleep(10)
+        log.append(order)
+
+    class Mailer(Actor[str]):
+        async def on_receive(self, message: str) -> None:
+            await send(message)
+
+    async def scenario(sim: Simulation) -> None:
+        workflow = as_program(
+            code,
+            order="order-7",
+            send_receipt=lambda order: free_call(send, order),
+            free_tell=free_tell,
+            mailer=sim.spawn(Mailer),
+            SendReceipt=str,
+        )
+        await sim.system.run_free(workflow)
+        await asyncio.sleep(60)
+
+    assert simulate(scenario).ok
+    assert log == expected
+
+
+def test_the_two_timeouts_of_an_ask_have_different_errors() -> None:
+    class Slow(Actor[str]):
+        async def on_receive(self, message: str) -> None:
+            await asyncio.sleep(60)
+
+    async def scenario(sim: Simulation) -> None:
+        for line in fragment("workflows/timeouts-and-retries.md", "free_ask").splitlines():
+            ask = evaluate(line, free_ask=free_ask, ref=sim.spawn(Slow), message="hello")
+            error = await outcome(sim.system.run_free(ask))
+            assert line.endswith(f"# fails with {type(error).__name__}")
+
+    assert simulated(scenario) is None
+
+
+@pair("workflows/streams.md", "received(sales)", wrong=[], right=[100])
+def test_only_a_group_gets_a_sale_again_after_a_failure(code: str, expected: list[int]) -> None:
+    sales = topic("sales", int)
+    stream = evaluate(code, received=received, sales=sales, Subscription=Subscription)
+
+    def save(cents: int) -> Any:
+        raise OSError("the database is down")
+
+    async def scenario(sim: Simulation) -> list[int]:
+        storing = asyncio.create_task(outcome(sim.system.run_free(stream.to(save))))
+        await asyncio.sleep(5)
+        await sim.system.publish(sales, 100)
+        assert isinstance(await storing, OSError)
+        try:
+            return await sim.system.run_free(stream.take(1).to_list().timeout(600))
+        except Timeout:
+            return []
+
+    assert simulated(scenario) == expected
+
+
+def test_a_mock_answers_for_a_function_that_is_retried() -> None:
+    def fetch() -> str:
+        raise NotImplementedError
+
+    def get_rates() -> Any:
+        return free_call(fetch).retry(recurs(3), on=ConnectionError)
+
+    def scenario(sim: Simulation) -> None:
+        code = fragment("testing/pytest.md", "fake = Mock")
+        evaluate(code, sim=sim, Mock=Mock, fetch=fetch, get_rates=get_rates)
+
+    assert simulated(scenario) is None
+
+
+@pytest.mark.search
+@pair("testing/pytest.md", "@pytest.fixture", wrong="*NonDeterminism*", right="*1 passed*")
+def test_a_fixture_of_a_module_is_shared_by_all_runs(
+    code: str, expected: str, session: Callable[..., pytest.RunResult]
+) -> None:
+    test = "\ndef test_log(sim, log):\n    log.append(1)\n    lose(sim, clients=len(log))\n"
+    session(code + test).stdout.fnmatch_lines(expected)
+
+
+# ------------------------------------------------------------ actors
+
+
+@pair("actors/create-actors.md", "return self.orders", wrong=True, right=False)
+def test_a_reply_may_share_the_state(code: str, expected: bool) -> None:
+    class Shop(Actor[str]):
+        def __init__(self) -> None:
+            self.orders = ["tea"]
+
+        def on_receive(self, message: str) -> Any:
+            return evaluate(code, self=self)
+
+    async def scenario(sim: Simulation) -> bool:
+        shop = sim.spawn(Shop)
+        return await shop.ask("orders") is sim.actor(shop).orders
+
+    assert simulated(scenario) == expected
+
+
+@pair("actors/create-actors.md", "await self.context", wrong="Deadlock", right=["ended", Put(5)])
+def test_an_actor_cannot_ask_itself(code: str, expected: object) -> None:
+    class Cell(Actor[Put | str]):
+        async def on_receive(self, message: Put | str) -> None:
+            if message == "begin":
+                await evaluate(code, self=self, Put=Put)
+                log.append("ended")
+            else:
+                log.append(message)
+
+    async def scenario(sim: Simulation) -> list[object]:
+        await sim.spawn(Cell).ask("begin")
+        await asyncio.sleep(10)
+        return log
+
+    assert simulated(scenario) == expected
+
+
+@dataclass(frozen=True)
+class Export(Message[list[str]]):
+    rows: int
+
+
+def test_an_actor_that_streams_cannot_be_asked() -> None:
+    class Catalogue(Actor[Export]):
+        @handler(Export)
+        async def export(self, message: Export) -> AsyncIterator[str]:
+            for number in range(message.rows):
+                yield f"row {number}"
+
+    async def scenario(sim: Simulation) -> None:
+        code = fragment("actors/ask-several-actors.md", "async for row")
+        await evaluate(code, catalogue=sim.spawn(Catalogue), Export=Export)
+
+    assert simulated(scenario) == "Deadlock"
+
+
+@pair("actors/pools.md", "async def on_receive", wrong="TypeError", right="False")
+def test_only_a_plain_handler_moves_to_the_thread(code: str, expected: str) -> None:
+    def is_on_the_loop(url: str, timeout: float) -> bool:
+        return threading.current_thread() is threading.main_thread()
+
+    class Fetcher(Actor[str]):
+        on_receive = define(code, requests=SimpleNamespace(get=is_on_the_loop))["on_receive"]
+
+    async def main() -> bool:
+        async with ActorSystem(dispatchers={"http": 1}) as system:
+            fetcher = await system.spawn(Fetcher, dispatcher="http")
+            return await fetcher.ask("/home")
+
+    assert repr(asyncio.run(outcome(main()))).startswith(expected)
+
+
+@pair("actors/supervision.md", "class Pay", wrong=[1, 1], right=[1, 2])
+def test_an_undeclared_exception_restarts_the_actor(code: str, expected: list[int]) -> None:
+    class Declined(Exception): ...
+
+    pay = define(code, Message=Message, Declined=Declined)["Pay"]
+
+    class Cashier(Actor[pay]):
+        attempts = 0
+
+        def on_receive(self, message: object) -> str:
+            self.attempts += 1
+            log.append(self.attempts)
+            raise Declined
+
+    async def main() -> None:
+        async with ActorSystem() as system:
+            cashier = await system.spawn(Cashier)
+            for _ in range(2):
+                await outcome(cashier.ask(pay()))
+
+    asyncio.run(main())
+    assert log == expected
+
+
+@pair("actors/virtual-actors.md", "Checkout(", wrong="ActorStopped", right="paid")
+def test_only_a_virtual_ref_outlives_an_idle_stop(code: str, expected: str) -> None:
+    class SavedCart(Actor[str]):
+        def stop_policy(self) -> StopPolicy:
+            return AfterIdle(seconds=300)
+
+        def on_receive(self, message: str) -> Any:
+            if message != "check out":
+                return message
+            return evaluate(code, self=self, Checkout=dict, virtual=virtual, SavedCart=SavedCart)
+
+    async def scenario() -> str:
+        async with ActorSystem():
+            checkout = await virtual(SavedCart, "ada").ask("check out")
+            await asyncio.sleep(900)
+            reply_to: ActorRef[str] = checkout["reply_to"]
+            return await reply_to.ask("paid")
+
+    assert simulated(scenario) == expected
+
+
+@pair("actors/reminders.md", "free_start(", wrong=24, right=14)
+def test_a_late_start_moves_a_duration_and_not_a_time(code: str, expected: int) -> None:
+    @program
+    def end_trial(user: str, end: datetime | timedelta) -> Do[None]:
+        started = yield from free_now()
+        yield from free_sleep(end - started if isinstance(end, datetime) else end)
+
+    @program
+    def start_late(workflow: Any) -> Do[None]:
+        yield from free_sleep(timedelta(days=10))
+        yield from workflow
+
+    @program
+    def days_of_the_trial() -> Do[int]:
+        begin = yield from free_now()
+        names = {"end_trial": end_trial, "user": "ada", "timedelta": timedelta}
+        yield from evaluate(code, free_start=start_late, now=begin, **names)
+        end = yield from free_now()
+        return round((end - begin) / timedelta(days=1))
+
+    assert simulate(days_of_the_trial(), max_delay=0).value == expected
+
+
+@pair("production/persist-state.md", "await virtual(Wallet", wrong=10, right=0)
+def test_an_ask_pays_although_the_debit_is_not_saved(
+    code: str, expected: int, tmp_path: Path
+) -> None:
+    class Wallet(Actor[int | str], persistent="wallet"):
+        balance = 0
+
+        async def on_receive(self, message: int | str) -> int:
+            if isinstance(message, str):
+                names = {"virtual": virtual, "Wallet": Wallet, "Deposit": int}
+                await evaluate(code, to=message, cents=10, **names)
+                raise OSError("before the debit is saved")
+            self.balance += message
+            return self.balance
+
+        def save_state(self) -> int:
+            return self.balance
+
+        def load_state(self, state: int) -> None:
+            self.balance = state
+
+    async def main() -> int:
+        async with ActorSystem(store=tmp_path / "wallets.db"):
+            await outcome(virtual(Wallet, "ada").ask("bob"))
+            return await virtual(Wallet, "bob").ask(0)
+
+    assert asyncio.run(main()) == expected
+
+
+RENDERING: Final = """
+import asyncio
+from functools import partial
+from threading import Lock as connect
+from effactor import Actor, ActorSystem
+
+Render = str
+
+{right}
+    def __init__(self, connection=None):
+        self.connection = connection
+
+    def on_receive(self, message):
+        return self.connection.acquire()
+
+async def main():
+    async with ActorSystem() as system:
+        renderer = await system.spawn(Renderer, dispatcher="process")
+        print(await renderer.ask("page"))
+{wrong}
+
+if __name__ == "__main__":
+    asyncio.run(main())
+"""
+
+
+@pytest.mark.process
+def test_a_connection_is_opened_on_the_host_and_cannot_be_sent_there(tmp_path: Path) -> None:
+    ways = ways_of(fragment("production/scaling-out.md", "await system.spawn"))
+    script = tmp_path / "rendering.py"
+    script.write_text(RENDERING.format(right=ways.right, wrong=indent(ways.wrong, " " * 8)))
+    ran = subprocess.run([sys.executable, script], capture_output=True, text=True, check=False)
+    assert ran.stdout == "True\n"
+    assert "cannot pickle '_thread.lock'" in ran.stderr
+
+
+# ------------------------------------------------------------ stream agents and flows
+
+
+class Transfer(Record):
+    account: str
+    cents: int
+    at: float
+
+
+@contextmanager
+def logging_errors() -> Iterator[None]:
+    """Note the class of an exception, which an agent would only log and retry."""
+    try:
+        yield
+    except Exception as error:
+        log.append(type(error))
+        raise
+
+
+@pair(
+    "actors/tables-and-joins.md",
+    "async for transfer",
+    wrong=ValueError,
+    right={"Ada": 1, "Bob": 1, "Eve": 1},
+)
+def test_an_agent_changes_only_the_keys_of_its_event(code: str, expected: object) -> None:
+    app = App("bank")
+    balances = app.Table("balances", default=int)
+
+    @app.agent(app.topic("transfers", value_type=Transfer, partitions=8), tables=[balances])
+    async def count(stream: StreamT[Transfer]) -> None:
+        with logging_errors():
+            await evaluate(code, stream=stream, balances=balances, Transfer=Transfer)
+
+    async def scenario() -> object:
+        async with app:
+            for account in ("Ada", "Bob", "Eve"):
+                await count.cast(Transfer(account, 100, at=0))
+            await asyncio.sleep(60)
+            return log[0] if log else await balances.snapshot()
+
+    assert simulated(scenario) == expected
+
+
+@pair("actors/tables-and-joins.md", "largest[key]", wrong=TypeError, right=[300])
+def test_the_value_of_a_window_is_changed_with_map(code: str, expected: object) -> None:
+    app = App("shop")
+    largest = app.Table("largest", default=int, windows=tumbling(60, time=Transfer.at))
+
+    @app.agent(tables=[largest])
+    async def keep_largest(stream: StreamT[Transfer]) -> None:
+        async for sale in stream:
+            with logging_errors():
+                evaluate(code, largest=largest, key=sale.account, cents=sale.cents)
+
+    async def scenario() -> object:
+        async with app:
+            for cents in (100, 300, 200):
+                await keep_largest.cast(Transfer("Ada", cents, at=0))
+            await asyncio.sleep(10)
+            windows = await largest.snapshot()
+            return log[0] if log else list(windows["Ada"].values())
+
+    assert simulated(scenario) == expected
+
+
+@pair(
+    "reference/agent-guarantees.md",
+    "a.zip(b)",
+    wrong=("tea", "milk"),
+    right=(("tea", "milk"), ("tea", "milk")),
+)
+def test_zip_splits_a_pair(code: str, expected: object) -> None:
+    same = flow.pure(lambda value: value)
+    both = evaluate(code, a=same, b=same, broadcast=flow.broadcast)
+    assert simulate(both.to_program(("tea", "milk"))).value == expected
+
+
+@pair("agents/flows-as-yaml.md", "Registry(", wrong=True, right=False)
+def test_a_file_may_call_each_function_of_a_registered_module(code: str, expected: bool) -> None:
+    source = file_of("agents/flows-as-yaml.md", "my_agents.py") + "def wipe(facts): ...\n"
+    module = ModuleType("my_whole_app")
+    vars(module).update(define(source, __name__=module.__name__))
+    names = {name: getattr(module, name) for name in ("Search", "Write", "join")}
+    registry = evaluate(code, Registry=flow.Registry, my_whole_app=module, **names)
+    flow.from_yaml("flow: [Search, {map: join}, Write]", registry)
+    try:
+        flow.from_yaml("flow: [Search, {map: wipe}]", registry)
+    except flow.BadFlow:
+        assert not expected
+    else:
+        assert expected

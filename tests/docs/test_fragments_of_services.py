@@ -1,0 +1,500 @@
+"""The `text` blocks of the guides on durable workflows and databases do what their comments say."""
+
+import asyncio
+import os
+import subprocess
+import sys
+import threading
+import uuid
+from datetime import UTC, datetime, timedelta
+from inspect import iscoroutinefunction
+from pathlib import Path
+from textwrap import indent
+from types import SimpleNamespace
+from typing import Any, Final
+
+import httpx
+import pytest
+import sqlalchemy
+from common import log, now, outcome
+from fragments import (
+    RIGHT,
+    WRONG,
+    as_program,
+    define,
+    evaluate,
+    file_of,
+    fragment,
+    pair,
+    ways_of,
+    without,
+)
+from sessions import ENVIRONMENT, plugin_options
+from sqlalchemy.ext.asyncio import create_async_engine
+from sqlalchemy.orm import sessionmaker
+
+from effactor import (
+    ActorSystem,
+    Do,
+    Program,
+    exponential,
+    free_call,
+    free_now,
+    free_signal,
+    free_sleep,
+    free_thread,
+    program,
+    recurs,
+)
+from effactor.coordination import Limit
+from effactor.interpreters import Durable, crash_sweep, simulate
+from effactor.programs import free_uuid, step_key
+from effactor.sqlalchemy import transaction
+
+STEPS: Final = {"free_call": free_call, "free_thread": free_thread, "order": "order-7"}
+BACKOFF: Final = exponential(1) & recurs(3)
+
+
+async def status_after(body: Program[Any, Any], store: str | Path) -> Any:
+    """Run a program durably until it ends or is stuck."""
+
+    @program
+    def fulfil() -> Do[Any, Any]:
+        return (yield from body)
+
+    async with ActorSystem() as system, Durable(system, store, [fulfil]) as durable:
+        await outcome(durable.run(fulfil(), id="order-7"))
+        return await durable.status("order-7")
+
+
+def replayed(body: Program[Any, Any]) -> list[Any]:
+    """Return the results of a program in a durable run, and in the replay after a long wait."""
+    results = []
+
+    @program
+    def then_wait() -> Do[None, Any]:
+        results.append((yield from body))
+        yield from free_sleep(timedelta(days=1))
+
+    assert simulate(lambda: status_after(then_wait(), "runs.db")).value.state == "succeeded"
+    assert len(results) == 2
+    return results
+
+
+def count_call(*arguments: object, **options: object) -> None:
+    log.append("called")
+
+
+# ------------------------------------------------------------ replay
+
+
+@pair("durable/first-workflow.md", "requests.post", wrong=2, right=1)
+def test_a_replay_repeats_a_request_that_is_no_step(code: str, expected: int) -> None:
+    requests = SimpleNamespace(post=count_call)
+    replayed(as_program(code, requests=requests, CHARGE_URL="/", charge=count_call, **STEPS))
+    assert len(log) == expected
+
+
+@pair("durable/first-workflow.md", "now = ", wrong=False, right=True)
+def test_a_replay_gets_the_same_time_only_from_a_step(code: str, expected: bool) -> None:
+    first, second = replayed(as_program(code, datetime=datetime, UTC=UTC, free_now=free_now))
+    assert (first["now"] == second["now"]) == expected
+
+
+@pair("workflows/operations.md", "number = ", wrong=False, right=True)
+def test_a_replay_gets_the_same_id_only_from_a_step(code: str, expected: bool) -> None:
+    first, second = replayed(as_program(code, uuid=uuid, free_uuid=free_uuid))
+    assert (first["number"] == second["number"]) == expected
+
+
+@pair("start/run-as-a-service.md", "key = ", wrong=False, right=True)
+def test_a_repeated_charge_has_the_same_key_only_from_its_order(code: str, expected: bool) -> None:
+    first, second = replayed(as_program(code, uuid4=uuid.uuid4, order="order-7"))
+    assert (first["key"] == second["key"]) == expected
+
+
+@pair("durable/webhooks-and-deadlines.md", "try:", wrong=(1, 2), right=(0, 1))
+def test_finally_runs_while_the_run_waits(code: str, expected: tuple[int, int]) -> None:
+    body = as_program(code, free_signal=free_signal, release_stock=count_call, **STEPS)
+
+    @program
+    def fulfil() -> Do[None, Any]:
+        yield from body
+
+    async def scenario() -> tuple[int, int]:
+        async with ActorSystem() as system, Durable(system, "runs.db", [fulfil]) as durable:
+            await durable.start(fulfil(), id="order-7")
+            await asyncio.sleep(60)
+            while_waiting = len(log)
+            await durable.signal("order-7", "shipped")
+            await durable.result("order-7")
+            return while_waiting, len(log)
+
+    assert simulate(scenario).value == expected
+
+
+# ------------------------------------------------------------ calls and their errors
+
+
+@pair("durable/call-an-api.md", "async def charge", wrong=True, right=False)
+def test_a_blocking_call_in_an_async_step_is_on_the_loop(code: str, expected: bool) -> None:
+    def post(*arguments: object, **options: object) -> None:
+        log.append(threading.current_thread() is threading.main_thread())
+
+    charge = define(code, requests=SimpleNamespace(post=post))["charge"]
+    step = free_call if iscoroutinefunction(charge) else free_thread
+
+    async def main() -> None:
+        async with ActorSystem() as system:
+            await system.run_free(step(charge, "order-7"))
+
+    asyncio.run(main())
+    assert log == [expected]
+
+
+@pair("durable/call-an-api.md", "# Wrong: the second attempt", wrong=2, right=1)
+def test_a_retry_around_two_steps_charges_with_a_new_key(code: str, expected: int) -> None:
+    keys = set()
+
+    def charge(order: str, card: str) -> None:
+        keys.add(step_key())
+
+    def ship(order: str) -> None:
+        log.append("shipping")
+        if len(log) == 1:
+            raise httpx.ConnectError("refused")
+
+    @program
+    def charge_and_ship(order: str) -> Do[None]:
+        yield from free_thread(charge, order, "visa")
+        yield from free_thread(ship, order)
+
+    names = {"charge": charge, "ship": ship, "charge_and_ship": charge_and_ship, "card": "visa"}
+    body = as_program(code, BACKOFF=BACKOFF, httpx=httpx, **names, **STEPS)
+    assert simulate(lambda: status_after(body, "runs.db")).value.state == "succeeded"
+    assert len(keys) == expected
+
+
+def test_the_response_of_a_stored_error_cannot_be_read(tmp_path: Path) -> None:
+    def charge(order: str, card: str) -> None:
+        httpx.Response(402, request=httpx.Request("POST", "/charges")).raise_for_status()
+
+    code = fragment("durable/call-an-api.md", "try:")
+    body = as_program(code, charge=charge, card="expired", httpx=httpx, **STEPS)
+    status = asyncio.run(status_after(body, tmp_path / "runs.db"))
+    assert status.state == "stuck"
+    assert "NotStored" in status.reason
+
+
+@pair("durable/fix-failed-runs.md", "try:", wrong=("failed", 1), right=("stuck", 0))
+def test_a_bug_that_is_caught_refunds_and_ends_the_run(
+    code: str, expected: tuple[str, int], tmp_path: Path
+) -> None:
+    def print_label(country: str) -> None:
+        raise KeyError(country)
+
+    names = {"print_label": print_label, "country": "NO", "NoDeliveryThere": ValueError}
+    body = as_program(code, refund=count_call, **names, **STEPS)
+    status = asyncio.run(status_after(body, tmp_path / "runs.db"))
+    assert (status.state, len(log)) == expected
+
+
+@pair("durable/background-jobs.md", "EMAILS.with_permit", wrong=0, right=2)
+def test_attempts_within_one_permit_exceed_the_rate(code: str, expected: int) -> None:
+    async def send_email(customer: str) -> None:
+        log.append(now())
+        if len(log) < 3:
+            raise ConnectionError
+
+    names = {"send_email": send_email, "customer": "ada", "BACKOFF": BACKOFF}
+    job = evaluate(code, EMAILS=Limit("emails", 1, per=3600), **names, **STEPS)
+    assert simulate(lambda: status_after(job, "runs.db")).value.state == "succeeded"
+    hours = (log[-1] - log[0]) / 3600
+    assert round(hours) == expected
+
+
+# ------------------------------------------------------------ SQLAlchemy
+
+
+@pytest.fixture
+def shop(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> SimpleNamespace:
+    """The module of the guide, and a function that puts ten packets of tea into its database."""
+    monkeypatch.chdir(tmp_path)
+    module = SimpleNamespace(**define(file_of("durable/own-database.md", "shop.py")))
+
+    async def reset() -> None:
+        async with module.engine.begin() as connection:
+            await connection.run_sync(module.Base.metadata.create_all)
+        async with module.sessions.begin() as session:
+            await session.merge(module.Product(name="tea", stock=10))
+
+    module.reset = reset
+    return module
+
+
+@pytest.mark.search
+@pair("durable/own-database.md", "async def reserve", wrong="reserved twice", right="no failure")
+def test_a_step_with_its_own_session_commits_twice(
+    code: str, expected: str, shop: SimpleNamespace
+) -> None:
+    names = {"sessions": shop.sessions, "Product": shop.Product, "transaction": transaction}
+    reserve = define(code, **names)["reserve"]
+
+    @program
+    def sell() -> Do[None, Any]:
+        yield from free_call(reserve, "tea") if iscoroutinefunction(reserve) else reserve("tea")
+
+    async def reserved_once() -> None:
+        async with shop.sessions() as session:
+            assert (await session.get_one(shop.Product, "tea")).stock == 9, "reserved twice"
+
+    assert expected in str(crash_sweep(sell(), reserved_once, reset=shop.reset, max_downtime=0))
+
+
+@pytest.mark.parametrize(("left_out", "emails"), [(RIGHT, 1), (WRONG, 0)], ids=["wrong", "right"])
+def test_an_email_in_a_transaction_is_sent_although_it_rolls_back(
+    left_out: Any, emails: int, shop: SimpleNamespace
+) -> None:
+    async def send_email(item: str) -> None:
+        log.append(item)
+
+    block = fragment("durable/own-database.md", "@transaction")
+    code = without(left_out, block).replace("...", "session.add(Product(name=item, stock=1))")
+    fulfil = define(code, **vars(shop), send_email=send_email)["fulfil"]
+
+    async def main() -> Any:
+        await shop.reset()
+        status = await status_after(fulfil("order-7", "tea"), "runs.db")
+        await shop.engine.dispose()
+        return status
+
+    assert "IntegrityError" in asyncio.run(main()).reason
+    assert len(log) == emails
+
+
+def test_a_synchronous_session_in_an_async_endpoint_blocks_the_loop(postgres_url: str) -> None:
+    """The first request could return the only connection, if the second let the loop run."""
+
+    @program
+    def fulfil(order: str, cents: int) -> Do[None]:
+        yield from free_sleep(0)
+
+    url = postgres_url.replace("postgresql", "postgresql+psycopg", 1)
+    engine = sqlalchemy.create_engine(url, pool_size=1, max_overflow=0, pool_timeout=2)
+    columns = (
+        sqlalchemy.Column("id", sqlalchemy.Text),
+        sqlalchemy.Column("cents", sqlalchemy.Integer),
+    )
+    orders = sqlalchemy.Table("orders", sqlalchemy.MetaData(), *columns)
+    orders.create(engine)
+    put_order = define(
+        fragment("durable/fastapi.md", "@app.put"),
+        app=SimpleNamespace(put=lambda path: lambda endpoint: endpoint),
+        DurableDep=Durable,
+        sync_sessions=sessionmaker(engine),
+        fulfil=fulfil,
+        insert=sqlalchemy.insert,
+        Order=orders,
+    )["put_order"]
+
+    async def main() -> list[Any]:
+        async with ActorSystem() as system, Durable(system, url, [fulfil]) as durable:
+            requests = [put_order(f"order-{number}", 100, durable) for number in range(2)]
+            return await asyncio.gather(*requests, return_exceptions=True)
+
+    try:
+        first, second = asyncio.run(main())
+    finally:
+        engine.dispose()
+    assert first is None
+    assert isinstance(second, sqlalchemy.exc.TimeoutError)
+
+
+@pair("testing/databases.md", "SELECT * FROM session", wrong=1, right=0)
+def test_the_clock_of_postgres_does_not_jump(code: str, expected: int, postgres_url: str) -> None:
+    engine = create_async_engine(postgres_url.replace("postgresql", "postgresql+asyncpg", 1))
+    create = sqlalchemy.text("CREATE TEMP TABLE session (expires timestamptz)")
+    insert = sqlalchemy.text("INSERT INTO session VALUES (:end)")
+
+    async def scenario() -> int:
+        async with engine.connect() as db:
+            await db.execute(create)
+            await db.execute(insert, {"end": datetime.now(UTC) + timedelta(hours=1)})
+            await asyncio.sleep(7200)
+            rows = await db.execute(sqlalchemy.text(code), {"now": datetime.now(UTC)})
+        await engine.dispose()
+        return len(rows.all())
+
+    assert simulate(scenario, servers=[postgres_url]).value == expected
+
+
+# ------------------------------------------------------------ Django and --races
+
+MODELS: Final = """
+from django.db import models
+
+class Wallet(models.Model):
+    balance = models.IntegerField(default=100)
+
+class Product(models.Model):
+    stock = models.IntegerField(default=10)
+
+class Order(models.Model):
+    state = models.TextField(default="open")
+
+class Event(models.Model):
+    seats = models.IntegerField(default=1)
+
+class Registration(models.Model):
+    event = models.ForeignKey(Event, models.CASCADE, related_name="registrations")
+    user = models.TextField()
+"""
+
+VIEWS: Final = """
+from django.db import transaction
+from django.db.models import F
+from django.http import HttpResponse
+from django.urls import path
+from shop.models import Event, Wallet
+
+def pay_wrongly(request, pk, amount=30):
+    wallet = Wallet.objects.get(pk=pk)
+{pay.wrong}
+    return HttpResponse()
+
+def pay(request, pk, amount=30):
+{pay.right}
+    return HttpResponse()
+
+def register(request, pk):
+    request.user = "ada"
+{register}
+    return HttpResponse()
+
+urlpatterns = [path(f"{{view.__name__}}/<int:pk>", view) for view in (pay_wrongly, pay, register)]
+"""
+
+DJANGO_TESTS: Final = """
+import pytest
+from django.db import transaction
+from django.db.models import F
+from shop.models import Event, Order, Product, Wallet
+
+pytestmark = pytest.mark.django_db
+
+@pytest.mark.parametrize("view, model", [("pay_wrongly", Wallet), ("pay", Wallet), ("register", Event)])
+def test_view(client, view, model):
+    assert client.post(f"/{{view}}/{{model.objects.create().pk}}").status_code == 200
+
+def mark_paid_wrongly(order, product):
+{mark_paid.wrong}
+
+def mark_paid(order, product):
+{mark_paid.right}
+
+@pytest.mark.parametrize("step, left", [(mark_paid_wrongly, 8), (mark_paid, 9)])
+def test_a_repeated_step(step, left):
+    order, product = Order.objects.create(), Product.objects.create()
+    for _ in range(2):
+        step(order.pk, product.pk)
+    assert Product.objects.get().stock == left
+"""  # noqa: E501
+
+
+def output_of_pytest(folder: Path, files: dict[str, str], *arguments: str) -> str:
+    for name, source in files.items():
+        (folder / name).parent.mkdir(exist_ok=True)
+        (folder / name).write_text(source, encoding="utf-8")
+    command = [sys.executable, "-m", "pytest", "-q", *plugin_options(), *arguments]
+    variables = {**os.environ, **ENVIRONMENT}
+    ran = subprocess.run(command, cwd=folder, env=variables, capture_output=True, check=False)
+    return ran.stdout.decode() + ran.stderr.decode()
+
+
+def indented(code: str) -> str:
+    return indent(code, "    ")
+
+
+def test_the_fixes_for_django_fix_their_races(tmp_path: Path, postgres_url: str) -> None:
+    pay = ways_of(indented(fragment("testing/fix-races.md", "wallet.balance")))
+    register = indented(fragment("testing/fix-races.md", "with transaction.atomic"))
+    mark_paid = ways_of(indented(fragment("durable/django.md", "Product.objects")))
+    url = sqlalchemy.make_url(postgres_url)
+    database = {
+        "ENGINE": "django.db.backends.postgresql",
+        "NAME": url.database,
+        "USER": url.username,
+        "PASSWORD": url.password,
+        "HOST": url.host,
+        "PORT": url.port,
+    }
+    settings = {
+        "DATABASES": {"default": database},
+        "INSTALLED_APPS": ["shop"],
+        "ROOT_URLCONF": "views",
+        "SECRET_KEY": "none",
+    }
+    files = {
+        "settings.py": "".join(f"{name} = {value!r}\n" for name, value in settings.items()),
+        "shop/models.py": MODELS,
+        "views.py": VIEWS.format(pay=pay, register=register),
+        "test_shop.py": DJANGO_TESTS.format(mark_paid=mark_paid),
+    }
+    races = "--races=" + postgres_url.replace(f"/{url.database}", f"/test_{url.database}")
+    output = output_of_pytest(tmp_path, files, "-p", "django", "--ds=settings", races)
+    assert "data      POST /pay_wrongly/{pk} twice" in output
+    assert "3 pairs raced: 1 data, 2 ok" in output
+    assert "5 passed, 1 error" in output
+
+
+@pytest.mark.process
+def test_the_test_that_is_kept_for_a_race_finds_it(tmp_path: Path) -> None:
+    kept = fragment("testing/ci.md", "@pytest.mark")
+    files = {
+        "blog.py": file_of("testing/ci.md", "blog.py"),
+        "test_blog.py": file_of("testing/ci.md", "test_blog.py") + kept,
+    }
+    output = output_of_pytest(tmp_path, files, "--races=sqlite:///blog.db", "-k", "no_race")
+    assert "race (data): POST /views twice" in output
+
+
+LAST_ITEM: Final = """
+import pytest
+from fastapi import FastAPI, HTTPException
+from fastapi.testclient import TestClient
+from sqlalchemy import create_engine, text
+
+engine = create_engine("sqlite:///shop.db")
+app = FastAPI()
+
+def sql(statement):
+    with engine.begin() as db:
+        result = db.execute(text(statement))
+        return result.scalar() if result.returns_rows else None
+
+@app.post("/products/{pk}/buy")
+def buy(pk: int):
+    if sql(f"SELECT stock FROM product WHERE id = {pk}") < 1:
+        raise HTTPException(409)
+    sql(f"UPDATE product SET stock = stock - 1 WHERE id = {pk}")
+
+@pytest.fixture
+def client():
+    sql("DROP TABLE IF EXISTS product")
+    sql("CREATE TABLE product AS SELECT 1 AS id, 5 AS stock")
+    return TestClient(app)
+
+def test_one_of_five_items_can_be_bought(client):
+    client.post("/products/1/buy")
+
+"""
+
+
+@pytest.mark.process
+def test_the_marker_races_the_request_of_a_later_test(tmp_path: Path) -> None:
+    body = 'sql("UPDATE product SET stock = 1")\n    client.post("/products/1/buy")'
+    marked = fragment("testing/find-races.md", "@pytest.mark").replace("...", body)
+    files = {"test_shop.py": LAST_ITEM + marked}
+    output = output_of_pytest(tmp_path, files, "--races=sqlite:///shop.db")
+    assert "FAILED test_shop.py::test_the_last_item_can_be_bought" in output
+    assert "1 failed, 1 passed" in output

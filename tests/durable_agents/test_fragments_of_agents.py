@@ -1,0 +1,146 @@
+"""The `text` blocks of the guides on language models do what their comments say."""
+
+import asyncio
+from collections.abc import AsyncIterator
+from itertools import count
+from typing import Any
+
+import httpx
+import pytest
+from common import log, outcome
+from fragments import as_function, define, evaluate, file_of, pair
+from pydantic_ai import (
+    Agent,
+    ModelHTTPError,
+    ModelResponse,
+    ModelRetry,
+    RunUsage,
+    TextPart,
+    ToolCallPart,
+    UsageLimits,
+)
+from pydantic_ai.models.function import FunctionModel
+from pydantic_ai.models.test import TestModel
+
+from effactor import ActorSystem, Do, program, recurs
+from effactor.agents import AgentSystem, PydanticAgent
+from effactor.flow import agent
+from effactor.interpreters import Durable, simulate
+from effactor.programs import step_key
+
+pytestmark = pytest.mark.process
+
+
+@pair("agents/language-models.md", "answer = ", wrong="PleasePlease wait", right="Please wait")
+def test_the_chunks_include_those_of_a_failed_attempt(code: str, expected: str) -> None:
+    async def stream(messages: object, info: object) -> AsyncIterator[str]:
+        log.append("request")
+        yield "Please"
+        if len(log) == 1:
+            raise ModelHTTPError(503, "fake")
+        yield " wait"
+
+    class ChatBot(PydanticAgent[str, str]):
+        agent = Agent(FunctionModel(stream_function=stream))
+        retries = recurs(1)
+
+    async def main() -> str:
+        async with AgentSystem() as system:
+            task = system.run(ChatBot, "Hi")
+            chunks = [event.data async for event in task if event.type == "task_chunk"]
+            return evaluate(code, chunks=chunks, reply=await task)["answer"]
+
+    assert asyncio.run(main()) == expected
+
+
+@pair("agents/language-models.md", "await self.run", wrong="str", right="UsageLimitExceeded")
+def test_a_limit_counts_several_calls_only_with_one_usage(code: str, expected: str) -> None:
+    class ChatBot(PydanticAgent[str, str]):
+        agent = Agent(TestModel())
+        spent = RunUsage()
+
+        async def execute(self, input: str) -> str:
+            call = as_function(code, self=self, input=input, limits=UsageLimits(request_limit=1))
+            await call()
+            second = await outcome(call())
+            return type(getattr(second, "output", second)).__name__
+
+    async def main() -> str:
+        async with AgentSystem() as system:
+            reply = await system.run(ChatBot, "Hi")
+            return reply.output
+
+    assert asyncio.run(main()) == expected
+
+
+@pair("agents/language-models.md", "async with AgentSystem", wrong=["real"], right=[])
+def test_an_override_must_begin_before_the_system(code: str, expected: list[str]) -> None:
+    async def real(messages: object, info: object) -> ModelResponse:
+        log.append("real")
+        return ModelResponse([TextPart("Hello")])
+
+    class ChatBot(PydanticAgent[str, str]):
+        agent = Agent(FunctionModel(real))
+
+    asyncio.run(evaluate(code, AgentSystem=AgentSystem, ChatBot=ChatBot, TestModel=TestModel))
+    assert log == expected
+
+
+def test_the_safeguard_refuses_a_request_to_a_real_model(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("pydantic_ai.models.ALLOW_MODEL_REQUESTS", False)
+    monkeypatch.setenv("OPENAI_API_KEY", "none")
+    monkeypatch.setenv("OPENAI_BASE_URL", "http://127.0.0.1:1")
+
+    class ChatBot(PydanticAgent[str, str]):
+        agent = Agent("openai-chat:any")
+
+    async def main() -> None:
+        async with AgentSystem() as system:
+            await system.run(ChatBot, "Hello")
+
+    with pytest.raises(RuntimeError, match="ALLOW_MODEL_REQUESTS"):
+        asyncio.run(main())
+
+
+@pair("agents/durable-agents.md", "except httpx", wrong=2, right=1)
+def test_model_retry_pays_again_with_a_new_key(code: str, expected: int) -> None:
+    def send_payment() -> None:
+        log.append(step_key())
+        if len(log) == 1:
+            raise httpx.ReadTimeout("the answer was lost")
+
+    async def pay() -> str:
+        names = {"send_payment": send_payment, "httpx": httpx, "ModelRetry": ModelRetry}
+        evaluate("try:\n    send_payment()\n" + code, **names)
+        return "paid"
+
+    async def until_paid(messages: list[Any], info: object) -> ModelResponse:
+        is_paid = messages[-1].parts[-1].content == "paid"
+        return ModelResponse([TextPart("Done.") if is_paid else ToolCallPart("pay", {})])
+
+    class Clerk(PydanticAgent[str, str]):
+        agent = Agent(FunctionModel(until_paid), tools=[pay])
+
+    @program
+    def settle() -> Do[str, Exception]:
+        return (yield from agent(Clerk).to_program("Pay.").retry(recurs(1)))
+
+    async def scenario() -> str:
+        async with ActorSystem() as system, Durable(system, "runs.db", [settle]) as durable:
+            return await durable.run(settle(), id="march")
+
+    assert simulate(scenario).value == "Done."
+    assert len(log) == 2
+    assert len(set(log)) == expected
+
+
+@pair("agents/durable-agents.md", "signal = ", wrong=1, right=2)
+def test_equal_calls_with_one_id_get_different_signals(code: str, expected: int) -> None:
+    invoices = define(file_of("agents/durable-agents.md", "invoices.py"))
+    name = as_function(
+        code,
+        call=ToolCallPart("pay", {"euros": 900}, "call_0"),
+        numbers=count(1),
+        approval_name=invoices["approval_name"],
+    )
+    assert len({name()["signal"] for _ in range(2)}) == expected
