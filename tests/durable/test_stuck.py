@@ -180,7 +180,40 @@ async def test_cancel_interrupts_at_the_exception_of_a_step_or_of_the_body(engin
             assert await durable.cancel(run)
             with pytest.raises(RunCancelled):
                 await durable.result(run)
-    assert provider.calls == ["charge", "book", "tidy", "charge", "tidy"]
+    assert provider.calls == ["charge", "book", "tidy", "charge", "refund", "tidy"]
+
+
+@program
+def two_steps() -> Do[None]:
+    yield from step("charge")
+    yield from step("book")
+
+
+@program
+def refunded_if_cancelled() -> Do[None]:
+    yield from two_steps().on_interrupt(step("refund"))
+
+
+@with_provider
+async def test_only_the_cancellation_of_a_stuck_run_runs_on_interrupt(engine: Engine) -> None:
+    async with engine.process(refunded_if_cancelled) as durable:
+        for run in ("cancelled", "failed", "resumed"):
+            await durable.start(refunded_if_cancelled(), id=run)
+            await stuck(durable, run)
+        provider.calls.clear()
+        provider.down.clear()
+
+        await durable.fail("failed")
+        with pytest.raises(ConnectionError):
+            await durable.result("failed")
+        await durable.resume("resumed")
+        await durable.result("resumed")
+        assert provider.calls == ["book"]
+
+        await durable.cancel("cancelled")
+        with pytest.raises(RunCancelled):
+            await durable.result("cancelled")
+    assert provider.calls == ["book", "refund"]
 
 
 @program

@@ -414,7 +414,8 @@ def unwind(fiber: Fiber, kind: int, error: Any) -> Any:
 def _is_beyond_return(fiber: Fiber, frames: Frame) -> bool:
     """Tell whether an error that passes the next frame starts a finalizer, or may get lost.
 
-    Up to there, to unwind a durable run changes nothing that a replay would not restore.
+    Up to there, to unwind a durable run changes nothing that a replay would not restore. An error
+    only drops the finalizer of `on_interrupt`, but the cancellation of a stuck run needs it.
     """
     if frames is None:
         # The end of a timeout's fiber only hands the error to its parent.
@@ -425,7 +426,7 @@ def _is_beyond_return(fiber: Fiber, frames: Frame) -> bool:
         return bool(payload.members or payload.finalizers)
     if kind in {MASK, ACQUIRE}:
         return fiber.interrupted
-    return kind in {ENSURE, AFTER}
+    return kind in {ENSURE, ON_INTERRUPT, AFTER}
 
 
 def _note_caught(judge: ErrorJudge | None, error: object) -> None:
