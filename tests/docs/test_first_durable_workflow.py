@@ -9,6 +9,7 @@ import sys
 from pathlib import Path
 
 import pytest
+from fragments import blocks
 
 from effactor import ActorSystem
 from effactor.interpreters import Durable
@@ -32,9 +33,9 @@ async def until_the_order_waits(file: Path) -> None:
 
 def test_the_order_is_shipped_after_a_kill_without_a_second_charge(tmp_path: Path) -> None:
     guide = GUIDE.read_text("utf-8")
-    blocks = re.findall(r"(?ms)^```python\n(.*?)^```$", guide)
+    code = blocks("durable/first-workflow.md", "python")
     printed = dict(re.findall(r"(?ms)^\$ python shop.py (\w+)\n(.*?)^```$", guide))
-    (tmp_path / "shop.py").write_text("\n".join(blocks), "utf-8")
+    (tmp_path / "shop.py").write_text("\n".join(code), "utf-8")
 
     with start_shop(tmp_path, "buy") as buying:
         try:

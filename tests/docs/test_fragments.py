@@ -16,7 +16,7 @@ from typing import Any, Final
 from unittest.mock import Mock
 
 import pytest
-from common import Put, log, outcome
+from common import Put, Refused, log, outcome
 from fragments import (
     DOCS,
     as_program,
@@ -84,7 +84,8 @@ def blocks_that_tests_read() -> list[str]:
 def test_each_text_block_has_a_test_or_is_a_quotation() -> None:
     known = blocks_that_tests_read() + [fragment(*each) for each in QUOTATIONS]
     pages = [str(path.relative_to(DOCS)) for path in sorted(DOCS.rglob("*.md"))]
-    shown = [block for page in pages for block in blocks(page, "text")]
+    pages.append("../README.md")
+    shown = [block for page in pages for fence in ("text", "") for block in blocks(page, fence)]
     assert [block for block in shown if block not in known] == []
 
 
@@ -116,8 +117,9 @@ def test_a_dry_run_sends_a_request_that_is_no_step(code: str, expected: list[str
         log.append(url)
 
     requests = SimpleNamespace(post=post)
-    dry_run(as_program(code, requests=requests, url="/orders", free_thread=free_thread))
+    trace = dry_run(as_program(code, requests=requests, url="/orders", free_thread=free_thread))
     assert log == expected
+    assert ("post('/orders')" in str(trace)) == (not expected)
 
 
 @pair("workflows/concurrency.md", "race(pay", wrong=["mastercard", "visa"], right=["visa"])
@@ -125,10 +127,18 @@ def test_a_race_of_payments_charges_both_cards(code: str, expected: list[str]) -
     async def charge(card: str) -> None:
         log.append(card)
         await asyncio.sleep(1)
+        if card == "expired":
+            raise Refused
 
-    names = {"race": race, "visa": "visa", "mastercard": "mastercard"}
-    assert simulate(evaluate(code, pay=lambda card: free_call(charge, card), **names)).ok
+    def pay(card: str) -> Any:
+        return free_call(charge, card).refine(Refused)
+
+    names = {"race": race, "pay": pay, "mastercard": "mastercard"}
+    assert simulate(evaluate(code, visa="visa", **names)).ok
     assert sorted(log) == expected
+    log.clear()
+    simulate(evaluate(code, visa="expired", **names))
+    assert sorted(log) == ["expired", "mastercard"]
 
 
 @pair("workflows/concurrency.md", "yield from send_receipt", wrong=[], right=["order-7"])
@@ -229,7 +239,9 @@ def test_a_reply_may_share_the_state(code: str, expected: bool) -> None:
 
     async def scenario(sim: Simulation) -> bool:
         shop = sim.spawn(Shop)
-        return await shop.ask("orders") is sim.actor(shop).orders
+        reply = await shop.ask("orders")
+        assert list(reply) == ["tea"]
+        return reply is sim.actor(shop).orders
 
     assert simulated(scenario) == expected
 
@@ -271,12 +283,16 @@ def test_an_actor_that_streams_cannot_be_asked() -> None:
     assert simulated(scenario) == "Deadlock"
 
 
-@pair("actors/pools.md", "async def on_receive", wrong="TypeError", right="False")
-def test_only_a_plain_handler_moves_to_the_thread(code: str, expected: str) -> None:
+@pair("actors/pools.md", "async def on_receive", wrong=True, right=False)
+def test_only_a_plain_handler_moves_to_the_thread(code: str, expected: bool) -> None:
     def is_on_the_loop(url: str, timeout: float) -> bool:
         return threading.current_thread() is threading.main_thread()
 
-    class Fetcher(Actor[str]):
+    class Fetcher(Actor[str | Put]):
+        @handler
+        def put(self, message: Put) -> None:
+            """Without a plain handler, `spawn` would refuse the dispatcher."""
+
         on_receive = define(code, requests=SimpleNamespace(get=is_on_the_loop))["on_receive"]
 
     async def main() -> bool:
@@ -284,7 +300,7 @@ def test_only_a_plain_handler_moves_to_the_thread(code: str, expected: str) -> N
             fetcher = await system.spawn(Fetcher, dispatcher="http")
             return await fetcher.ask("/home")
 
-    assert repr(asyncio.run(outcome(main()))).startswith(expected)
+    assert asyncio.run(main()) == expected
 
 
 @pair("actors/supervision.md", "class Pay", wrong=[1, 1], right=[1, 2])
@@ -311,7 +327,7 @@ def test_an_undeclared_exception_restarts_the_actor(code: str, expected: list[in
     assert log == expected
 
 
-@pair("actors/virtual-actors.md", "Checkout(", wrong="ActorStopped", right="paid")
+@pair("actors/virtual-actors.md", "Checkout(", wrong="ActorStopped", right="ada")
 def test_only_a_virtual_ref_outlives_an_idle_stop(code: str, expected: str) -> None:
     class SavedCart(Actor[str]):
         def stop_policy(self) -> StopPolicy:
@@ -319,7 +335,7 @@ def test_only_a_virtual_ref_outlives_an_idle_stop(code: str, expected: str) -> N
 
         def on_receive(self, message: str) -> Any:
             if message != "check out":
-                return message
+                return self.context.self_ref.name
             return evaluate(code, self=self, Checkout=dict, virtual=virtual, SavedCart=SavedCart)
 
     async def scenario() -> str:
@@ -355,10 +371,8 @@ def test_a_late_start_moves_a_duration_and_not_a_time(code: str, expected: int) 
     assert simulate(days_of_the_trial(), max_delay=0).value == expected
 
 
-@pair("production/persist-state.md", "await virtual(Wallet", wrong=10, right=0)
-def test_an_ask_pays_although_the_debit_is_not_saved(
-    code: str, expected: int, tmp_path: Path
-) -> None:
+@pair("production/persist-state.md", "await virtual(Wallet", wrong=20, right=10)
+def test_an_ask_pays_although_the_debit_is_not_saved(code: str, expected: int) -> None:
     class Wallet(Actor[int | str], persistent="wallet"):
         balance = 0
 
@@ -366,8 +380,11 @@ def test_an_ask_pays_although_the_debit_is_not_saved(
             if isinstance(message, str):
                 names = {"virtual": virtual, "Wallet": Wallet, "Deposit": int}
                 await evaluate(code, to=message, cents=10, **names)
-                raise OSError("before the debit is saved")
-            self.balance += message
+                log.append("paid")
+                if len(log) == 1:
+                    raise OSError("before the first debit is saved")
+            else:
+                self.balance += message
             return self.balance
 
         def save_state(self) -> int:
@@ -376,12 +393,15 @@ def test_an_ask_pays_although_the_debit_is_not_saved(
         def load_state(self, state: int) -> None:
             self.balance = state
 
-    async def main() -> int:
-        async with ActorSystem(store=tmp_path / "wallets.db"):
-            await outcome(virtual(Wallet, "ada").ask("bob"))
+    async def scenario(sim: Simulation) -> int:
+        sim.allow(OSError)
+        async with ActorSystem(store="wallets.db"):
+            for _ in range(2):
+                await outcome(virtual(Wallet, "ada").ask("bob"))
+            await asyncio.sleep(60)
             return await virtual(Wallet, "bob").ask(0)
 
-    assert asyncio.run(main()) == expected
+    assert simulated(scenario) == expected
 
 
 RENDERING: Final = """
@@ -415,7 +435,9 @@ def test_a_connection_is_opened_on_the_host_and_cannot_be_sent_there(tmp_path: P
     ways = ways_of(fragment("production/scaling-out.md", "await system.spawn"))
     script = tmp_path / "rendering.py"
     script.write_text(RENDERING.format(right=ways.right, wrong=indent(ways.wrong, " " * 8)))
-    ran = subprocess.run([sys.executable, script], capture_output=True, text=True, check=False)
+    ran = subprocess.run(
+        [sys.executable, script], capture_output=True, text=True, check=False, timeout=120
+    )
     assert ran.stdout == "True\n"
     assert "cannot pickle '_thread.lock'" in ran.stderr
 

@@ -16,7 +16,7 @@ from typing import Any, Final
 import httpx
 import pytest
 import sqlalchemy
-from common import log, now, outcome
+from common import Refused, log, now, outcome
 from fragments import (
     RIGHT,
     WRONG,
@@ -111,6 +111,7 @@ def test_a_replay_gets_the_same_id_only_from_a_step(code: str, expected: bool) -
 def test_a_repeated_charge_has_the_same_key_only_from_its_order(code: str, expected: bool) -> None:
     first, second = replayed(as_program(code, uuid4=uuid.uuid4, order="order-7"))
     assert (first["key"] == second["key"]) == expected
+    assert evaluate(code, uuid4=uuid.uuid4, order="order-8")["key"] != first["key"]
 
 
 @pair("durable/webhooks-and-deadlines.md", "try:", wrong=(1, 2), right=(0, 1))
@@ -138,8 +139,10 @@ def test_finally_runs_while_the_run_waits(code: str, expected: tuple[int, int]) 
 
 @pair("durable/call-an-api.md", "async def charge", wrong=True, right=False)
 def test_a_blocking_call_in_an_async_step_is_on_the_loop(code: str, expected: bool) -> None:
-    def post(*arguments: object, **options: object) -> None:
-        log.append(threading.current_thread() is threading.main_thread())
+    def post(url: object, timeout: float | None = None) -> None:
+        is_on_the_loop = threading.current_thread() is threading.main_thread()
+        assert is_on_the_loop or timeout, "nothing could end this thread"
+        log.append(is_on_the_loop)
 
     charge = define(code, requests=SimpleNamespace(post=post))["charge"]
     step = free_call if iscoroutinefunction(charge) else free_thread
@@ -191,12 +194,17 @@ def test_a_bug_that_is_caught_refunds_and_ends_the_run(
     code: str, expected: tuple[str, int], tmp_path: Path
 ) -> None:
     def print_label(country: str) -> None:
-        raise KeyError(country)
+        raise Refused(country) if country == "AQ" else KeyError(country)
 
-    names = {"print_label": print_label, "country": "NO", "NoDeliveryThere": ValueError}
-    body = as_program(code, refund=count_call, **names, **STEPS)
-    status = asyncio.run(status_after(body, tmp_path / "runs.db"))
-    assert (status.state, len(log)) == expected
+    def state_for(country: str) -> str:
+        names = {"print_label": print_label, "country": country, "NoDeliveryThere": Refused}
+        body = as_program(code, refund=count_call, **names, **STEPS)
+        return asyncio.run(status_after(body, tmp_path / f"{country}.db")).state
+
+    assert (state_for("NO"), len(log)) == expected
+    log.clear()
+    assert state_for("AQ") != "stuck"
+    assert len(log) == 1
 
 
 @pair("durable/background-jobs.md", "EMAILS.with_permit", wrong=0, right=2)
@@ -251,9 +259,11 @@ def test_a_step_with_its_own_session_commits_twice(
     assert expected in str(crash_sweep(sell(), reserved_once, reset=shop.reset, max_downtime=0))
 
 
-@pytest.mark.parametrize(("left_out", "emails"), [(RIGHT, 1), (WRONG, 0)], ids=["wrong", "right"])
+@pytest.mark.parametrize(
+    ("left_out", "emails"), [(RIGHT, ["tea", "milk"]), (WRONG, ["milk"])], ids=["wrong", "right"]
+)
 def test_an_email_in_a_transaction_is_sent_although_it_rolls_back(
-    left_out: Any, emails: int, shop: SimpleNamespace
+    left_out: Any, emails: list[str], shop: SimpleNamespace
 ) -> None:
     async def send_email(item: str) -> None:
         log.append(item)
@@ -264,12 +274,13 @@ def test_an_email_in_a_transaction_is_sent_although_it_rolls_back(
 
     async def main() -> Any:
         await shop.reset()
-        status = await status_after(fulfil("order-7", "tea"), "runs.db")
+        status = await status_after(fulfil("order-7", "tea"), "tea.db")
+        await status_after(fulfil("order-8", "milk"), "milk.db")
         await shop.engine.dispose()
         return status
 
     assert "IntegrityError" in asyncio.run(main()).reason
-    assert len(log) == emails
+    assert log == emails
 
 
 def test_a_synchronous_session_in_an_async_endpoint_blocks_the_loop(postgres_url: str) -> None:
@@ -320,6 +331,8 @@ def test_the_clock_of_postgres_does_not_jump(code: str, expected: int, postgres_
         async with engine.connect() as db:
             await db.execute(create)
             await db.execute(insert, {"end": datetime.now(UTC) + timedelta(hours=1)})
+            at_first = await db.execute(sqlalchemy.text(code), {"now": datetime.now(UTC)})
+            assert len(at_first.all()) == 1
             await asyncio.sleep(7200)
             rows = await db.execute(sqlalchemy.text(code), {"now": datetime.now(UTC)})
         await engine.dispose()
@@ -379,12 +392,19 @@ import pytest
 from django.db import transaction
 from django.db.models import F
 from shop.models import Event, Order, Product, Wallet
+from views import pay
 
 pytestmark = pytest.mark.django_db
 
 @pytest.mark.parametrize("view, model", [("pay_wrongly", Wallet), ("pay", Wallet), ("register", Event)])
 def test_view(client, view, model):
     assert client.post(f"/{{view}}/{{model.objects.create().pk}}").status_code == 200
+
+def test_a_payment_needs_the_balance():
+    wallet = Wallet.objects.create()
+    for _ in range(4):
+        pay(None, wallet.pk)
+    assert Wallet.objects.get().balance == 10
 
 def mark_paid_wrongly(order, product):
 {mark_paid.wrong}
@@ -407,7 +427,9 @@ def output_of_pytest(folder: Path, files: dict[str, str], *arguments: str) -> st
         (folder / name).write_text(source, encoding="utf-8")
     command = [sys.executable, "-m", "pytest", "-q", *plugin_options(), *arguments]
     variables = {**os.environ, **ENVIRONMENT}
-    ran = subprocess.run(command, cwd=folder, env=variables, capture_output=True, check=False)
+    ran = subprocess.run(
+        command, cwd=folder, env=variables, capture_output=True, check=False, timeout=120
+    )
     return ran.stdout.decode() + ran.stderr.decode()
 
 
@@ -444,7 +466,7 @@ def test_the_fixes_for_django_fix_their_races(tmp_path: Path, postgres_url: str)
     output = output_of_pytest(tmp_path, files, "-p", "django", "--ds=settings", races)
     assert "data      POST /pay_wrongly/{pk} twice" in output
     assert "3 pairs raced: 1 data, 2 ok" in output
-    assert "5 passed, 1 error" in output
+    assert "6 passed, 1 error" in output
 
 
 @pytest.mark.process
@@ -497,4 +519,5 @@ def test_the_marker_races_the_request_of_a_later_test(tmp_path: Path) -> None:
     files = {"test_shop.py": LAST_ITEM + marked}
     output = output_of_pytest(tmp_path, files, "--races=sqlite:///shop.db")
     assert "FAILED test_shop.py::test_the_last_item_can_be_bought" in output
+    assert "race (data): POST /products/{pk}/buy twice" in output
     assert "1 failed, 1 passed" in output

@@ -73,16 +73,20 @@ def test_a_limit_counts_several_calls_only_with_one_usage(code: str, expected: s
     assert asyncio.run(main()) == expected
 
 
-@pair("agents/language-models.md", "async with AgentSystem", wrong=["real"], right=[])
+@pair("agents/language-models.md", "async with AgentSystem", wrong=["real"], right=["fake"])
 def test_an_override_must_begin_before_the_system(code: str, expected: list[str]) -> None:
-    async def real(messages: object, info: object) -> ModelResponse:
-        log.append("real")
-        return ModelResponse([TextPart("Hello")])
+    def model(name: str) -> FunctionModel:
+        async def respond(messages: object, info: object) -> ModelResponse:
+            log.append(name)
+            return ModelResponse([TextPart("Hello")])
+
+        return FunctionModel(respond)
 
     class ChatBot(PydanticAgent[str, str]):
-        agent = Agent(FunctionModel(real))
+        agent = Agent(model("real"))
 
-    asyncio.run(evaluate(code, AgentSystem=AgentSystem, ChatBot=ChatBot, TestModel=TestModel))
+    names = {"AgentSystem": AgentSystem, "ChatBot": ChatBot, "TestModel": lambda: model("fake")}
+    asyncio.run(evaluate(code, **names))
     assert log == expected
 
 
@@ -134,13 +138,14 @@ def test_model_retry_pays_again_with_a_new_key(code: str, expected: int) -> None
     assert len(set(log)) == expected
 
 
-@pair("agents/durable-agents.md", "signal = ", wrong=1, right=2)
-def test_equal_calls_with_one_id_get_different_signals(code: str, expected: int) -> None:
-    invoices = define(file_of("agents/durable-agents.md", "invoices.py"))
-    name = as_function(
-        code,
-        call=ToolCallPart("pay", {"euros": 900}, "call_0"),
-        numbers=count(1),
-        approval_name=invoices["approval_name"],
-    )
-    assert len({name()["signal"] for _ in range(2)}) == expected
+@pair("agents/durable-agents.md", "signal = ", wrong=1, right=3)
+def test_a_signal_depends_on_the_number_and_on_the_call(code: str, expected: int) -> None:
+    approval_name = define(file_of("agents/durable-agents.md", "invoices.py"))["approval_name"]
+
+    def signal(number: int, euros: int) -> str:
+        call = ToolCallPart("pay", {"euros": euros}, "call_0")
+        return evaluate(code, call=call, numbers=count(number), approval_name=approval_name)[
+            "signal"
+        ]
+
+    assert len({signal(1, 900), signal(2, 900), signal(1, 800)}) == expected

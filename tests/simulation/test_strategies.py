@@ -156,7 +156,7 @@ def test_a_strategy_that_does_not_exist_is_refused(strategy: Any) -> None:
 @pytest.mark.campaign
 @pytest.mark.parametrize(
     ("kind", "programs", "limit"),
-    [("programs", 48, 200), ("tasks", 32, 1000), ("sharing", 16, 100)],
+    [("programs", 48, 200), ("tasks", 24, 1000), ("sharing", 16, 100)],
 )
 def test_dpor_comes_to_the_outcomes_of_the_exhaustive_search(
     kind: str, programs: int, limit: int

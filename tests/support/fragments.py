@@ -30,14 +30,18 @@ class Ways(NamedTuple):
 
 
 def blocks(page: str, fence: str) -> list[str]:
+    """Return the blocks of a page whose fence names this language."""
     text = (DOCS / page).read_text(encoding="utf-8")
-    return re.findall(rf"(?ms)^```{fence}\n(.*?)^```$", text)
+    fenced = re.findall(r"(?ms)^ *```([^\n]*)\n(.*?)^ *```$", text)
+    return [block for language, block in fenced if language == fence]
 
 
 def fragment(page: str, start: str) -> str:
     """Return the `text` block of a page that begins with *start*."""
-    (block,) = [each for each in blocks(page, "text") if each.startswith(start)]
-    return block
+    found = [each for each in blocks(page, "text") if each.startswith(start)]
+    if len(found) != 1:
+        raise LookupError(f"{page} has {len(found)} text blocks that begin with {start!r}, not one")
+    return found[0]
 
 
 def file_of(page: str, name: str) -> str:
