@@ -104,7 +104,7 @@ def test_a_forgotten_yield_from_skips_the_step(
 ) -> None:
     @program
     def shop() -> Do[None, Any]:
-        yield from as_program(code + "\ndone = True", buy=lambda item: free_call(log.append, item))
+        yield from as_program(code + "\nreturn None", buy=lambda item: free_call(log.append, item))
 
     assert simulate(shop()).ok
     assert log == expected
@@ -117,7 +117,8 @@ def test_a_dry_run_sends_a_request_that_is_no_step(code: str, expected: list[str
         log.append(url)
 
     requests = SimpleNamespace(post=post)
-    trace = dry_run(as_program(code, requests=requests, url="/orders", free_thread=free_thread))
+    names = {"requests": requests, "url": "/orders", "free_thread": free_thread}
+    trace = dry_run(as_program(code + "\nreturn None", **names))
     assert log == expected
     assert ("post('/orders')" in str(trace)) == (not expected)
 
