@@ -584,7 +584,12 @@ async def events_on_their_way(play: Play) -> None:
         @app.agent(name="fetches")
         async def fetches(stream: StreamT[Deal]) -> None:
             async for events in stream.events().batch(size, within=1):
-                numbers = await asyncio.gather(*(waits(event.value) for event in events))
+                tasks = [asyncio.create_task(waits(event.value)) for event in events]
+                try:
+                    numbers = await asyncio.gather(*tasks)
+                finally:
+                    for task in tasks:
+                        task.cancel()  # if one raises, `gather` leaves the others running
                 for event, number in zip(events, numbers, strict=True):
                     await event.reply(number)
 
