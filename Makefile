@@ -10,7 +10,8 @@ UV_VERSION := 0.13.15
 UV := .venv/bin/uv
 INSTALL := $(UV) pip install --quiet --python $(VENV) -c constraints.txt -b constraints.txt
 # tests/support/kinds.py has the kinds of tests, and the groups that stay in one process.
-PYTEST := pytest --numprocesses auto --dist loadgroup --no-loadscope-reorder
+# pytest-django would add eight fixtures to each test; those that need it have sessions of their own.
+PYTEST := pytest --numprocesses auto --dist loadgroup --no-loadscope-reorder -p no:django
 # Tests of servers often wait, so more processes than cores keep the cores busy.
 WAITING := --numprocesses $$(($$(getconf _NPROCESSORS_ONLN) + 2))
 UNMARKED := -m "not search and not process and not campaign"

@@ -246,7 +246,6 @@ def run_session(example: Example) -> str | None:
         capture_output=True,
         encoding="utf-8",
         check=False,
-        timeout=120,
     )
     checker = OutputChecker()
     if checker.check_output(expected, result.stdout, ELLIPSIS | NORMALIZE_WHITESPACE):

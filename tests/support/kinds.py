@@ -8,11 +8,17 @@ from __future__ import annotations
 
 import os
 from collections import Counter
+from functools import partial
 from pathlib import Path
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 import pytest
 from hypothesis import is_hypothesis_test
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Generator
+
+    from _pytest.fixtures import SubRequest
 
 SERVERS: Final = {
     "redis_server",
@@ -36,8 +42,14 @@ FOLDERS_OF_PARTS: Final = {
 }
 """All other folders belong to `simulation`. `temporal` takes its tests from those of `sql`."""
 
-LONG_GROUPS: Final = {"kafka", "temporal", "tests/hosts/test_ray.py"}
+BUSY_SERVERS: Final = ("kafka", "temporal")
+"""They take long to start and use the processor while they wait, so each has one group of tests."""
+
+LONG_GROUPS: Final = {*BUSY_SERVERS, "tests/hosts/test_ray.py"}
 """The groups of `_group_of` that take minutes."""
+
+_GROUP: Final = pytest.StashKey[str]()
+_stop_of_group: dict[str, Callable[[], None]] = {}
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -66,7 +78,7 @@ def _may_draw_other_cases(item: pytest.Item) -> bool:
     if is_hypothesis_test(item.obj):
         return True
     is_search = _has_mark(item, "search") and "world" not in item.fixturenames
-    return is_search and not {"scaled", "seeds", "SEED"}.isdisjoint(vars(item.module))
+    return is_search and not {"scaled", "sized", "seeds", "SEED"}.isdisjoint(vars(item.module))
 
 
 def _part_of_path(path: Path, root: Path) -> str:
@@ -96,12 +108,11 @@ def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool 
 def _group_of(item: pytest.Item) -> str:
     """Name the tests that run in one process of xdist.
 
-    The blocks of a page build on each other, and the tests of a file share fixtures. Kafka and
-    Temporal take long to start and use the processor while they wait, so each starts only once.
+    The blocks of a page build on each other, and the tests of a file share fixtures.
     """
     if isinstance(item, pytest.Function) and _has_mark(item, "process"):
         needs = " ".join([item.nodeid.lower(), *item.fixturenames])
-        for server in ("kafka", "temporal"):
+        for server in BUSY_SERVERS:
             if server in needs:
                 return server
     return item.nodeid.partition("::")[0]
@@ -120,6 +131,7 @@ def _distribute(items: list[pytest.Item]) -> None:
     items.sort(key=rank)
     for item, group in groups.items():
         item.add_marker(pytest.mark.xdist_group(group))
+        item.stash[_GROUP] = group
 
 
 @pytest.hookimpl(tryfirst=True)  # before -m selects, and before xdist reads the groups
@@ -144,10 +156,20 @@ def pytest_sessionfinish(session: pytest.Session) -> None:
         session.exitstatus = pytest.ExitCode.TESTS_FAILED
 
 
-def pytest_fixture_setup(
-    fixturedef: pytest.FixtureDef[object], request: pytest.FixtureRequest
-) -> None:
+def pytest_fixture_setup(fixturedef: pytest.FixtureDef[object], request: SubRequest) -> None:
     """Keep servers out of `make test`, also those that a test gets by `getfixturevalue`."""
     test: pytest.Item = request._pyfuncitem  # `request.node` is the session for a shared server
     if fixturedef.argname in SERVERS and not _has_mark(test, "search", "process", "campaign"):
         pytest.fail(f"{test.nodeid} uses {fixturedef.argname}: give it the mark `process`")
+    server = fixturedef.argname.removesuffix("_server")
+    if server in BUSY_SERVERS and _GROUP in test.stash:
+        _stop_of_group[test.stash[_GROUP]] = partial(fixturedef.finish, request)
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_teardown(item: pytest.Item, nextitem: pytest.Item | None) -> Generator[None]:
+    """Stop a busy server after its group, and not only at the end of the session."""
+    yield
+    group = item.stash.get(_GROUP, "")
+    if group in _stop_of_group and nextitem is not None and nextitem.stash[_GROUP] != group:
+        _stop_of_group.pop(group)()

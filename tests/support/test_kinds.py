@@ -68,3 +68,34 @@ def test_a_skipped_test_fails_the_session_in_ci(
     monkeypatch.setenv("CI", "true")
     result = session(pytester, "import pytest\ndef test_it(): pytest.skip()")
     assert result.ret == pytest.ExitCode.TESTS_FAILED
+
+
+GROUPS = """
+import pytest
+
+running = []
+
+@pytest.fixture(scope="session")
+def kafka_server():
+    running.append("started")
+    yield
+    running.append("stopped")
+
+def test_first(kafka_server): ...
+
+def test_without_it():
+    assert running == ["started", "stopped"]
+
+def test_second(kafka_server):
+    assert running == ["started"]
+"""
+
+
+def test_a_busy_server_starts_once_and_stops_after_its_tests(pytester: pytest.Pytester) -> None:
+    # This is how xdist tells its workers to group.
+    pytester.makeconftest(
+        "def pytest_configure(config):\n"
+        "    config.option.loadgroup = True\n"
+        "    config.addinivalue_line('markers', 'xdist_group')"
+    )
+    session(pytester, GROUPS).assert_outcomes(passed=3)
