@@ -35,6 +35,7 @@ from waiting import until
 from worlds import Simulated
 
 from effactor import Actor, ActorSystem
+from effactor.cli._main import main
 from effactor.errors import Undecodable, Unencodable
 from effactor.interpreters import KafkaBroker
 from effactor.schedules import spaced
@@ -728,13 +729,17 @@ async def test_a_repartition_topic_has_no_retention_and_loses_only_what_is_commi
 # ------------------------------------------------------------ operations
 
 
+def topics_command(at: Kafka, *arguments: str) -> list[str]:
+    return ["topics", *arguments, "--broker", f"kafka://{at.address}"]
+
+
 @live
-async def test_the_command_line_shows_lag_groups_and_dead_letters(at: Kafka) -> None:
+async def test_the_command_line_shows_lag_groups_and_dead_letters(
+    at: Kafka, capsys: pytest.CaptureFixture[str]
+) -> None:
     async def run(*arguments: str) -> list[list[str]]:
-        where = "--broker", f"kafka://{at.address}"
-        command = sys.executable, "-m", "effactor", "topics", *arguments, *where
-        said = await asyncio.to_thread(subprocess.check_output, command, text=True)
-        return [line.split() for line in said.splitlines()]
+        assert await asyncio.to_thread(main, topics_command(at, *arguments)) == 0
+        return [line.split() for line in capsys.readouterr().out.splitlines()]
 
     await at.create(at.name)
     with kafka.Producer(at.config | {"transactional.id": at.name}) as producer:
@@ -747,10 +752,17 @@ async def test_the_command_line_shows_lag_groups_and_dead_letters(at: Kafka) -> 
     loop = aiter(system.messages(Subscription(at.orders, "billing-" + at.name)))
     await anext(loop)
     waiting = asyncio.ensure_future(anext(loop, None))
-    while (await broker.groups(at.name))[0].behind != (0,):  # noqa: ASYNC110
-        await asyncio.sleep(0.05)  # although a commit marker follows the last record
     row = [at.name, "billing-" + at.name]
-    assert (await run("lag", at.name))[1:] == [[*row, "0", "0", "1"]]
+
+    async def has_caught_up() -> bool:
+        group = await broker.group(*row)  # `groups` would describe those of all other tests, too
+        return group is not None and group.behind == (0,)
+
+    await until(has_caught_up)  # although a commit marker follows the last record
+    # In a process of its own, which no thread of Kafka's client may keep from ending.
+    command = sys.executable, "-m", "effactor", *topics_command(at, "lag", at.name)
+    said = await asyncio.to_thread(subprocess.check_output, command, text=True)
+    assert [line.split() for line in said.splitlines()][1:] == [[*row, "0", "0", "1"]]
     await system.shutdown()
     await waiting
     (dead_letter,) = await run("dead-letters", "resend", at.name)
@@ -759,11 +771,12 @@ async def test_the_command_line_shows_lag_groups_and_dead_letters(at: Kafka) -> 
 
 
 @live
-async def test_the_command_line_drops_one_dead_letter_and_removes_a_group(at: Kafka) -> None:
+async def test_the_command_line_drops_one_dead_letter_and_removes_a_group(
+    at: Kafka, capsys: pytest.CaptureFixture[str]
+) -> None:
     async def run(*arguments: str) -> subprocess.CompletedProcess[str]:
-        where = "--broker", f"kafka://{at.address}"
-        command = sys.executable, "-m", "effactor", "topics", *arguments, *where
-        return await asyncio.to_thread(subprocess.run, command, capture_output=True, text=True)
+        status = await asyncio.to_thread(main, topics_command(at, *arguments))
+        return subprocess.CompletedProcess(arguments, status, *capsys.readouterr())
 
     group = "billing-" + at.name
     await at.create(at.name)
@@ -1047,7 +1060,9 @@ def test_threads_end_with_an_event_loop_whose_system_was_not_shut_down(at: Kafka
 
 
 def test_a_restart_of_the_server_is_survived_and_its_end_hangs_nothing(
-    start_kafka: Callable[[], KafkaNode], caplog: pytest.LogCaptureFixture
+    start_kafka: Callable[[], KafkaNode],
+    caplog: pytest.LogCaptureFixture,
+    monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     node, seen = start_kafka(), list[int]()
 
@@ -1070,6 +1085,7 @@ def test_a_restart_of_the_server_is_survived_and_its_end_hangs_nothing(
         await patient.publish(at.orders, Order("a", 4))
         await until(lambda: 4 in seen)  # which is not committed yet
         node.pause()  # worse than its end: the connections stay
+        monkeypatch.setattr(connection, "_CLOSE_TIMEOUT", 2)  # no answer will come, however late
         ending = asyncio.gather(app.stop(), patient.shutdown())
         with pytest.raises(ConnectionError, match=f"Kafka at {at.address} does not answer"):
             await hasty.publish(at.orders, Order("a", 5))

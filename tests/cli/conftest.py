@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
+import os
 import sys
-from pathlib import Path
 from typing import TYPE_CHECKING
 
 import pytest
@@ -11,6 +11,7 @@ from shell import Shell
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
+    from pathlib import Path
 
 
 @pytest.fixture
@@ -21,7 +22,9 @@ def shell(
     monkeypatch.setattr(sys, "path", list(sys.path))
     monkeypatch.setattr(sys, "dont_write_bytecode", True)
     yield Shell(tmp_path, capsys)
-    # The next test writes modules of the same names.
+    # The next test writes modules of the same names. A `Path` for each of thousands of modules
+    # would cost more than most tests.
+    folder = f"{tmp_path}{os.sep}"
     for name, module in list(sys.modules.items()):
-        if Path(getattr(module, "__file__", None) or "/").is_relative_to(tmp_path):
+        if (getattr(module, "__file__", None) or "").startswith(folder):
             del sys.modules[name]

@@ -469,24 +469,13 @@ def test_the_fixes_for_django_fix_their_races(tmp_path: Path, postgres_url: str)
     assert "6 passed, 1 error" in output
 
 
-@pytest.mark.process
-def test_the_test_that_is_kept_for_a_race_finds_it(tmp_path: Path) -> None:
-    kept = fragment("testing/ci.md", "@pytest.mark")
-    files = {
-        "blog.py": file_of("testing/ci.md", "blog.py"),
-        "test_blog.py": file_of("testing/ci.md", "test_blog.py") + kept,
-    }
-    output = output_of_pytest(tmp_path, files, "--races=sqlite:///blog.db", "-k", "no_race")
-    assert "race (data): POST /views twice" in output
-
-
 LAST_ITEM: Final = """
 import pytest
 from fastapi import FastAPI, HTTPException
 from fastapi.testclient import TestClient
 from sqlalchemy import create_engine, text
 
-engine = create_engine("sqlite:///shop.db")
+engine = create_engine("sqlite:///blog.db")
 app = FastAPI()
 
 def sql(statement):
@@ -512,12 +501,30 @@ def test_one_of_five_items_can_be_bought(client):
 """
 
 
-@pytest.mark.process
-def test_the_marker_races_the_request_of_a_later_test(tmp_path: Path) -> None:
+@pytest.fixture(scope="module")
+def output_of_marked_tests(tmp_path_factory: pytest.TempPathFactory) -> str:
+    """One session for the marked tests of two guides, because its imports cost the most."""
+    kept = fragment("testing/ci.md", "@pytest.mark")
     body = 'sql("UPDATE product SET stock = 1")\n    client.post("/products/1/buy")'
     marked = fragment("testing/find-races.md", "@pytest.mark").replace("...", body)
-    files = {"test_shop.py": LAST_ITEM + marked}
-    output = output_of_pytest(tmp_path, files, "--races=sqlite:///shop.db")
+    files = {
+        "blog.py": file_of("testing/ci.md", "blog.py"),
+        "test_blog.py": file_of("testing/ci.md", "test_blog.py") + kept,
+        "test_shop.py": LAST_ITEM + marked,
+    }
+    options = "--races=sqlite:///blog.db", "-k", "no_race or test_shop.py"
+    return output_of_pytest(tmp_path_factory.mktemp("marked"), files, *options)
+
+
+@pytest.mark.process
+def test_the_test_that_is_kept_for_a_race_finds_it(output_of_marked_tests: str) -> None:
+    assert "FAILED test_blog.py::test_no_race_of_post_views" in output_of_marked_tests
+    assert "race (data): POST /views twice" in output_of_marked_tests
+
+
+@pytest.mark.process
+def test_the_marker_races_the_request_of_a_later_test(output_of_marked_tests: str) -> None:
+    output = output_of_marked_tests
     assert "FAILED test_shop.py::test_the_last_item_can_be_bought" in output
     assert "race (data): POST /products/{pk}/buy twice" in output
-    assert "1 failed, 1 passed" in output
+    assert "2 failed, 1 passed" in output

@@ -11,7 +11,20 @@ from functools import partial
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from lives import DAY, SUSPENDED, Book, Note, as_main, life, outsider, process, simulated, slow
+from effort import sized
+from lives import (
+    DAY,
+    SUSPENDED,
+    Book,
+    Note,
+    as_main,
+    life,
+    outsider,
+    process,
+    simulated,
+    simulated_in,
+    slow,
+)
 from typing_extensions import override
 
 from effactor import (
@@ -149,7 +162,7 @@ CONTINUES: dict[str, tuple[Any, Any]] = {
 
 @pytest.mark.search
 @pytest.mark.parametrize("change", CONTINUES)
-@simulated
+@simulated_in(orders=sized(1, 3))
 async def test_a_run_continues_after(change: str) -> None:
     before, after = (version(body.attempt()) for body in CONTINUES[change])
     await life(before, 60)
@@ -193,7 +206,7 @@ STUCK: dict[str, tuple[Any, Any, str]] = {
 
 @pytest.mark.search
 @pytest.mark.parametrize("change", STUCK)
-@simulated
+@simulated_in(orders=sized(1, 3))
 async def test_a_run_is_stuck_after(change: str) -> None:
     before, after, words = STUCK[change]
     performed: list[str] = []

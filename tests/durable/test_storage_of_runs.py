@@ -177,7 +177,7 @@ async def test_a_long_replay_gives_the_event_loop_turns(file: Path, how: str) ->
             turns += 1
             await asyncio.sleep(0)
 
-    steps = range(1200)  # more than one page of events
+    steps = range(600)  # more than one page of events
     async with process(long, path=file) as durable:
         await durable.start(long(), id="r")
         await waiting(durable)

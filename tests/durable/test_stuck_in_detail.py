@@ -11,7 +11,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, ClassVar
 
 import pytest
-from effort import scaled
+from effort import sized
 from hypothesis import given, settings
 from lives import (
     DAY,
@@ -93,7 +93,7 @@ class Provider:
 
 
 @pytest.mark.search
-@settings(max_examples=scaled(60), deadline=None)
+@settings(max_examples=sized(25, 60), deadline=None)
 @given(raising_workflows())
 def test_a_run_whose_operator_answers_fail_ends_like_run_free(workflow: Node) -> None:
     async def end_of(running: Any) -> str:

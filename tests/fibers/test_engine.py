@@ -52,11 +52,12 @@ def test_a_million_left_nested_steps() -> None:
 
 
 @pytest.mark.search
-def test_a_million_right_nested_steps() -> None:
+@pytest.mark.parametrize("steps", [50_000, pytest.param(MILLION, marks=pytest.mark.campaign)])
+def test_any_number_of_right_nested_steps(steps: int) -> None:
     def count(n: int) -> Program[int]:
-        return pure(n) if n == MILLION else pure(n + 1).bind(count)
+        return pure(n) if n == steps else pure(n + 1).bind(count)
 
-    assert run_free(count(0)) == MILLION
+    assert run_free(count(0)) == steps
 
 
 @pytest.mark.search
@@ -90,7 +91,7 @@ def test_a_hundred_thousand_nested_blocks() -> None:
 def test_a_failure_unwinds_deep_blocks_and_chains() -> None:
     assert run_free(sink(2_000).attempt()) == Failure("bottom")
     value: Program[Any, str] = fail("x")
-    for _ in range(100_000):
+    for _ in range(10_000):
         value = value.map(lambda n: n).alt(lambda e: e)
     assert run_free(value.attempt()) == Failure("x")
 

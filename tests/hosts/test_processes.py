@@ -131,10 +131,9 @@ def exit_and_leave_a_fork():
 
 async def main():
     async with ActorSystem() as system:
-        ref = await system.spawn(Caller, dispatcher="process")
-        print(await ref.ask(lambda: (sys.warnoptions, sys.stdin.read())))
         for end in lambda: sys.exit(3), exit_and_leave_a_fork, lambda: signal.raise_signal(9):
             ref = await system.spawn(Caller, dispatcher="process")
+            print(await ref.ask(lambda: (sys.warnoptions, sys.stdin.read())))
             [error] = await asyncio.gather(ref.ask(end), return_exceptions=True)
             print(type(error).__name__, str(error).rpartition("; ")[2])
             await ref.stop("now")
@@ -143,7 +142,9 @@ async def main():
     assert done.stdout.splitlines() == [
         "(['error'], '')",
         "AskLost the host exited with status 3",
+        "(['error'], '')",
         "AskLost the host exited with status 4",
+        "(['error'], '')",
         "AskLost the host was killed by SIGKILL, which the kernel also sends when it is out of memory",  # noqa: E501
     ], done.stderr
 

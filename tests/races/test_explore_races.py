@@ -213,9 +213,10 @@ class Sql:
         return rows[0][0] if rows else None
 
     def reset(self) -> None:
-        self("DELETE FROM item")
-        self("DELETE FROM cart")
-        self(f"INSERT INTO cart (owner, code, total) VALUES ('old', '{uuid.uuid4()}', 0)")
+        with closing(self._connect()) as db:
+            db.execute("DELETE FROM item")
+            db.execute("DELETE FROM cart")
+            db.execute(f"INSERT INTO cart (owner, code, total) VALUES ('old', '{uuid.uuid4()}', 0)")
 
     def race(self, *operations: Callable[[], object]) -> Verdict:
         return explore_races(*operations, servers=self._servers, reset=self.reset, schedules=15)
@@ -233,6 +234,17 @@ def sql(request: pytest.FixtureRequest, tmp_path: Path) -> Sql:
         return Sql(connect, "INTEGER", [])
     url = request.getfixturevalue("postgres_url")
     return Sql(partial(import_module("psycopg").connect, url, autocommit=True), "serial", [url])
+
+
+# For what is decided after the rows have been read, in the same way for each database.
+postgres_in_the_campaign = pytest.mark.parametrize(
+    "sql",
+    [
+        pytest.param("sqlite", marks=pytest.mark.search),
+        pytest.param("postgres", marks=[pytest.mark.process, pytest.mark.campaign]),
+    ],
+    indirect=True,
+)
 
 
 def new_cart(sql: Sql, owner: str) -> int:
@@ -270,6 +282,7 @@ def test_an_id_of_the_wrong_row_is_a_race(sql: Sql) -> None:
     assert race_of(verdict).columns == ("item.cart",)
 
 
+@postgres_in_the_campaign
 def test_a_generated_value_that_is_written_back_is_a_race(sql: Sql) -> None:
     def change_code() -> None:
         sql(f"UPDATE cart SET code = '{secrets.token_hex()}'")
@@ -282,6 +295,7 @@ def test_a_generated_value_that_is_written_back_is_a_race(sql: Sql) -> None:
     )
 
 
+@postgres_in_the_campaign
 def test_a_value_that_two_serial_runs_share_by_chance_is_no_race(sql: Sql) -> None:
     """So does the clock of a database that counts seconds."""
     calls = count()

@@ -66,7 +66,8 @@ def client():
     sql("DROP TABLE IF EXISTS account")
     sql("CREATE TABLE account AS SELECT 100 AS balance")
     return app.test_client()
-
+"""
+PAY: Final = """
 def test_pay(client):
     assert client.post("/accounts/ann/payments", json={"amount": 30}).status_code == 200
 """
@@ -91,11 +92,16 @@ def output_of(folder: Path, *arguments: str, **variables: str) -> str:
     return f"{result.stdout}{result.stderr}exit status {result.returncode}"
 
 
-def kinds_in(output: str) -> dict[str, str]:
+def kinds_in(output: str, only: str = "", *, without: str = "^$") -> dict[str, str]:
+    """Read the table of routes. The two patterns select among its rows."""
     rows = re.findall(
         r"^(data|error|accepted|response|ok) +(.+?)  +\d+ order", output, re.MULTILINE
     )
-    return {routes: kind for kind, routes in rows}
+    return {
+        routes: kind
+        for kind, routes in rows
+        if re.search(only, routes) and not re.search(without, routes)
+    }
 
 
 # ---------------------------------------------------------------- Postgres
@@ -165,22 +171,49 @@ def test_what_is_not_raced_has_a_reason(shop: str, route: str, reason: str) -> N
     assert re.search(f"not raced: .*{reason}.*\n +POST /unraced/{route} twice", shop)
 
 
+OTHER_SETTINGS: Final = """
+import pytest
+from django.test import override_settings
+from django.urls import path
+from django_wallet.models import Wallet
+from django_wallet.views import pay
+
+pytestmark = [pytest.mark.django_db, pytest.mark.urls(__name__)]
+urlpatterns = [path(f"{name}/<int:wallet_id>", pay) for name in ("block", "early", "late")]
+
+def pay_at(client, name):
+    wallet, _ = Wallet.objects.get_or_create(id=1, defaults={"balance": 100})
+    assert client.post(f"/{name}/{wallet.id}?amount=30").status_code == 200
+
+def test_block(client):
+    with override_settings(LOCKS_ROWS=True):
+        pay_at(client, "block")
+
+def test_fixture(client, settings):
+    pay_at(client, "early")
+    settings.LOCKS_ROWS = True
+    pay_at(client, "late")
+"""
+OF_SETTINGS: Final = "/(block|early|late)/"
+
+
 @pytest.fixture(scope="module")
 def django(postgres_server: PostgresNode, tmp_path_factory: pytest.TempPathFactory) -> str:
     """The output of one session on the wallet in Django, with tests in each style."""
     folder = tmp_path_factory.mktemp("django")
     shutil.copytree(WALLET / "django_wallet", folder / "django_wallet")
     shutil.copy(SHOP.with_name("django_with_races.py"), folder / "test_views.py")
+    (folder / "test_settings.py").write_text(OTHER_SETTINGS, encoding="utf-8")
     return output_of(
         folder,
-        *("-p", "django", "--ds=django_wallet.settings", "test_views.py"),
+        *("-p", "django", "--ds=django_wallet.settings", "test_views.py", "test_settings.py"),
         f"--races={postgres_server.url_of('')}",
         WALLET_DATABASE=postgres_server.url,
     )
 
 
 def test_django_is_raced_with_each_client_with_and_without_a_rollback(django: str) -> None:
-    assert kinds_in(django) == {
+    assert kinds_in(django, without=OF_SETTINGS) == {
         "POST /right/{shop}/{key}/locked twice": "ok",
         "POST /right/{key}/computed twice": "ok",
         "POST /wrong/{key}/case twice": "data",
@@ -193,7 +226,7 @@ def test_django_is_raced_with_each_client_with_and_without_a_rollback(django: st
 
 def test_in_django_only_the_findings_fail(django: str) -> None:
     """Django would warn if a connection kept it from dropping its database."""
-    assert "3 failed, 7 passed, 2 errors in" in django
+    assert "3 failed, 9 passed, 3 errors in" in django
 
 
 def test_the_printed_method_of_a_test_case_repeats_the_finding(django: str) -> None:
@@ -202,6 +235,25 @@ def test_the_printed_method_of_a_test_case_repeats_the_finding(django: str) -> N
         in django
     )
     assert django.count("\nrace (data): POST /wrong/{key}/case twice") == 2
+
+
+def test_a_request_is_sent_again_with_the_settings_that_it_had(django: str) -> None:
+    assert kinds_in(django, OF_SETTINGS) == {
+        "POST /block/{wallet_id} twice": "ok",
+        "POST /early/{wallet_id} twice": "data",
+        "POST /late/{wallet_id} twice": "ok",
+    }
+    assert re.search("not raced: .* LOCKS_ROWS .*\n +POST /early/.* with POST /late/", django)
+
+
+def test_who_names_the_database_without_djangos_prefix_learns_of_the_right_one(
+    postgres_server: PostgresNode, tmp_path: Path
+) -> None:
+    shutil.copytree(WALLET / "django_wallet", tmp_path / "django_wallet")
+    url = postgres_server.new_database()
+    options = "-p", "django", "--ds=django_wallet.settings", "django_wallet/tests.py"
+    output = output_of(tmp_path, *options, f"--races={url}", WALLET_DATABASE=url)
+    assert re.search(r"nothing was raced: .* the tests have created .*test_\w+", output)
 
 
 @pytest.fixture(scope="module")
@@ -422,24 +474,9 @@ def test_without_the_option_nothing_of_it_is_loaded(tmp_path: Path) -> None:
     assert output_of(tmp_path).endswith("exit status 0")
 
 
-@pytest.mark.process
-def test_a_finding_in_flask_can_be_accepted_and_the_printed_test_repeats_it(tmp_path: Path) -> None:
-    file = tmp_path / "test_bank.py"
-    file.write_text(FLASK, encoding="utf-8")
-    output = output_of(tmp_path, "--races=sqlite:///bank.db")
-    assert LOST in output
-    printed = re.search(r"repeats it:\n\n((?:    .*\n)+)", output)
-    assert printed is not None
-    file.write_text(FLASK + re.sub("(?m)^    ", "", printed[1]), encoding="utf-8")
-    accepted = "-oeffactor_accepted_races=POST /accounts/{name}/payments account.balance"
-    output = output_of(tmp_path, "--races=sqlite:///bank.db", accepted, "-v")
-    assert "test_pay PASSED" in output
-    assert "test_no_race_of_post_accounts_payments FAILED" in output
+# ---------------------------------------------------------------- small apps, in shared sessions
 
-
-@pytest.mark.process
-def test_no_service_outside_of_the_test_is_called_again(tmp_path: Path) -> None:
-    calling = """
+CALLING: Final = """
 server = socket.create_server(("127.0.0.1", 0))
 ADDRESS = server.getsockname()
 
@@ -453,21 +490,10 @@ def test_one_call():
     with server, pytest.raises(BlockingIOError):
         server.accept()
 """
-    (tmp_path / "test_bank.py").write_text(FLASK + calling, encoding="utf-8")
-    output = output_of(tmp_path, "--races=sqlite:///bank.db")
-    assert re.search(r"not raced: it connects to 127.0.0.1:\d+, which is outside", output)
-    assert "2 passed" in output
-
-
-@pytest.mark.process
-def test_a_path_without_its_first_slash_has_the_same_route(tmp_path: Path) -> None:
-    source = FLASK.replace('client.post("/accounts', 'client.post("accounts')
-    (tmp_path / "test_bank.py").write_text(source, encoding="utf-8")
-    output = output_of(tmp_path, "--races=sqlite:///bank.db")
-    assert kinds_in(output) == {"POST /accounts/{name}/payments twice": "data"}
-
 
 LOANS: Final = """
+ATOMIC = False
+
 @app.post("/loans/<tool>")
 def borrow(tool):
     if tool == "unknown":
@@ -481,50 +507,20 @@ def borrow(tool):
 
 @pytest.fixture(autouse=True)
 def loans():
-    app.config["ATOMIC"] = bool(os.environ.get("ATOMIC"))
+    app.config["ATOMIC"] = ATOMIC
     sql("DROP TABLE IF EXISTS loan")
     sql("CREATE TABLE loan (tool TEXT PRIMARY KEY)")
-
+"""
+UNKNOWN_TOOL: Final = """
 def test_loan_of_an_unknown_tool(client):
     assert [client.post(f"/loans/{t}").status_code for t in ("a", "unknown")] == [201, 404]
-
+"""
+OVER_THE_LIMIT: Final = """
 def test_loan_over_the_limit(client):
     assert [client.post(f"/loans/{t}").status_code for t in "abcde"] == [201] * 4 + [409]
 """
-REFUSAL: Final = "POST /loans/{tool} with refused POST /loans/{tool}"
 
-
-def output_of_loans(folder: Path, keyword: str, tests: str = "", **variables: str) -> str:
-    (folder / "test_bank.py").write_text(FLASK + LOANS + tests, encoding="utf-8")
-    return output_of(folder, "--races=sqlite:///bank.db", "-k", keyword, **variables)
-
-
-@pytest.mark.process
-def test_the_test_of_a_limit_finds_that_two_requests_take_the_last_place(tmp_path: Path) -> None:
-    output = output_of_loans(tmp_path, "test_loan")
-    assert kinds_in(output)[REFUSAL] == "data"
-    assert "loan has 1 row more at once" in output
-    marked = output.partition("repeats it:")[2].partition("client=client)")
-    repeated = output_of_loans(tmp_path, "test_no_race", dedent(marked[0] + marked[1]))
-    assert kinds_in(repeated) == {REFUSAL: "data"}
-
-
-@pytest.mark.process
-def test_a_limit_that_holds_is_ok(tmp_path: Path) -> None:
-    output = output_of_loans(tmp_path, "test_loan", ATOMIC="yes")
-    assert kinds_in(output)[REFUSAL] == "ok"
-    assert "exit status 0" in output
-
-
-@pytest.mark.process
-def test_a_request_that_is_refused_in_any_order_has_no_line(tmp_path: Path) -> None:
-    output = output_of_loans(tmp_path, "unknown_tool")
-    assert "1 pair raced: 1 ok\n" in output
-
-
-@pytest.mark.process
-def test_a_limit_that_cannot_be_raced_has_a_line_with_the_reason(tmp_path: Path) -> None:
-    tests = """
+RATE_LIMITER: Final = """
 PARENT = os.getpid()
 
 @app.before_request
@@ -533,13 +529,8 @@ def limit_the_rate():
     if is_sent_again and len(sql("SELECT 1 FROM loan")) < 4:
         return {}, 429
 """
-    output = output_of_loans(tmp_path, "over_the_limit", tests)
-    assert re.search(f"not raced: it gave 201 .*, and 429.*\n +{re.escape(REFUSAL)}", output)
 
-
-@pytest.mark.process
-def test_bad_input_does_not_hide_a_limit_in_the_same_transaction(tmp_path: Path) -> None:
-    tests = """
+BAD_INPUT: Final = """
 @pytest.fixture(scope="module", autouse=True)
 def as_in_a_test_case_of_django():
     with pytest.MonkeyPatch.context() as patch:
@@ -552,12 +543,8 @@ def test_waiting(client, tools):
     for tool in tools:
         client.post(f"/loans/{tool}")
 """
-    assert kinds_in(output_of_loans(tmp_path, "test_waiting", tests)).get(REFUSAL) == "data"
 
-
-@pytest.mark.process
-def test_a_marked_test_that_passes_does_not_hide_an_earlier_finding(tmp_path: Path) -> None:
-    tests = """
+MARKED: Final = """
 @app.post("/spend")
 def spend():
     [(balance,)] = sql("SELECT balance FROM account")
@@ -573,13 +560,6 @@ def test_spend_atomic(client):
     app.config["ATOMIC"] = True
     client.post("/spend")
 """
-    (tmp_path / "test_bank.py").write_text(FLASK + tests, encoding="utf-8")
-    output = output_of(tmp_path, "--races=sqlite:///bank.db", "-k", "test_spend")
-    assert "1 failed, 1 passed" in output
-    assert "1 pair raced: 1 data" in output
-
-
-# ---------------------------------------------------------------- mocks and settings
 
 MOCKED: Final = """
 from unittest import mock
@@ -606,66 +586,144 @@ def test_block(client):
 """
 
 
+def loans_at(name: str, *tests: str) -> str:
+    return "".join([LOANS, *tests]).replace("/loans/", f"/{name}/")
+
+
+def refusal_at(name: str) -> str:
+    return f"POST /{name}/{{tool}} with refused POST /{name}/{{tool}}"
+
+
+def output_of_apps(folder: Path, *arguments: str, **apps: str) -> str:
+    """Run one session with a file for each app, because a session takes long to start.
+
+    It races a pair of routes only once, so no two apps may send requests to the same route.
+    """
+    for name, source in apps.items():
+        (folder / f"test_{name}.py").write_text(source, encoding="utf-8")
+    return output_of(folder, "--races=sqlite:///bank.db", "-v", *arguments)
+
+
+@pytest.fixture(scope="module")
+def findings(tmp_path_factory: pytest.TempPathFactory) -> str:
+    """The output of one session on the apps that may have a finding."""
+    return output_of_apps(
+        tmp_path_factory.mktemp("findings"),
+        bad_input=FLASK + loans_at("waiting", BAD_INPUT),
+        bank=FLASK + PAY,
+        limit=FLASK + loans_at("loans", UNKNOWN_TOOL, OVER_THE_LIMIT),
+        marked=FLASK + MARKED,
+        mocked=FLASK + MOCKED,
+        rate_limiter=FLASK + loans_at("limited", OVER_THE_LIMIT, RATE_LIMITER),
+        slash=FLASK.replace("/accounts", "/cards") + PAY.replace("/accounts", "cards"),
+    )
+
+
+def report_on(routes: str, output: str) -> str:
+    _, title, rest = output.partition(f"\nrace (data): {routes}\n")
+    assert title
+    return re.split(r"\n(?:race \(|_+ |=+ )", rest)[0]
+
+
+def printed_test(routes: str, output: str) -> str:
+    printed = re.search(r"repeats it:\n\n((?:    .*\n?)+)", report_on(routes, output))
+    assert printed is not None
+    return dedent(printed[1])
+
+
+PAYMENTS: Final = "POST /accounts/{name}/payments twice"
+
+
+@pytest.fixture(scope="module")
+def repeated(findings: str, tmp_path_factory: pytest.TempPathFactory) -> str:
+    """The output of one session with two tests that were printed, and one accepted race."""
+    limit = loans_at("loans", UNKNOWN_TOOL, OVER_THE_LIMIT)
+    return output_of_apps(
+        tmp_path_factory.mktemp("repeated"),
+        "-oeffactor_accepted_races=POST /accounts/{name}/payments account.balance",
+        *("-k", "test_bank or test_no_race"),
+        bank=FLASK + PAY + printed_test(PAYMENTS, findings),
+        limit=FLASK + limit + printed_test(refusal_at("loans"), findings),
+    )
+
+
+@pytest.fixture(scope="module")
+def no_findings(tmp_path_factory: pytest.TempPathFactory) -> str:
+    """The output of one session on the apps whose tests must pass."""
+    return output_of_apps(
+        tmp_path_factory.mktemp("no_findings"),
+        atomic=FLASK + loans_at("atomic", "ATOMIC = True\n", UNKNOWN_TOOL, OVER_THE_LIMIT),
+        calling=FLASK + PAY + CALLING,
+        unknown=FLASK + loans_at("unknown", UNKNOWN_TOOL),
+    )
+
+
 @pytest.mark.process
-def test_a_request_is_sent_again_with_the_mocks_that_it_had(tmp_path: Path) -> None:
-    (tmp_path / "test_bank.py").write_text(FLASK + MOCKED, encoding="utf-8")
-    output = output_of(tmp_path, "--races=sqlite:///bank.db", "-k", "not test_pay")
-    assert kinds_in(output) == {
+def test_a_finding_in_flask_can_be_accepted_and_the_printed_test_repeats_it(
+    findings: str, repeated: str
+) -> None:
+    assert LOST in report_on(PAYMENTS, findings)
+    assert "test_pay PASSED" in repeated
+    assert "test_no_race_of_post_accounts_payments FAILED" in repeated
+
+
+@pytest.mark.process
+def test_no_service_outside_of_the_test_is_called_again(no_findings: str) -> None:
+    assert re.search(r"not raced: it connects to 127.0.0.1:\d+, which is outside", no_findings)
+    assert "test_pay PASSED" in no_findings
+    assert "test_one_call PASSED" in no_findings
+
+
+@pytest.mark.process
+def test_a_path_without_its_first_slash_has_the_same_route(findings: str) -> None:
+    assert kinds_in(findings, "cards") == {"POST /cards/{name}/payments twice": "data"}
+
+
+@pytest.mark.process
+def test_the_test_of_a_limit_finds_that_two_requests_take_the_last_place(
+    findings: str, repeated: str
+) -> None:
+    refusal = refusal_at("loans")
+    assert kinds_in(findings)[refusal] == "data"
+    assert "loan has 1 row more at once" in report_on(refusal, findings)
+    assert kinds_in(repeated, without="/accounts/") == {refusal: "data"}
+
+
+@pytest.mark.process
+def test_a_limit_that_holds_is_ok(no_findings: str) -> None:
+    assert kinds_in(no_findings)[refusal_at("atomic")] == "ok"
+    assert "exit status 0" in no_findings
+
+
+@pytest.mark.process
+def test_a_request_that_is_refused_in_any_order_has_no_line(no_findings: str) -> None:
+    assert kinds_in(no_findings, "/unknown/") == {"POST /unknown/{tool} twice": "ok"}
+    assert refusal_at("unknown") not in no_findings
+    assert "4 pairs raced: 4 ok, 1 not raced\n" in no_findings
+
+
+@pytest.mark.process
+def test_a_limit_that_cannot_be_raced_has_a_line_with_the_reason(findings: str) -> None:
+    refusal = re.escape(refusal_at("limited"))
+    assert re.search(f"not raced: it gave 201 .*, and 429.*\n +{refusal}", findings)
+
+
+@pytest.mark.process
+def test_bad_input_does_not_hide_a_limit_in_the_same_transaction(findings: str) -> None:
+    assert kinds_in(findings).get(refusal_at("waiting")) == "data"
+
+
+@pytest.mark.process
+def test_a_marked_test_that_passes_does_not_hide_an_earlier_finding(findings: str) -> None:
+    assert "test_spend_lost FAILED" in findings
+    assert "test_spend_atomic PASSED" in findings
+    assert re.findall(r"(?m)^(\w*) +POST /spend", findings) == ["data"]
+
+
+@pytest.mark.process
+def test_a_request_is_sent_again_with_the_mocks_that_it_had(findings: str) -> None:
+    assert kinds_in(findings, r"/[abc]\b") == {
         "POST /a twice": "ok",
         "POST /b twice": "ok",
         "POST /c twice": "data",
     }
-
-
-OTHER_SETTINGS: Final = """
-import pytest
-from django.test import override_settings
-from django.urls import path
-from django_wallet.models import Wallet
-from django_wallet.views import pay
-
-pytestmark = [pytest.mark.django_db, pytest.mark.urls(__name__)]
-urlpatterns = [path(f"{name}/<int:wallet_id>", pay) for name in ("block", "early", "late")]
-
-def pay_at(client, name):
-    wallet, _ = Wallet.objects.get_or_create(id=1, defaults={"balance": 100})
-    assert client.post(f"/{name}/{wallet.id}?amount=30").status_code == 200
-
-def test_block(client):
-    with override_settings(LOCKS_ROWS=True):
-        pay_at(client, "block")
-
-def test_fixture(client, settings):
-    pay_at(client, "early")
-    settings.LOCKS_ROWS = True
-    pay_at(client, "late")
-"""
-
-
-def test_a_request_is_sent_again_with_the_settings_that_it_had(
-    postgres_server: PostgresNode, tmp_path: Path
-) -> None:
-    shutil.copytree(WALLET / "django_wallet", tmp_path / "django_wallet")
-    (tmp_path / "test_settings.py").write_text(OTHER_SETTINGS, encoding="utf-8")
-    output = output_of(
-        tmp_path,
-        *("-p", "django", "--ds=django_wallet.settings", "test_settings.py"),
-        f"--races={postgres_server.url_of('')}",
-        WALLET_DATABASE=postgres_server.url,
-    )
-    assert kinds_in(output) == {
-        "POST /block/{wallet_id} twice": "ok",
-        "POST /early/{wallet_id} twice": "data",
-        "POST /late/{wallet_id} twice": "ok",
-    }
-    assert re.search("not raced: .* LOCKS_ROWS .*\n +POST /early/.* with POST /late/", output)
-
-
-def test_who_names_the_database_without_djangos_prefix_learns_of_the_right_one(
-    postgres_server: PostgresNode, tmp_path: Path
-) -> None:
-    shutil.copytree(WALLET / "django_wallet", tmp_path / "django_wallet")
-    url = postgres_server.new_database()
-    options = "-p", "django", "--ds=django_wallet.settings", "django_wallet/tests.py"
-    output = output_of(tmp_path, *options, f"--races={url}", WALLET_DATABASE=url)
-    assert re.search(r"nothing was raced: .* the tests have created .*test_\w+", output)

@@ -215,15 +215,16 @@ def test_a_dump_does_not_change_a_simulation() -> None:
 
 
 @pytest.mark.search
-async def test_the_length_does_not_grow_with_the_number_of_actors() -> None:
+@pytest.mark.parametrize("count", [2_000, pytest.param(100_000, marks=pytest.mark.campaign)])
+async def test_the_length_does_not_grow_with_the_number_of_actors(count: int) -> None:
     async with ActorSystem() as system:
-        refs = [await system.spawn(Locked) for _ in range(100_000)]
+        refs = [await system.spawn(Locked) for _ in range(count)]
         task = asyncio.create_task(system.run_free(traverse(refs[:1000] * 2, ask_for_ever)))
         while sum(system.waiting_messages().values()) < 1000:  # noqa: ASYNC110
             await asyncio.sleep(0.01)
         text = dumped(system)
         await end(system, task)
-    assert text.startswith(f"/{system.name} (actors: 100,000, waiting messages: 1,000)\n")
+    assert text.startswith(f"/{system.name} (actors: {count:,}, waiting messages: 1,000)\n")
     assert "... and 995 more at this line" in text
     assert len(text.splitlines()) < 40
 

@@ -173,17 +173,18 @@ spawning = st.sampled_from(
 
 
 def in_sequence(inner: AnyPrograms) -> AnyPrograms:
+    # Not `inner.map`: `one_of` would list each choice of `inner` anew, and so on at each depth.
     two = st.tuples(inner, inner)
     return st.one_of(
         two.map(lambda t: t[0].then(t[1])),
         two.map(lambda t: t[0].bind(lambda _: t[1])),
         two.map(lambda t: t[0].lash(lambda _: t[1])),
         two.map(lambda t: t[0].ensure(t[1].attempt())),
-        inner.map(lambda p: p.attempt().map(repr)),
-        inner.map(lambda p: p.exit().map(lambda e: type(e).__name__)),
-        inner.map(lambda p: p.refine(ZeroDivisionError)),
-        inner.map(lambda p: p.retry(1)),
-        inner.map(lambda p: p.uninterruptible()),
+        st.builds(lambda p: p.attempt().map(repr), inner),
+        st.builds(lambda p: p.exit().map(lambda e: type(e).__name__), inner),
+        st.builds(lambda p: p.refine(ZeroDivisionError), inner),
+        st.builds(lambda p: p.retry(1), inner),
+        st.builds(lambda p: p.uninterruptible(), inner),
         st.tuples(inner, inner, inner).map(
             lambda t: bracket(t[0], lambda _: t[1], lambda _: t[2].exit())
         ),
@@ -203,13 +204,13 @@ def at_once(inner: AnyPrograms, one: AnyPrograms, other: AnyPrograms) -> AnyProg
         st.tuples(inner, inner).map(
             lambda t: race(never().ensure(t[0].exit()), t[1])  # the loser does nothing before
         ),
-        inner.map(lambda p: race(p, never())),
-        inner.map(lambda p: p.timeout(HOUR)),
+        st.builds(lambda p: race(p, never()), inner),
+        st.builds(lambda p: p.timeout(HOUR), inner),
         # Not after an hour: the window of supervision is measured in the system's time,
         # which does not jump as the loop's does.
-        inner.map(lambda p: p.exit().then(never().timeout(1))),
-        inner.map(lambda p: never().ensure(p.exit()).timeout(0)),
-        inner.map(lambda p: p.fork().bind(lambda fiber: fiber.join())),
+        st.builds(lambda p: p.exit().then(never().timeout(1)), inner),
+        st.builds(lambda p: never().ensure(p.exit()).timeout(0), inner),
+        st.builds(lambda p: p.fork().bind(lambda fiber: fiber.join()), inner),
         st.lists(small, max_size=4).map(
             lambda ns: traverse(
                 list(enumerate(ns)),
@@ -289,7 +290,7 @@ async def effects_of(system: ActorSystem, value: Program[Any, Any]) -> Any:
     return outcome, states, dead_letters
 
 
-@settings(max_examples=scaled(5))
+@settings(max_examples=scaled(20))
 @given(programs | sequential, st.integers(0, 1000))
 def test_live_and_simulated_give_equal_answers_and_states(
     value: Program[Any, Any], seed: int

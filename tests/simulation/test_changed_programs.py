@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from functools import cache
 from typing import TYPE_CHECKING, Any
 
 import pytest
@@ -86,6 +87,7 @@ def token_of(scenario: Any, **conditions: Any) -> str:
     return failure.token
 
 
+@cache
 def token_with(kind: str) -> str:
     """Find a failure of the unchanged shop that needs a kind of fault, or none."""
     permitted: dict[str, Any] = {kind: True}
@@ -129,7 +131,7 @@ def test_guided_replay_finds_the_failure_after(edit: str, kind: str) -> None:
 @pytest.mark.search
 @pytest.mark.parametrize("edit", EDITS)
 def test_strict_replay_knows_a_changed_program(edit: str) -> None:
-    error = replay(shop(edit), token_of(shop())).error
+    error = replay(shop(edit), token_with("")).error
     if edit in {"a log", "a program beside", "a message between"}:
         assert isinstance(error, Violation), "the same events lead to the failure"
     else:
@@ -163,7 +165,7 @@ def test_what_comes_after_the_last_deviation_may_change() -> None:
         sim.run(free_ask(sim.spawn(Account, "other"), Get()))
 
     mended.__name__ = "scenario"
-    assert replay(mended, token_of(shop())).error is None
+    assert replay(mended, token_with("")).error is None
 
 
 @pytest.mark.search
@@ -190,7 +192,7 @@ def test_a_program_without_the_race_is_not_taken_for_one_with_it() -> None:
         for _ in range(2):
             sim.run(buys("", account, journal, by_tell=False))
 
-    run = replay(in_turn, token_of(shop()), mode="guided")
+    run = replay(in_turn, token_with(""), mode="guided")
     assert run.error is None
     assert run.misaligned == 1
 
@@ -233,7 +235,7 @@ def test_a_renamed_scenario_needs_guided_replay() -> None:
     def renamed(sim: Simulation) -> None:
         shop()(sim)
 
-    token = token_of(shop())
+    token = token_with("")
     with pytest.raises(BadToken, match=r'if the scenario was renamed, replay with mode="guided"'):
         replay(renamed, token)
     assert isinstance(replay(renamed, token, mode="guided").error, Violation)

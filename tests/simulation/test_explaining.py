@@ -62,6 +62,12 @@ def failure_of(scenario: Callable[[Simulation], Any], **options: Any) -> Failure
     return failure
 
 
+@pytest.fixture(scope="module")
+def lost() -> Failure:
+    """Search once for all tests that only read the failure."""
+    return failure_of(lost_update)
+
+
 # ------------------------------------------------------------------ the slice
 
 
@@ -71,8 +77,8 @@ def paths(failure: Failure) -> set[str]:
 
 
 @pytest.mark.search
-def test_only_what_the_failure_depends_on_is_told() -> None:
-    failure = failure_of(lost_update)
+def test_only_what_the_failure_depends_on_is_told(lost: Failure) -> None:
+    failure = lost
     counted = sorted({r.source for r in failure.trace if r.target == "/counter"})
     assert paths(failure) == {"/counter", *counted}
     text = failure.explain()
@@ -181,8 +187,8 @@ def test_the_slice_of_a_deadlock_is_that_of_who_waits() -> None:
 
 
 @pytest.mark.search
-def test_the_nearest_passing_run_is_told() -> None:
-    failure = failure_of(lost_update)
+def test_the_nearest_passing_run_is_told(lost: Failure) -> None:
+    failure = lost
     first, later = failure.passing
     assert re.fullmatch(
         r"if add_one#1 receives the reply 0 from counter before add_one#\d begins", first
@@ -512,8 +518,8 @@ def hostile(sim: Simulation) -> None:
 
 
 @pytest.mark.search
-def test_drawings_are_written_to_files(tmp_path: Path) -> None:
-    failure = failure_of(lost_update)
+def test_drawings_are_written_to_files(lost: Failure, tmp_path: Path) -> None:
+    failure = lost
     source = failure.diagram()
     assert source.startswith("sequenceDiagram")
     assert "differs from the default order" in source
@@ -526,12 +532,12 @@ def test_drawings_are_written_to_files(tmp_path: Path) -> None:
 
 
 @pytest.mark.search
-def test_a_diagram_shows_hostile_text_as_text() -> None:
+def test_a_diagram_shows_hostile_text_as_text(lost: Failure) -> None:
     source = failure_of(hostile).diagram()
     assert "<" not in source
     assert "script" in source
     with pytest.raises(FileNotFoundError):
-        failure_of(lost_update).diagram("/no/such/folder/out.mmd")
+        lost.diagram("/no/such/folder/out.mmd")
 
 
 class Speechless(Exception):

@@ -23,7 +23,7 @@ from effactor_interpreters.simulation.reports.story import story_of, story_of_cr
 if TYPE_CHECKING:
     from pathlib import Path
 
-    from effactor.interpreters import Simulation
+    from effactor.interpreters import Failure, Simulation
 
 pytestmark = pytest.mark.search
 
@@ -37,8 +37,14 @@ def ask(sender: str, message: str, *, writes: bool) -> DiagramStep:
     return replace(step("ask", sender, "shop", message), resource="shop", changes=changes)
 
 
-def test_a_race_is_a_swap_of_steps_of_two_senders_of_which_one_writes() -> None:
-    failure = failure_of(two_buyers)
+@pytest.fixture(scope="module")
+def sold_twice() -> Failure:
+    """Search once for all tests that only read the failure."""
+    return failure_of(two_buyers)
+
+
+def test_a_race_is_a_swap_of_steps_of_two_senders_of_which_one_writes(sold_twice: Failure) -> None:
+    failure = sold_twice
     take = ask("ada", "take", writes=True)
     look = ask("bob", "look", writes=False)
     own_look = ask("ada", "look", writes=False)
@@ -53,8 +59,8 @@ def test_a_race_is_a_swap_of_steps_of_two_senders_of_which_one_writes() -> None:
     assert story_of(cancelled, keyed([look, take]), keyed([take, look])) is None
 
 
-def test_a_run_that_fails_is_not_drawn_as_the_passing_one() -> None:
-    failure = failure_of(two_buyers)
+def test_a_run_that_fails_is_not_drawn_as_the_passing_one(sold_twice: Failure) -> None:
+    failure = sold_twice
     assert "✓ passes" not in replace(failure, passing_token=failure.token).html()
 
 
@@ -190,6 +196,6 @@ def test_the_page_says_if_the_run_that_it_draws_has_not_failed() -> None:
     assert "came between" not in page
 
 
-def test_the_key_explains_only_what_is_drawn(tmp_path: Path) -> None:
-    assert "Marked" in failure_of(two_buyers).html()
+def test_the_key_explains_only_what_is_drawn(sold_twice: Failure, tmp_path: Path) -> None:
+    assert "Marked" in sold_twice.html()
     assert "Marked" not in two_payments(tmp_path / "wallet.db").html()

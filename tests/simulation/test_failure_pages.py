@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import re
 from dataclasses import dataclass, field, replace
-from functools import partial
+from functools import cache, partial
 from html.parser import HTMLParser
 from typing import TYPE_CHECKING
 
@@ -14,7 +14,7 @@ from failure_kinds import KINDS, failure_of, two_orders
 
 from effactor import Actor, ActorRef, Do, Message, free_ask, free_tell, handler, program
 from effactor.errors import AskFailed
-from effactor.interpreters import Simulation, cancel_anywhere, simulate
+from effactor.interpreters import Failure, Simulation, cancel_anywhere, simulate
 from effactor_interpreters.simulation.choices.servers import NO_SERVERS
 from effactor_interpreters.simulation.exploration.watching import observe
 
@@ -66,9 +66,17 @@ def oversold(sim: Simulation) -> None:
     assert sim.actor(shop).stock == 0, f"{HOSTILE}: sold to {sim.actor(shop).cards}"
 
 
+@pytest.fixture(scope="module")
+def sold_twice() -> Failure:
+    """Search once for all tests that only read the failure."""
+    return failure_of(oversold)
+
+
 @pytest.mark.search
-def test_the_page_says_how_to_replay_a_scenario_that_the_command_line_finds() -> None:
-    failure = failure_of(oversold)
+def test_the_page_says_how_to_replay_a_scenario_that_the_command_line_finds(
+    sold_twice: Failure,
+) -> None:
+    failure = sold_twice
     assert f">effactor replay {__name__}:oversold {failure.token}</pre>" in failure.html()
     failure = failure_of(partial(oversold))
     assert f">replay(oversold, &quot;{failure.token}&quot;)</pre>" in failure.html()
@@ -90,6 +98,12 @@ class Page(HTMLParser):
 
     def handle_data(self, data: str) -> None:
         self.text += data
+
+
+@cache
+def failure_of_orders() -> Failure:
+    """Search once for two tests, because durable runs are slow to explore."""
+    return failure_of(two_orders)
 
 
 def text_between(page: str, start: str, end: str) -> str:
@@ -167,7 +181,7 @@ def story_of(page: str) -> list[str]:
 def test_the_report_and_the_page_name_the_race_and_the_page_lists_its_steps(
     kind: str, sentence: str, steps: list[str], tmp_path: Path
 ) -> None:
-    failure = KINDS[kind](tmp_path)
+    failure = failure_of_orders() if kind == "durable runs" else KINDS[kind](tmp_path)
     report = failure.explain(400)
     assert report.partition("\n\n")[2].startswith(f"  cause:   {sentence}\n")
     page = failure.html()
@@ -183,15 +197,15 @@ def test_the_report_and_the_page_name_the_race_and_the_page_lists_its_steps(
 
 @pytest.mark.search
 def test_the_report_names_a_durable_step_after_its_run() -> None:
-    report = failure_of(two_orders).explain(200)
+    report = failure_of_orders().explain(200)
     assert "run ada" in report.partition("|")[0].partition("found by")[2]
     assert "ask#" not in report
     assert report.count("'count'-") == 2
 
 
 @pytest.mark.search
-def test_only_what_a_step_has_changed_is_shown() -> None:
-    page = failure_of(oversold).html()
+def test_only_what_a_step_has_changed_is_shown(sold_twice: Failure) -> None:
+    page = sold_twice.html()
     runs = text_between(page, "<form", "</form>")
     assert "stock 0 → -1" in runs
     assert "closes" not in runs
@@ -345,8 +359,8 @@ def test_fields_that_are_no_part_of_the_repr_are_no_part_of_the_state() -> None:
 
 
 @pytest.mark.search
-def test_what_is_redacted_stands_nowhere_on_the_page() -> None:
-    failure = failure_of(oversold)
+def test_what_is_redacted_stands_nowhere_on_the_page(sold_twice: Failure) -> None:
+    failure = sold_twice
     assert "4111" in failure.html()
 
     def without_cards(text: str) -> str:
@@ -371,8 +385,8 @@ def test_a_text_is_redacted_before_it_is_shortened() -> None:
 
 
 @pytest.mark.search
-def test_what_cannot_redact_is_refused() -> None:
-    failure = failure_of(oversold)
+def test_what_cannot_redact_is_refused(sold_twice: Failure) -> None:
+    failure = sold_twice
     with pytest.raises(ValueError, match=r"redact must be a regular expression, got '\('"):
         failure.html(redact="(")
     with pytest.raises(
@@ -382,8 +396,8 @@ def test_what_cannot_redact_is_refused() -> None:
 
 
 @pytest.mark.search
-def test_hostile_text_is_text() -> None:
-    failure = replace(failure_of(oversold), scenario="<script>alert(4)</script>")
+def test_hostile_text_is_text(sold_twice: Failure) -> None:
+    failure = replace(sold_twice, scenario="<script>alert(4)</script>")
     source = failure.html()
     page = Page(source)
     assert not {"script", "img", "svg", "link", "a"} & set(page.tags)

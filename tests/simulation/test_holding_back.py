@@ -33,7 +33,9 @@ def held_for(verdict: Verdict) -> int:
     return int(held[1])
 
 
-@pytest.mark.parametrize("seed", range(3))
+@pytest.mark.parametrize(
+    "seed", [0, *(pytest.param(n, marks=pytest.mark.campaign) for n in (1, 2))]
+)
 def test_a_stale_cache_is_found_and_told_as_one_request_that_was_held_back(seed: int) -> None:
     verdict = explore(stale_cache, 200, seed)
     assert held_for(verdict) > 10

@@ -8,6 +8,7 @@ from time import perf_counter
 from typing import TYPE_CHECKING, Any
 
 import pytest
+from effort import sized
 from faults.programs import Account, Add, Teller, moving
 from races import count
 from simulation.generated import MAX_DELAY
@@ -72,20 +73,23 @@ def test_they_are_undone_beside_a_fault_too() -> None:
 
 
 @pytest.mark.search
-def test_what_is_left_breaks_the_same_property() -> None:
-    for seed in range(5):
-        broken: list[str] = []
+@pytest.mark.parametrize(
+    "seed", [2, 3, *(pytest.param(n, marks=pytest.mark.campaign) for n in (0, 1, 4))]
+)
+def test_what_is_left_breaks_the_same_property(seed: int) -> None:
+    """With the gate's seeds several are lost, so a smaller failure of another name exists."""
+    broken: list[str] = []
 
-        def scenario(sim: Simulation, broken: list[str] = broken) -> None:
-            counted = count(sim, 4)
-            if counted < 4:
-                broken.append(f"{4 - counted} of them were lost")
-                raise Violation("goal", broken[-1], 0)
+    def scenario(sim: Simulation) -> None:
+        counted = count(sim, 4)
+        if counted < 4:
+            broken.append(f"{4 - counted} of them were lost")
+            raise Violation("goal", broken[-1], 0)
 
-        failure = explore(scenario, seed=seed, strategy="random").failure
-        assert failure is not None
-        assert isinstance(failure.error, Violation)
-        assert failure.error.name == broken[0]
+    failure = explore(scenario, seed=seed, strategy="random").failure
+    assert failure is not None
+    assert isinstance(failure.error, Violation)
+    assert failure.error.name == broken[0]
 
 
 @pytest.mark.search
@@ -96,7 +100,7 @@ def test_a_fault_that_plays_no_part_is_left_out() -> None:
         sim.settle()
         raise Violation("goal", "this fails anyway", 0)
 
-    for seed in range(20):
+    for seed in range(sized(10, 20)):
         faults = Faults(3, crash=True, drop=True, duplicate=True, pause=True)
         failure = explore(scenario, 1, seed=seed, strategy="random", faults=faults).failure
         assert failure is not None

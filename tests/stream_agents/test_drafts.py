@@ -7,7 +7,7 @@ from copy import deepcopy
 from typing import TYPE_CHECKING, Any, Final
 
 import pytest
-from effort import scaled
+from effort import sized
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
@@ -55,7 +55,7 @@ _FAULTS: Final = st.sampled_from(["", "", "", "raises", "unencodable"])
 
 
 @pytest.mark.search
-@settings(max_examples=scaled(25), deadline=None)
+@settings(max_examples=sized(12, 25), deadline=None)
 @given(
     st.lists(st.tuples(st.lists(_OPERATIONS, max_size=4), _FAULTS), min_size=4, max_size=12),
     st.sampled_from([0, 3]),

@@ -153,10 +153,28 @@ LEAVING: Final = [
 ]
 
 
-def test_an_attempt_that_leaves_its_loop_counts_for_nothing(deploy: Deploy) -> None:
+_MEMORY, _SIMULATED, _KAFKA = (broker.values[0] for broker in brokers("kafka"))
+
+
+@pytest.mark.parametrize(
+    ("deploy", "functions"),
+    [
+        pytest.param(_MEMORY, LEAVING, id="memory"),
+        pytest.param(_SIMULATED, LEAVING, id="simulated"),
+        # A broker sees only that an event or a list has failed, and not how the loop was left.
+        pytest.param(_KAFKA, [returns, leaves_a_list], id="kafka", marks=pytest.mark.process),
+        pytest.param(
+            _KAFKA, LEAVING, id="kafka-all", marks=[pytest.mark.process, pytest.mark.campaign]
+        ),
+    ],
+    indirect=["deploy"],
+)
+def test_an_attempt_that_leaves_its_loop_counts_for_nothing(
+    deploy: Deploy, functions: list[Any]
+) -> None:
     async def scenario(deployment: Deployment) -> None:
         app = deployment.app()
-        banks = [Bank(deployment, function.__name__, function, app) for function in LEAVING]
+        banks = [Bank(deployment, function.__name__, function, app) for function in functions]
         await app.start()
         await asyncio.gather(*(bank.send(1, FLAKY, BAD, 1000) for bank in banks))
         for bank in banks:

@@ -7,17 +7,18 @@ file. The program forks a process for each life, because the imports take second
 from __future__ import annotations
 
 import asyncio
+import gc
 import json
 import os
 import signal
 import sys
+from contextlib import nullcontext
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple
 from uuid import uuid4
 
 from pydantic_ai import Agent, ModelResponse, TextPart, ToolCallPart
 from pydantic_ai.models.function import FunctionModel
-from temporal_worker import short_timeouts
 
 from effactor import ActorSystem, Do, program
 from effactor.agents import PydanticAgent
@@ -26,6 +27,8 @@ from effactor.interpreters import Durable
 from effactor.programs import step_key
 
 if TYPE_CHECKING:
+    from contextlib import AbstractContextManager
+
     from pydantic_ai import ModelMessage
 
 INVOICES = 5
@@ -91,10 +94,16 @@ async def live(settings: AgentSettings, run: str) -> None:
 def main() -> None:
     settings = AgentSettings(*json.loads(sys.argv[1]))
     run = uuid4().hex
+    timeouts: AbstractContextManager[None] = nullcontext()
+    if settings.where.startswith("temporal:"):
+        from temporal_worker import short_timeouts  # the other engines need not wait for it
+
+        timeouts = short_timeouts()
+    gc.freeze()  # or each life searches all that is imported for garbage
     for expected in [*(-signal.SIGKILL for _ in settings.fatal), 0]:
         pid = os.fork()
         if pid == 0:
-            with short_timeouts():
+            with timeouts:
                 asyncio.run(live(settings, run))
             return
         assert os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1]) == expected

@@ -5,9 +5,11 @@ The root conftest.py loads it.
 
 from __future__ import annotations
 
+import importlib.metadata
 import os
 import shutil
 import sys
+from functools import cache
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
@@ -35,14 +37,24 @@ AUTO: Final = ("--asyncio-mode=auto", "-oasyncio_default_fixture_loop_scope=func
 FEW: Final = "--effactor-schedules=30"
 
 
+@cache
+def _packages_with_plugins() -> list[importlib.metadata.Distribution]:
+    installed = importlib.metadata.distributions()
+    return [each for each in installed if each.entry_points.select(group="pytest11")]
+
+
 @pytest.fixture
-def session(pytester: pytest.Pytester, monkeypatch: pytest.MonkeyPatch) -> Session:
+def session(
+    pytester: pytest.Pytester, monkeypatch: pytest.MonkeyPatch, pytestconfig: pytest.Config
+) -> Session:
     """Write a file of tests and run pytest on it, in this process if no others are needed."""
     here = str(Path(__file__).parent)
     monkeypatch.setattr(sys, "path", [here, *sys.path])
     monkeypatch.setenv("PYTHONPATH", os.pathsep.join([here, os.environ.get("PYTHONPATH", "")]))
     for name, value in ENVIRONMENT.items():
         monkeypatch.setenv(name, value)
+    # What Hypothesis has learned of effactor's modules takes each worker seconds to learn again.
+    monkeypatch.setenv("HYPOTHESIS_STORAGE_DIRECTORY", str(pytestconfig.rootpath / ".hypothesis"))
 
     def run(body: str, *arguments: str, name: str = "test_it") -> pytest.RunResult:
         pytester.makepyfile(**{name: LOST_UPDATE + body})
@@ -54,7 +66,12 @@ def session(pytester: pytest.Pytester, monkeypatch: pytest.MonkeyPatch) -> Sessi
         # xdist was first imported.
         if any(argument.startswith("-n") for argument in arguments):
             return pytester.runpytest_subprocess(*plugin_options(), *arguments)
-        return pytester.runpytest(*plugin_options(), *arguments)
+        options = plugin_options()
+        packages = _packages_with_plugins()
+        with monkeypatch.context() as patch:
+            # For each `-p`, pytest would read the entry points of all that is installed.
+            patch.setattr(importlib.metadata, "distributions", lambda: packages)
+            return pytester.runpytest(*options, *arguments)
 
     return run
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from functools import cache
 from importlib.metadata import entry_points
 
 MODULE = "effactor_interpreters.testing.plugin"
@@ -11,6 +12,7 @@ USED = ("asyncio", "hypothesispytest", "xdist")
 ENVIRONMENT = {"PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
 
 
+@cache
 def plugin_options() -> tuple[str, ...]:
     """Load the plugins that these sessions use, which `ENVIRONMENT` keeps from loading by itself.
 

@@ -13,7 +13,7 @@ import inspect
 import sys
 from contextlib import ExitStack
 from dataclasses import replace
-from functools import partial, wraps
+from functools import cache, partial, wraps
 from pathlib import Path
 from types import FunctionType, MethodType
 from typing import TYPE_CHECKING, Any, Final, Protocol, cast
@@ -32,6 +32,7 @@ from effactor_interpreters.runtime.system.actor_system import system_of
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
+    from types import ModuleType
 
     from _pytest.mark import ParameterSet
 
@@ -154,6 +155,16 @@ class Simulated:
         return cast("A", run.value)  # None only if there was an error
 
 
+@cache
+def _modules_with(create: object, _number_of_modules: int) -> list[ModuleType]:
+    """Find who has imported `create`. The answer holds until a further module is imported."""
+    return [
+        module
+        for name, module in list(sys.modules.items())
+        if name.startswith("effactor") and vars(module).get("create") is create
+    ]
+
+
 class Placed(Simulated):
     """Actors in the simulator, with the object of each on a host.
 
@@ -194,16 +205,15 @@ class Placed(Simulated):
             return await body(public)
 
         def is_shared(value: object) -> bool:
-            is_code = isinstance(value, type | FunctionType | MethodType | partial)
+            if not isinstance(value, type | FunctionType | MethodType | partial):
+                return False
             of_library = (*vars(pickling).values(), ActorRef)
-            is_of_library = any(value is member for member in of_library)
-            return is_code and not is_of_library
+            return not any(value is member for member in of_library)
 
         with ExitStack() as patches:
             patches.enter_context(mock.patch.object(pickling, "is_local_code", is_shared))
-            for name, module in list(sys.modules.items()):
-                if name.startswith("effactor") and vars(module).get("create") is create:
-                    patches.enter_context(mock.patch.object(module, "create", on_a_host))
+            for module in _modules_with(create, len(sys.modules)):
+                patches.enter_context(mock.patch.object(module, "create", on_a_host))
             return super().run(placed)
 
 

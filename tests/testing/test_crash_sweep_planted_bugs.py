@@ -334,10 +334,14 @@ class Bug(NamedTuple):
     story: str
     arguments: dict[str, Any]
     step: str = ""
+    needs_downtimes: bool = True
 
     def sweep(self, *, has_bug: bool, token: str | None = None) -> Verdict:
         call = self.function(has_bug, self.step) if self.step else self.function(has_bug)
-        return crash_sweep(call, setup=outside.reset, token=token, **self.arguments)
+        arguments = self.arguments
+        if has_bug and not self.needs_downtimes:  # their trials would all come first, and pass
+            arguments = arguments | {"max_downtime": 0}
+        return crash_sweep(call, setup=outside.reset, token=token, **arguments)
 
 
 def finishes(outcome: object) -> bool:
@@ -365,12 +369,20 @@ BUGS = [
         APPROVAL | {"check": paid_if_shipped},
     ),
     Bug(refunds_after_its_timeout, "ran twice", APPROVAL | {"check": paid_at_most_once}),
-    Bug(has_no_compensation, "pass cancel=False", {"check": paid_if_shipped}),
-    Bug(refunds_in_its_finalizer, "`call pay_back(True)` ran twice", {"check": paid_at_most_once}),
+    Bug(
+        has_no_compensation, "pass cancel=False", {"check": paid_if_shipped}, needs_downtimes=False
+    ),
+    Bug(
+        refunds_in_its_finalizer,
+        "`call pay_back(True)` ran twice",
+        {"check": paid_at_most_once},
+        needs_downtimes=False,
+    ),
     Bug(
         guards_too_late,
         "cancelled before it stored the result of the step `call charge()`",
         {"check": paid_if_shipped},
+        needs_downtimes=False,
     ),
     Bug(stamps, "a body reads the clock at test_crash", {"check": finishes}),
     Bug(has_a_sale_on_one_day, "a body reads the clock at test_crash", {"check": finishes}),
@@ -423,6 +435,9 @@ def test_the_same_function_in_another_branch_is_no_retry_of_a_lost_answer() -> N
         paid.clear()
         shipped.clear()
 
-    verdict = crash_sweep(orders(), lambda: paid == shipped, setup=reset, cancel=False)
+    # A trial that loses an answer has no crash, and so no downtime.
+    verdict = crash_sweep(
+        orders(), lambda: paid == shipped, setup=reset, cancel=False, max_downtime=0
+    )
     assert verdict.ok, str(verdict)
     assert "lost answers that the retry policy does not repeat" in str(verdict)

@@ -69,7 +69,9 @@ def test_pytest_finds_the_plugin_by_its_entry_point() -> None:
 
 
 @pytest.mark.search
-def test_a_test_runs_in_many_schedules(session: Session) -> None:
+def test_a_test_runs_in_many_schedules(session: Session, monkeypatch: pytest.MonkeyPatch) -> None:
+    assert options.SCHEDULES == 1000
+    monkeypatch.setattr(options, "SCHEDULES", 100)  # the campaign runs the real number, below
     body = """
 seen = []
 
@@ -529,7 +531,7 @@ def test_sessions_without_simulations_load_none_of_it(pytester: pytest.Pytester)
             assert "effactor_interpreters.testing.scenario_runs" not in sys.modules
         """
     )
-    others = ("-p", "no:returns", "-p", "no:asyncio")
+    others = ("-p", "no:returns", "-p", "no:asyncio", "-p", "no:langsmith_plugin")
     result = pytester.runpytest_subprocess(*plugin_options(), *others)
     result.assert_outcomes(passed=1)
 

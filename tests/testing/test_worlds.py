@@ -71,9 +71,16 @@ def a_test(*, schedules: int = 10, strategy: str = "portfolio") -> Any:
     return test_counts
 
 
+@pytest.fixture(scope="module")
+def shrunk() -> tuple[BaseException, str]:
+    return notes_of(UNTIL_FOUND(seed(1)(a_test())))
+
+
 @pytest.mark.search
-def test_data_and_schedule_are_shrunk_to_the_least_that_fails() -> None:
-    error, said = notes_of(UNTIL_FOUND(seed(1)(a_test())))
+def test_data_and_schedule_are_shrunk_to_the_least_that_fails(
+    shrunk: tuple[BaseException, str],
+) -> None:
+    error, said = shrunk
     assert str(error).startswith("[1, 1] lose some")
     assert "times=[1, 1]" in said
     assert "shrunk: 1 deviation from the default order" in said
@@ -109,8 +116,10 @@ def test_hypothesis_draws_the_order_of_each_strategy(strategy: str) -> None:
 
 
 @pytest.mark.search
-def test_the_token_of_a_failure_is_an_example_that_fails_again() -> None:
-    _, said = notes_of(UNTIL_FOUND(seed(1)(a_test())))
+def test_the_token_of_a_failure_is_an_example_that_fails_again(
+    shrunk: tuple[BaseException, str],
+) -> None:
+    _, said = shrunk
     (token,) = re.findall(r"World\('(.*?)'\)", said)
     runs: list[int] = []
 

@@ -81,6 +81,14 @@ async def months_paid() -> dict[str, int]:
 
 
 @pytest.mark.search
+@pytest.mark.parametrize(
+    "url",
+    [
+        pytest.param("sqlite", marks=pytest.mark.campaign),
+        pytest.param("postgres", marks=pytest.mark.process),
+    ],
+    indirect=True,
+)
 def test_each_customer_pays_once_in_a_month_with_a_downtime(url: str) -> None:
     paying = {f"customer-{n}": Card(n % 3, webhooks=n // 3, errors=n % 2) for n in range(9)}
 
@@ -201,14 +209,15 @@ def test_an_invoice_is_paid_once_wherever_the_process_dies(url: str) -> None:
     assert verdict.ok, str(verdict)
 
 
+@pytest.mark.campaign
 @pytest.mark.process
 @pytest.mark.parametrize("url", ["postgres"], indirect=True)
 @pytest.mark.parametrize(
     "card",
     [
         pytest.param(Card(), id="paid"),
-        pytest.param(Card(webhooks=2, errors=1), id="repeated", marks=pytest.mark.campaign),
-        pytest.param(Card(declines=1, webhooks=0), id="declined", marks=pytest.mark.campaign),
+        pytest.param(Card(webhooks=2, errors=1), id="repeated"),
+        pytest.param(Card(declines=1, webhooks=0), id="declined"),
     ],
 )
 def test_a_day_is_billed_once_wherever_the_process_dies(url: str, card: Card) -> None:

@@ -39,11 +39,13 @@ def count(transfers: int) -> tuple[Counter[str], int, int]:
 
 
 @pytest.mark.search
+@pytest.mark.parametrize("transfers", [5_000, pytest.param(12_000, marks=pytest.mark.campaign)])
 async def test_the_bank_finds_the_same_alerts_as_a_simple_loop(
+    transfers: int,
     caplog: pytest.LogCaptureFixture,
 ) -> None:
-    found, malformed, late = count(12_000)
-    assert await bank.main(12_000) == found
+    found, malformed, late = count(transfers)
+    assert await bank.main(transfers) == found
     assert min(*found.values(), malformed, late) > 0
     log = [record.getMessage() for record in caplog.records]
     lost = "%s: %d unhandled messages in total (they %s)"

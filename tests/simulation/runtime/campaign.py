@@ -99,7 +99,7 @@ def with_workload(scenario: Scenario, workload: int, seen: Counter[str]) -> Any:
 
 
 def campaign(
-    scenario: Scenario, schedules: int, first: int = 0, until: Sequence[str] = ()
+    scenario: Scenario, schedules: int, first: int = 0, until: Sequence[str] = (), at_most: int = 0
 ) -> Report:
     """Explore one scenario.
 
@@ -107,12 +107,13 @@ def campaign(
         scenario: The scenario.
         schedules: How many.
         first: Number of the first workload.
-        until: What is to be seen. While some of it is not, up to five times as many schedules run.
+        until: What is to be seen. While some of it is not, more schedules run.
+        at_most: How many may run in all for that.
     """
     report = Report(scenario.__name__)
     workload = first
     while report.failure is None:
-        limit = schedules if all(report.seen[name] for name in until) else 5 * schedules
+        limit = schedules if all(report.seen[name] for name in until) else at_most
         left = min(SCHEDULES_A_WORKLOAD, limit - report.schedules)
         if left <= 0:
             break
