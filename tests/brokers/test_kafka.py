@@ -21,6 +21,7 @@ from dataclasses import dataclass
 from functools import partial, wraps
 from struct import pack
 from time import monotonic, time
+from traceback import format_stack
 from types import SimpleNamespace
 from typing import TYPE_CHECKING, Any, Final
 from unittest.mock import Mock
@@ -158,7 +159,7 @@ def live(test: Callable[..., Awaitable[None]]) -> Callable[..., None]:
         async def body() -> None:
             async with asyncio.timeout(200), at.stack:
                 await test(at, **fixtures)
-            await until(lambda: not our_threads())
+            await until_our_threads_end()
 
         asyncio.run(body())
 
@@ -166,7 +167,18 @@ def live(test: Callable[..., Awaitable[None]]) -> Callable[..., None]:
 
 
 def our_threads() -> list[str]:
-    return [it.name for it in threading.enumerate() if "Kafka" in it.name]
+    """Return the stack of each."""
+    ours = {it.ident for it in threading.enumerate() if "Kafka" in it.name}
+    frames = sys._current_frames()
+    return ["".join(format_stack(frame)) for ident, frame in frames.items() if ident in ours]
+
+
+async def until_our_threads_end() -> None:
+    try:
+        await until(lambda: not our_threads())
+    except TimeoutError as error:
+        error.add_note("\n".join(our_threads()))
+        raise
 
 
 def order(customer: str, amount: int = 1) -> bytes:
@@ -1056,13 +1068,11 @@ def test_threads_end_with_an_event_loop_whose_system_was_not_shut_down(at: Kafka
         await taken(broker.join(Subscription(at.orders, at.name), lambda: None))
 
     asyncio.run(body())
-    asyncio.run(until(lambda: not our_threads()))
+    asyncio.run(until_our_threads_end())
 
 
 def test_a_restart_of_the_server_is_survived_and_its_end_hangs_nothing(
-    start_kafka: Callable[[], KafkaNode],
-    caplog: pytest.LogCaptureFixture,
-    monkeypatch: pytest.MonkeyPatch,
+    start_kafka: Callable[[], KafkaNode], caplog: pytest.LogCaptureFixture
 ) -> None:
     node, seen = start_kafka(), list[int]()
 
@@ -1085,7 +1095,6 @@ def test_a_restart_of_the_server_is_survived_and_its_end_hangs_nothing(
         await patient.publish(at.orders, Order("a", 4))
         await until(lambda: 4 in seen)  # which is not committed yet
         node.pause()  # worse than its end: the connections stay
-        monkeypatch.setattr(connection, "_CLOSE_TIMEOUT", 2)  # no answer will come, however late
         ending = asyncio.gather(app.stop(), patient.shutdown())
         with pytest.raises(ConnectionError, match=f"Kafka at {at.address} does not answer"):
             await hasty.publish(at.orders, Order("a", 5))
