@@ -91,7 +91,7 @@ def test_a_hundred_thousand_nested_blocks() -> None:
 def test_a_failure_unwinds_deep_blocks_and_chains() -> None:
     assert run_free(sink(2_000).attempt()) == Failure("bottom")
     value: Program[Any, str] = fail("x")
-    for _ in range(10_000):
+    for _ in range(100_000):
         value = value.map(lambda n: n).alt(lambda e: e)
     assert run_free(value.attempt()) == Failure("x")
 

@@ -256,6 +256,6 @@ def test_flows_that_take_anything_have_no_problems(flow: Flow[Any, Any]) -> None
 @pytest.mark.search
 def test_a_flow_of_any_length_is_checked() -> None:
     flow: Flow[Any, Any] = pure(anything)
-    for _ in range(1_500):  # Python's recursion ends at 1,000
+    for _ in range(4_000):
         flow = pure(anything).flat_map(flow.map(anything))
     assert check(flow.flat_map(any_agent(Search)).map(size)) != ()

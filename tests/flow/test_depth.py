@@ -106,18 +106,18 @@ def test_a_deep_flow_is_a_value(shape: str) -> None:
 @in_one_of_each
 async def test_a_loop_has_thousands_of_rounds(system: ActorSystem) -> None:
     def count(n: int) -> Continue[int] | Done[int]:
-        return Continue(n + 1) if n < 4_999 else Done(n)
+        return Continue(n + 1) if n < 29_999 else Done(n)
 
-    flow = loop(pure(count), max_iter=5_000)
-    assert await system.run_free(flow.to_program(0)) == 4_999
+    flow = loop(pure(count), max_iter=30_000)
+    assert await system.run_free(flow.to_program(0)) == 29_999
 
 
 @in_one_of_each
 async def test_a_flow_may_lead_to_itself_thousands_of_times(system: ActorSystem) -> None:
     def onward(n: int) -> Flow[int, int]:
-        return pure(add).flat_map(onward) if n < 5_000 else pure(same)
+        return pure(add).flat_map(onward) if n < 30_000 else pure(same)
 
-    assert await system.run_free(onward(0).to_program(0)) == 5_000
+    assert await system.run_free(onward(0).to_program(0)) == 30_000
 
 
 @pytest.mark.parametrize("shape", ["map", "tap", "notify", "timeout", "broadcast"])

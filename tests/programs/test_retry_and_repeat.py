@@ -334,7 +334,7 @@ def test_effects_inside_are_answered_by_the_handler_outside(world: World) -> Non
 
 @pytest.mark.search
 def test_thousands_of_rounds(world: World) -> None:
-    left = iter(range(3_000))  # Python's recursion ends at 1,000
+    left = iter(range(20_000))
     value = free_call(next, left, None).repeat(spaced(0).while_(lambda n: n is not None))
     assert run(world, value) is None
     assert next(left, None) is None

@@ -654,7 +654,7 @@ def no_findings(tmp_path_factory: pytest.TempPathFactory) -> str:
         tmp_path_factory.mktemp("no_findings"),
         atomic=FLASK + loans_at("atomic", "ATOMIC = True\n", UNKNOWN_TOOL, OVER_THE_LIMIT),
         calling=FLASK + PAY + CALLING,
-        unknown=FLASK + loans_at("unknown", UNKNOWN_TOOL),
+        unknown=FLASK + loans_at("tools", UNKNOWN_TOOL),
     )
 
 
@@ -697,8 +697,8 @@ def test_a_limit_that_holds_is_ok(no_findings: str) -> None:
 
 @pytest.mark.process
 def test_a_request_that_is_refused_in_any_order_has_no_line(no_findings: str) -> None:
-    assert kinds_in(no_findings, "/unknown/") == {"POST /unknown/{tool} twice": "ok"}
-    assert refusal_at("unknown") not in no_findings
+    assert kinds_in(no_findings, "/tools/") == {"POST /tools/{tool} twice": "ok"}
+    assert refusal_at("tools") not in no_findings
     assert "4 pairs raced: 4 ok, 1 not raced\n" in no_findings
 
 

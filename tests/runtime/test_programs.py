@@ -68,7 +68,7 @@ class Counter(Actor[Add | Pass]):
 
 # ---------------------------------------------------------------- W8
 
-STEPS = 4_000  # Python's recursion ends at 1,000
+STEPS = 20_000
 
 
 def chain(first: Program[int, Any], *, nested: str) -> Program[int, Any]:

@@ -78,14 +78,13 @@ def paths(failure: Failure) -> set[str]:
 
 @pytest.mark.search
 def test_only_what_the_failure_depends_on_is_told(lost: Failure) -> None:
-    failure = lost
-    counted = sorted({r.source for r in failure.trace if r.target == "/counter"})
-    assert paths(failure) == {"/counter", *counted}
-    text = failure.explain()
+    counted = sorted({r.source for r in lost.trace if r.target == "/counter"})
+    assert paths(lost) == {"/counter", *counted}
+    text = lost.explain()
     assert "other" not in text
     assert re.search(r"\(\d+ unrelated events? (is|are) not shown\)", text)
     assert "AssertionError: counted 1" in text
-    assert f'replay(lost_update, "{failure.token}")' in text
+    assert f'replay(lost_update, "{lost.token}")' in text
 
 
 @pytest.mark.search
@@ -188,13 +187,12 @@ def test_the_slice_of_a_deadlock_is_that_of_who_waits() -> None:
 
 @pytest.mark.search
 def test_the_nearest_passing_run_is_told(lost: Failure) -> None:
-    failure = lost
-    first, later = failure.passing
+    first, later = lost.passing
     assert re.fullmatch(
         r"if add_one#1 receives the reply 0 from counter before add_one#\d begins", first
     )
     assert re.fullmatch(r"then counter replies 1 to add_one#\d, not 0", later)
-    assert "passes:  if add_one#1 receives " in failure.explain()
+    assert "passes:  if add_one#1 receives " in lost.explain()
 
 
 def test_a_failure_in_the_default_order_is_held_against_a_run_that_deviates() -> None:
@@ -519,16 +517,15 @@ def hostile(sim: Simulation) -> None:
 
 @pytest.mark.search
 def test_drawings_are_written_to_files(lost: Failure, tmp_path: Path) -> None:
-    failure = lost
-    source = failure.diagram()
+    source = lost.diagram()
     assert source.startswith("sequenceDiagram")
     assert "differs from the default order" in source
     assert "other" not in source
-    assert failure.diagram(tmp_path / "out.html") == source
-    assert (tmp_path / "out.html").read_text(encoding="utf-8") == failure.html()
-    assert failure.diagram(str(tmp_path / "out.mmd")) == source
+    assert lost.diagram(tmp_path / "out.html") == source
+    assert (tmp_path / "out.html").read_text(encoding="utf-8") == lost.html()
+    assert lost.diagram(str(tmp_path / "out.mmd")) == source
     assert (tmp_path / "out.mmd").read_text(encoding="utf-8") == source
-    assert failure.html(tmp_path / "page") == (tmp_path / "page").read_text(encoding="utf-8")
+    assert lost.html(tmp_path / "page") == (tmp_path / "page").read_text(encoding="utf-8")
 
 
 @pytest.mark.search

@@ -44,24 +44,22 @@ def sold_twice() -> Failure:
 
 
 def test_a_race_is_a_swap_of_steps_of_two_senders_of_which_one_writes(sold_twice: Failure) -> None:
-    failure = sold_twice
     take = ask("ada", "take", writes=True)
     look = ask("bob", "look", writes=False)
     own_look = ask("ada", "look", writes=False)
     timer = step("timer", "eve", "eve", "sleep ends")
-    story = story_of(failure, keyed([look, take]), keyed([take, look]))
+    story = story_of(sold_twice, keyed([look, take]), keyed([take, look]))
     assert story is not None
     assert story.sentence() == "look from bob came before take from ada"
-    assert story_of(failure, keyed([timer, look, take]), keyed([look, take])) is None
-    assert story_of(failure, keyed([own_look, take]), keyed([take, own_look])) is None
-    assert story_of(failure, keyed([look, own_look]), keyed([own_look, look])) is None
-    cancelled = replace(failure, details=replace(failure.details, has_cancellation=True))
+    assert story_of(sold_twice, keyed([timer, look, take]), keyed([look, take])) is None
+    assert story_of(sold_twice, keyed([own_look, take]), keyed([take, own_look])) is None
+    assert story_of(sold_twice, keyed([look, own_look]), keyed([own_look, look])) is None
+    cancelled = replace(sold_twice, details=replace(sold_twice.details, has_cancellation=True))
     assert story_of(cancelled, keyed([look, take]), keyed([take, look])) is None
 
 
 def test_a_run_that_fails_is_not_drawn_as_the_passing_one(sold_twice: Failure) -> None:
-    failure = sold_twice
-    assert "✓ passes" not in replace(failure, passing_token=failure.token).html()
+    assert "✓ passes" not in replace(sold_twice, passing_token=sold_twice.token).html()
 
 
 def test_a_reply_is_not_drawn_with_one_of_two_open_asks() -> None:

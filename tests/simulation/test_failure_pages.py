@@ -76,8 +76,7 @@ def sold_twice() -> Failure:
 def test_the_page_says_how_to_replay_a_scenario_that_the_command_line_finds(
     sold_twice: Failure,
 ) -> None:
-    failure = sold_twice
-    assert f">effactor replay {__name__}:oversold {failure.token}</pre>" in failure.html()
+    assert f">effactor replay {__name__}:oversold {sold_twice.token}</pre>" in sold_twice.html()
     failure = failure_of(partial(oversold))
     assert f">replay(oversold, &quot;{failure.token}&quot;)</pre>" in failure.html()
 
@@ -360,17 +359,16 @@ def test_fields_that_are_no_part_of_the_repr_are_no_part_of_the_state() -> None:
 
 @pytest.mark.search
 def test_what_is_redacted_stands_nowhere_on_the_page(sold_twice: Failure) -> None:
-    failure = sold_twice
-    assert "4111" in failure.html()
+    assert "4111" in sold_twice.html()
 
     def without_cards(text: str) -> str:
         return text.replace(CARD, "...")
 
     for redact in (r"(\d{4} ?){4}", re.compile(CARD), without_cards):
-        page = failure.html(redact=redact)
+        page = sold_twice.html(redact=redact)
         assert "4111" not in page
         assert "stock 0 → -1" in Page(page).text
-    assert "4111" in failure.html()  # for this page alone
+    assert "4111" in sold_twice.html()  # for this page alone
 
 
 def test_a_text_is_redacted_before_it_is_shortened() -> None:
@@ -386,13 +384,12 @@ def test_a_text_is_redacted_before_it_is_shortened() -> None:
 
 @pytest.mark.search
 def test_what_cannot_redact_is_refused(sold_twice: Failure) -> None:
-    failure = sold_twice
     with pytest.raises(ValueError, match=r"redact must be a regular expression, got '\('"):
-        failure.html(redact="(")
+        sold_twice.html(redact="(")
     with pytest.raises(
         TypeError, match="redact must be a pattern or a function of a string, got int"
     ):
-        failure.html(redact=4)  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
+        sold_twice.html(redact=4)  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
 
 
 @pytest.mark.search

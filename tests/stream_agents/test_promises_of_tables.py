@@ -35,20 +35,6 @@ def deploy(request: pytest.FixtureRequest) -> Deploy:
     return deployments.deploy(request)
 
 
-def on_each_broker(name: str, *cases: object, repeats_on_kafka: object) -> pytest.MarkDecorator:
-    """Run all cases on all brokers. The campaign has the one that asks nothing new of Kafka."""
-    parameters: list[object] = []
-    for broker in deployments.brokers("kafka"):
-        for case in (*cases, repeats_on_kafka):
-            marks = list(broker.marks)
-            if broker.id == "kafka" and case == repeats_on_kafka:
-                marks.append(pytest.mark.campaign)
-            parameters.append(
-                pytest.param(*broker.values, case, id=f"{broker.id}-{case}", marks=marks)
-            )
-    return pytest.mark.parametrize(("deploy", name), parameters, indirect=["deploy"])
-
-
 def broker_of(app: App) -> Broker:
     return app.connected().system.groups.broker
 
@@ -154,7 +140,7 @@ def test_the_owner_uses_the_keys_of_its_event_and_others_ask_or_read_a_copy(depl
 
 
 @pytest.mark.search
-@on_each_broker("group_by", "key", repeats_on_kafka=None)
+@pytest.mark.parametrize("group_by", [None, "key"])
 def test_each_event_counts_once_while_workers_come_and_go(
     deploy: Deploy, group_by: str | None
 ) -> None:
@@ -252,12 +238,10 @@ def test_a_value_that_cannot_be_read_ends_the_agent_and_is_not_overwritten(deplo
     deploy(scenario)
 
 
-@on_each_broker("change", (None, "key"), ("key", None), repeats_on_kafka=("key", "customer"))
+@pytest.mark.parametrize(("old", "new"), [(None, "key"), ("key", None), ("key", "customer")])
 def test_a_worker_whose_group_by_differs_ends_until_the_others_have_stopped(
-    deploy: Deploy, change: tuple[str | None, str | None], monkeypatch: pytest.MonkeyPatch
+    deploy: Deploy, old: str | None, new: str | None, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    old, new = change
-
     async def scenario(deployment: Deployment) -> None:
         running = Worker(deployment, group_by=old)
         await running.app.start()
@@ -290,7 +274,7 @@ async def expire_offsets(worker: Worker) -> None:
         await broker.remove_group(worker.orders.name, worker.agent.group)
 
 
-@on_each_broker("stage", {}, {"group_by": "key"}, repeats_on_kafka={"has_through": True})
+@pytest.mark.parametrize("stage", [{}, {"group_by": "key"}, {"has_through": True}], ids=str)
 def test_offsets_that_are_gone_end_the_agent_until_it_skips_what_has_counted(
     deploy: Deploy, stage: dict[str, Any]
 ) -> None:

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from uuid import uuid4
 
 import pytest
+from effort import SEED
 
 from effactor import (
     Actor,
@@ -339,7 +340,8 @@ class Bug(NamedTuple):
     def sweep(self, *, has_bug: bool, token: str | None = None) -> Verdict:
         call = self.function(has_bug, self.step) if self.step else self.function(has_bug)
         arguments = self.arguments
-        if has_bug and not self.needs_downtimes:  # their trials would all come first, and pass
+        # The trials of downtimes would all come first, and pass. A campaign takes that time.
+        if has_bug and not self.needs_downtimes and not SEED:
             arguments = arguments | {"max_downtime": 0}
         return crash_sweep(call, setup=outside.reset, token=token, **arguments)
 
@@ -435,9 +437,6 @@ def test_the_same_function_in_another_branch_is_no_retry_of_a_lost_answer() -> N
         paid.clear()
         shipped.clear()
 
-    # A trial that loses an answer has no crash, and so no downtime.
-    verdict = crash_sweep(
-        orders(), lambda: paid == shipped, setup=reset, cancel=False, max_downtime=0
-    )
+    verdict = crash_sweep(orders(), lambda: paid == shipped, setup=reset, cancel=False)
     assert verdict.ok, str(verdict)
     assert "lost answers that the retry policy does not repeat" in str(verdict)

@@ -97,7 +97,7 @@ INTERPRETERS: dict[str, tuple[tuple[Law, ...], int]] = {
 
 # These laws are about how the engine joins operations, which no interpreter has a part in. So the
 # gate checks them with the quick interpreters only.
-OF_THE_ENGINE = {"functor", "monad", "applicative", "values", "handlers"}
+OF_THE_ENGINE = {"functor", "monad", "applicative", "values"}
 LEFT_TO_THE_CAMPAIGN = {
     "durable": OF_THE_ENGINE,
     "simulated-0": {*OF_THE_ENGINE, "errors"},  # it has the runtime of `live`
