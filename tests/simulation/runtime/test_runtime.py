@@ -112,7 +112,8 @@ def test_every_invariant_holds_in(scenario: Scenario) -> None:
     wanted = MET.get(scenario.__name__, ())
     full = MORE.get(scenario, SCHEDULES)
     schedules = full if SEED else SCHEDULES  # the gate goes on only for what it has not met
-    report = campaign(scenario, schedules, first=SEED, until=wanted, at_most=5 * full)
+    # Some outcomes are possible in less than a third of the workloads, so ten of them are too few.
+    report = campaign(scenario, schedules, first=SEED, until=wanted, at_most=30 * full)
     assert report.failure is None, report.explain()
     never = [name for name in wanted if not report.seen[name]]
     assert not never, f"{scenario.__name__} never met {never} in {dict(report.seen)}"
