@@ -5,6 +5,8 @@ PYTHON ?= python3
 VENV := .venv
 # Passed on to pytest: make test PYTEST_ARGS="-k ask -x"
 PYTEST_ARGS ?=
+# Not `?=`: a variable of the environment must not make the gate smaller.
+PART :=
 
 UV_VERSION := 0.13.15
 UV := .venv/bin/uv
@@ -37,8 +39,11 @@ test: venv ## the tests that need no server and no long search, and the README's
 	$(INSTALL) -e . --group test
 	$(PYTEST) tests README.md docs/examples $(UNMARKED) $(PYTEST_ARGS)
 
-test-marked: setup servers ## the other tests of the gate: searches, servers, processes and the guides
-	$(PYTEST) $(WAITING) tests docs -m "(search or process) and not campaign" $(PYTEST_ARGS)
+# PART=sql runs one part of them, and installs only the servers of that part.
+SERVERS = $(if $(PART),$(shell $(PYTHON) tests/support/parts.py $(PART)),servers)
+test-marked: setup $(SERVERS) ## the other tests of the gate: searches, servers, processes and the guides
+	$(PYTEST) $(WAITING) tests docs -m "(search or process) and not campaign" \
+		$(addprefix --part=,$(PART)) $(PYTEST_ARGS)
 
 CORE := tests/fibers tests/live tests/simulation tests/testing tests/hosts/test_suite.py \
 	tests/faults tests/programs/test_*.py tests/actors/test_cancellation.py \
@@ -96,12 +101,17 @@ coverage: setup servers ## run the tests of the gate, and print which lines were
 	coverage combine --quiet
 	coverage report
 
+# Each mutant that survives costs one run of TESTS, so name few files.
+mutants: venv ## plant faults in MODULE=path, and print those that TESTS="files" let pass
+	@$(INSTALL) -e . --group mutants
+	@python .ci/mutants.py "$(MODULE)" $(TESTS)
+
 # -- The campaign: more seeds, more load and random faults. SEED=123 repeats one.
 
 SEED := $(shell od -An -N3 -tu4 /dev/urandom | tr -d ' ')
 # $(call campaign,PART,FACTOR): the factor multiplies the sizes of the searches.
 campaign = EFFACTOR_SEED=$(SEED) EFFACTOR_SCHEDULES=$(2) $(PYTEST) tests docs \
-	--part=$(1) --hypothesis-seed=$(SEED) $(PYTEST_ARGS)
+	--campaign --part=$(1) --hypothesis-seed=$(SEED) $(PYTEST_ARGS)
 
 campaign: ## all parts; the aim for each is ten minutes
 	$(MAKE) --keep-going SEED=$(SEED) \
@@ -116,7 +126,7 @@ campaign-sql: setup servers ## durable runs and stores on SQLite and Postgres
 campaign-temporal: setup servers ## durable runs on Temporal
 	$(call campaign,temporal,2)
 
-campaign-streams: setup servers faust ## topics, streams and stream agents, on Kafka
+campaign-streams: setup servers faust ## topics, streams and stream agents on Kafka, and mailboxes on Redis
 	$(call campaign,streams,1)
 
 campaign-hosts: setup servers ## hosts in processes, and on a Ray cluster of two nodes

@@ -11,7 +11,12 @@ permissions:
   contents: read
 
 jobs:
-  check:
+  part:
+    name: ${{ matrix.part }}
+    strategy:
+      fail-fast: false
+      matrix:
+        part: [check, simulation, sql, temporal, streams, hosts, docs, versions]
     runs-on: ubuntu-latest
     container:
       image: python:3.11-bookworm
@@ -21,6 +26,6 @@ jobs:
       - uses: actions/checkout@v4
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - if: github.event_name != 'schedule'
-        run: .ci/run
-      - if: github.event_name == 'schedule'
-        run: make campaign
+        run: .ci/run ${{ matrix.part }}
+      - if: github.event_name == 'schedule' && matrix.part != 'check'
+        run: make campaign-${{ matrix.part }}

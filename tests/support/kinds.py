@@ -1,7 +1,7 @@
 """The kind of a test decides when it runs. The root conftest.py loads this.
 
 pyproject.toml describes the marks `search`, `process` and `campaign`. `make test` runs the tests
-that have none of them, and the gate all but `campaign`. `make campaign` runs the parts below.
+that have none of them, and the gate all but `campaign`. parts.py divides the marked tests further.
 """
 
 from __future__ import annotations
@@ -9,38 +9,28 @@ from __future__ import annotations
 import os
 from collections import Counter
 from functools import partial
-from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 import pytest
 from hypothesis import is_hypothesis_test
+from parts import PARTS, part_of
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator
+    from pathlib import Path
 
     from _pytest.fixtures import SubRequest
 
 SERVERS: Final = {
-    "redis_server",
-    "start_redis",
-    "kafka_server",
-    "start_kafka",
-    "secured_cluster",
-    "postgres_server",
-    "temporal_server",
+    "redis_server": "redis-server",
+    "start_redis": "redis-server",
+    "kafka_server": "kafka",
+    "start_kafka": "kafka",
+    "secured_cluster": "kafka",
+    "postgres_server": "postgres",
+    "temporal_server": "temporal",
 }
-"""The fixtures that start a server."""
-
-FOLDERS_OF_PARTS: Final = {
-    "sql": ("tests/cli", "tests/durable", "tests/durable_agents", "tests/storage"),
-    "streams": (
-        *("tests/brokers", "tests/redis_mailboxes", "tests/stream_agents", "tests/streams"),
-        "tests/topics",
-    ),
-    "hosts": ("tests/hosts",),
-    "docs": ("docs", "tests/docs", "tests/pages"),
-}
-"""All other folders belong to `simulation`. `temporal` takes its tests from those of `sql`."""
+"""The fixtures that start a server, each with the target of the Makefile that installs it."""
 
 BUSY_SERVERS: Final = ("kafka", "temporal")
 """They take long to start and use the processor while they wait, so each has one group of tests."""
@@ -53,11 +43,8 @@ _stop_of_group: dict[str, Callable[[], None]] = {}
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
-    parser.addoption(
-        "--part",
-        choices=["simulation", "temporal", *FOLDERS_OF_PARTS],
-        help="run one part of the campaign",
-    )
+    parser.addoption("--part", choices=list(PARTS), help="run only the tests of this part")
+    parser.addoption("--campaign", action="store_true", help="run the tests of the campaign")
 
 
 def _has_mark(item: pytest.Item, *names: str) -> bool:
@@ -66,7 +53,7 @@ def _has_mark(item: pytest.Item, *names: str) -> bool:
 
 def _needs_another_process(item: pytest.Item) -> bool:
     if isinstance(item, pytest.Function):
-        return not SERVERS.isdisjoint(item.fixturenames)
+        return not SERVERS.keys().isdisjoint(item.fixturenames)
     # It is a block of a page. Guides run commands, and use the group `libraries`.
     return item.path != item.config.rootpath / "README.md"
 
@@ -81,19 +68,20 @@ def _may_draw_other_cases(item: pytest.Item) -> bool:
     return is_search and not {"scaled", "sized", "seeds", "SEED"}.isdisjoint(vars(item.module))
 
 
-def _part_of_path(path: Path, root: Path) -> str:
-    for part, folders in FOLDERS_OF_PARTS.items():
-        if any(path.is_relative_to(root / folder) for folder in folders):
-            return part
-    return "simulation"
+def _is_in_campaign(item: pytest.Item) -> bool:
+    return _has_mark(item, "campaign") or _may_draw_other_cases(item)
 
 
-def _part_of(item: pytest.Item) -> str | None:
-    """Return the part of the campaign that runs a test."""
-    if not _has_mark(item, "campaign") and not _may_draw_other_cases(item):
-        return None
-    part = _part_of_path(item.path, item.config.rootpath)
-    return "temporal" if part == "sql" and "temporal" in item.nodeid else part
+def _names_server(item: pytest.Item, server: str) -> bool:
+    """Tell whether the id of a test, or one of its fixtures, has the name of a server in it."""
+    if not isinstance(item, pytest.Function):
+        return False
+    return server in " ".join([item.nodeid.lower(), *item.fixturenames])
+
+
+def _part_of(item: pytest.Item) -> str:
+    path = item.nodeid.partition("::")[0]
+    return part_of(path, is_on_temporal=_names_server(item, "temporal"))
 
 
 def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
@@ -101,8 +89,8 @@ def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool 
     part = config.getoption("part")
     if part is None or collection_path.is_dir():
         return None
-    wanted = "sql" if part == "temporal" else part
-    return True if _part_of_path(collection_path, config.rootpath) != wanted else None
+    path = collection_path.relative_to(config.rootpath).as_posix()
+    return None if part_of(path, is_on_temporal=part == "temporal") == part else True
 
 
 def _group_of(item: pytest.Item) -> str:
@@ -110,10 +98,9 @@ def _group_of(item: pytest.Item) -> str:
 
     The blocks of a page build on each other, and the tests of a file share fixtures.
     """
-    if isinstance(item, pytest.Function) and _has_mark(item, "process"):
-        needs = " ".join([item.nodeid.lower(), *item.fixturenames])
+    if _has_mark(item, "process"):
         for server in BUSY_SERVERS:
-            if server in needs:
+            if _names_server(item, server):
                 return server
     return item.nodeid.partition("::")[0]
 
@@ -139,10 +126,12 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
     for item in items:
         if _needs_another_process(item):
             item.add_marker(pytest.mark.process)
-    part = config.getoption("part")
-    if part is not None:
+    if config.getoption("campaign"):
         if config.option.markexpr == "not campaign":  # the default, of pyproject.toml
             config.option.markexpr = ""
+        items[:] = [item for item in items if _is_in_campaign(item)]
+    part = config.getoption("part")
+    if part is not None:
         items[:] = [item for item in items if _part_of(item) == part]
     if config.getoption("loadgroup", default=False):
         _distribute(items)
@@ -156,11 +145,33 @@ def pytest_sessionfinish(session: pytest.Session) -> None:
         session.exitstatus = pytest.ExitCode.TESTS_FAILED
 
 
+def _check_server(test: pytest.Item, fixture: str) -> None:
+    """Fail if the test would lack this server on a fresh machine, although this one has it."""
+    if _has_mark(test, "campaign"):  # each part of the campaign installs all servers
+        return
+    if not _has_mark(test, "search", "process"):
+        pytest.fail(f"{test.nodeid} uses {fixture}: give it the mark `process`")
+    part = _part_of(test)
+    if SERVERS[fixture] not in PARTS[part].servers:
+        pytest.fail(
+            f"{test.nodeid} uses {fixture}, which the part `{part}` of the gate does not install: "
+            "move the test, or change tests/support/parts.py"
+        )
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_call(item: pytest.Item) -> Generator[None]:
+    """Check the servers of a test after it, because it may get one by `getfixturevalue`."""
+    yield
+    if isinstance(item, pytest.Function):
+        for fixture in item._request.fixturenames:
+            if fixture in SERVERS:
+                _check_server(item, fixture)
+
+
 def pytest_fixture_setup(fixturedef: pytest.FixtureDef[object], request: SubRequest) -> None:
-    """Keep servers out of `make test`, also those that a test gets by `getfixturevalue`."""
+    """Remember how to stop a busy server."""
     test: pytest.Item = request._pyfuncitem  # `request.node` is the session for a shared server
-    if fixturedef.argname in SERVERS and not _has_mark(test, "search", "process", "campaign"):
-        pytest.fail(f"{test.nodeid} uses {fixturedef.argname}: give it the mark `process`")
     server = fixturedef.argname.removesuffix("_server")
     if server in BUSY_SERVERS and _GROUP in test.stash:
         _stop_of_group[test.stash[_GROUP]] = partial(fixturedef.finish, request)

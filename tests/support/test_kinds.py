@@ -26,10 +26,12 @@ def test_chaos(engine): ...
 """
 
 
-def session(pytester: pytest.Pytester, tests: str, *arguments: str) -> pytest.RunResult:
+def session(
+    pytester: pytest.Pytester, tests: str, *arguments: str, folder: str = "tests/durable"
+) -> pytest.RunResult:
     pytester.syspathinsert(Path(__file__).parent)
     pytester.makeini("[pytest]\naddopts = -m 'not campaign'\nmarkers =\n process\n campaign")
-    pytester.makepyfile(**{"tests/durable/test_it": tests})
+    pytester.makepyfile(**{f"{folder}/test_it": tests})
     return pytester.runpytest_inprocess("-p", "kinds", "-v", *arguments)
 
 
@@ -43,8 +45,9 @@ def _no_other_plugins(monkeypatch: pytest.MonkeyPatch) -> None:
     [
         ([], ["plain", "property", "server"]),
         (["-m", "not process and not campaign"], ["plain", "property"]),
-        (["--part=sql"], ["property", "chaos[sqlite]"]),
-        (["--part=temporal"], ["chaos[temporal]"]),
+        (["--campaign", "--part=sql"], ["property", "chaos[sqlite]"]),
+        (["--campaign", "--part=temporal"], ["chaos[temporal]"]),
+        (["--part=sql"], ["plain", "property", "server"]),
         (["--part=simulation"], []),
     ],
 )
@@ -60,6 +63,17 @@ def test_an_unmarked_test_gets_no_server_by_its_name(pytester: pytest.Pytester) 
     hidden = "\ndef test_hidden(request): request.getfixturevalue('postgres_server')"
     result = session(pytester, TESTS + hidden)
     result.stdout.fnmatch_lines(["*test_hidden uses postgres_server: give it the mark `process`"])
+
+
+def test_a_test_gets_no_server_that_its_part_does_not_install(pytester: pytest.Pytester) -> None:
+    """Also if another test has started that server, as in the whole gate."""
+    pytester.makeconftest(
+        "import pytest\n@pytest.fixture(scope='session')\ndef kafka_server(): ..."
+    )
+    pytester.makepyfile(**{"tests/brokers/test_first": "def test_first(kafka_server): ..."})
+    result = session(pytester, "def test_second(kafka_server): ...")
+    result.assert_outcomes(passed=1, failed=1)
+    result.stdout.fnmatch_lines(["*test_second uses kafka_server, which the part `sql` of the*"])
 
 
 def test_a_skipped_test_fails_the_session_in_ci(
@@ -98,4 +112,4 @@ def test_a_busy_server_starts_once_and_stops_after_its_tests(pytester: pytest.Py
         "    config.option.loadgroup = True\n"
         "    config.addinivalue_line('markers', 'xdist_group')"
     )
-    session(pytester, GROUPS).assert_outcomes(passed=3)
+    session(pytester, GROUPS, folder="tests/brokers").assert_outcomes(passed=3)

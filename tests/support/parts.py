@@ -1,0 +1,71 @@
+"""The parts of the gate and of the campaign that run marked tests: their folders and servers.
+
+    python tests/support/parts.py PART
+
+prints the targets of the Makefile that install the servers of a part. That is before any set-up,
+so this module imports only the standard library.
+"""
+
+from __future__ import annotations
+
+import sys
+from pathlib import PurePosixPath
+from typing import Final, NamedTuple
+
+
+class Part(NamedTuple):
+    """Some of the marked tests.
+
+    Attributes:
+        folders: Where its tests are, from the root of the repository.
+        servers: Those that the gate installs for it.
+    """
+
+    folders: tuple[str, ...]
+    servers: tuple[str, ...]
+
+    def has_file(self, path: str) -> bool:
+        return any(PurePosixPath(path).is_relative_to(folder) for folder in self.folders)
+
+
+_OF_DURABLE_RUNS: Final = ("tests/durable", "tests/durable_agents", "tests/own_database")
+
+# A test belongs to the first part that has its folder, but `temporal` takes only tests on Temporal.
+PARTS: Final = {
+    "temporal": Part(
+        folders=(*_OF_DURABLE_RUNS, "tests/middleware"),
+        servers=("temporal", "postgres"),
+    ),
+    "sql": Part(
+        folders=(*_OF_DURABLE_RUNS, "tests/cli", "tests/storage"),
+        servers=("postgres", "pgbouncer", "redis-server"),
+    ),
+    "streams": Part(
+        folders=(
+            "tests/brokers",
+            "tests/middleware",
+            "tests/redis_mailboxes",
+            "tests/seeds",
+            "tests/stream_agents",
+            "tests/streams",
+            "tests/topics",
+        ),
+        servers=("kafka", "redis-server"),
+    ),
+    "hosts": Part(folders=("tests/hosts",), servers=()),
+    "docs": Part(
+        folders=("docs", "tests/docs", "tests/pages"),
+        servers=("chromium", "postgres", "redis-server"),
+    ),
+    "simulation": Part(folders=(".",), servers=("postgres", "pgbouncer", "redis-server")),
+}
+
+
+def part_of(path: str, *, is_on_temporal: bool) -> str:
+    """Name the part of a test in the file with this path, from the root of the repository."""
+    names = (name for name in PARTS if is_on_temporal or name != "temporal")
+    return next(name for name in names if PARTS[name].has_file(path))
+
+
+if __name__ == "__main__":
+    print(*PARTS[sys.argv[1]].servers)  # noqa: T201
