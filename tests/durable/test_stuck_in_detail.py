@@ -11,7 +11,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, ClassVar
 
 import pytest
-from effort import sized
+from effort import scaled
 from hypothesis import given, settings
 from lives import (
     DAY,
@@ -93,7 +93,7 @@ class Provider:
 
 
 @pytest.mark.search
-@settings(max_examples=sized(25, 60), deadline=None)
+@settings(max_examples=scaled(60), deadline=None)
 @given(raising_workflows())
 def test_a_run_whose_operator_answers_fail_ends_like_run_free(workflow: Node) -> None:
     async def end_of(running: Any) -> str:
@@ -172,6 +172,44 @@ async def test_only_what_the_program_has_caught_or_declared_ends_its_run(
     assert provider.calls == calls
 
 
+@simulated
+async def test_a_group_with_one_uncaught_exception_makes_the_run_stuck() -> None:
+    provider = Provider()
+
+    @program
+    def block() -> Do[None]:
+        try:
+            yield from provider.step("flaky")
+        except ConnectionError as error:
+            yield from provider.step("tidy")
+            raise ExceptionGroup("a caught one and a bug", [error, KeyError("bug")]) from None
+
+    with pytest.raises(RunStuck, match="a caught one and a bug"):
+        await life(block())
+
+
+@simulated
+async def test_an_exception_object_that_one_run_has_caught_makes_another_run_stuck() -> None:
+    provider = Provider()
+    shared = ConnectionError("one object for all runs")
+
+    @program
+    def raises() -> Do[None]:
+        yield from provider.step("first")
+        raise shared
+
+    @program
+    def catches() -> Do[str]:
+        with suppress(ConnectionError):
+            yield from raises().ensure(provider.step("tidy"))
+        return "caught"
+
+    async with process(catches, raises) as durable:
+        assert await durable.run(catches(), id="a") == "caught"
+        with pytest.raises(RunStuck, match="one object for all runs"):
+            await durable.run(raises(), id="b")
+
+
 async def test_or_defect_makes_a_defect_of_a_failure(system: ActorSystem) -> None:
     with pytest.raises(Failed):
         await system.run_free(fail("no").or_defect().or_else(pure(1)))
@@ -229,6 +267,20 @@ async def test_a_cancellation_that_has_come_before_the_exception_takes_its_place
         with pytest.raises(RunCancelled):
             await durable.result("r")
     assert provider.calls == ["tidy"]
+
+
+@simulated
+async def test_a_cancellation_does_not_skip_a_finalizer_that_is_stuck() -> None:
+    provider = Provider()
+    work = provider.step("work").ensure(provider.step("flaky"))
+    main = as_main(work.ensure(provider.step("outer")))
+    async with process(main) as durable:
+        with pytest.raises(RunStuck):
+            await durable.run(main(), id="r")
+        await durable.cancel("r")
+        await asyncio.sleep(60)
+        assert (await durable.status("r")).state == "stuck"
+    assert provider.calls == ["work", "flaky"]
 
 
 @simulated

@@ -236,17 +236,6 @@ def sql(request: pytest.FixtureRequest, tmp_path: Path) -> Sql:
     return Sql(partial(import_module("psycopg").connect, url, autocommit=True), "serial", [url])
 
 
-# For what is decided after the rows have been read, in the same way for each database.
-postgres_in_the_campaign = pytest.mark.parametrize(
-    "sql",
-    [
-        pytest.param("sqlite", marks=pytest.mark.search),
-        pytest.param("postgres", marks=[pytest.mark.process, pytest.mark.campaign]),
-    ],
-    indirect=True,
-)
-
-
 def new_cart(sql: Sql, owner: str) -> int:
     code = f"{secrets.token_hex()} {time.time()}"
     return sql(f"INSERT INTO cart (owner, code) VALUES ('{owner}', '{code}') RETURNING id")
@@ -282,7 +271,6 @@ def test_an_id_of_the_wrong_row_is_a_race(sql: Sql) -> None:
     assert race_of(verdict).columns == ("item.cart",)
 
 
-@postgres_in_the_campaign
 def test_a_generated_value_that_is_written_back_is_a_race(sql: Sql) -> None:
     def change_code() -> None:
         sql(f"UPDATE cart SET code = '{secrets.token_hex()}'")
@@ -295,7 +283,6 @@ def test_a_generated_value_that_is_written_back_is_a_race(sql: Sql) -> None:
     )
 
 
-@postgres_in_the_campaign
 def test_a_value_that_two_serial_runs_share_by_chance_is_no_race(sql: Sql) -> None:
     """So does the clock of a database that counts seconds."""
     calls = count()
@@ -305,6 +292,36 @@ def test_a_value_that_two_serial_runs_share_by_chance_is_no_race(sql: Sql) -> No
 
     verdict = sql.race(stamp, stamp)
     assert verdict.ok, verdict
+
+
+@pytest.mark.search
+def test_a_lost_update_is_found_in_a_column_that_also_holds_times(tmp_path: Path) -> None:
+    sql = Sql(partial(sqlite3.connect, tmp_path / "shop.db", isolation_level=None), "INTEGER", [])
+    sql("CREATE TABLE setting (name text PRIMARY KEY, value)")
+
+    def reset() -> None:
+        sql("REPLACE INTO setting VALUES ('visits', 5000), ('seen', 0.5)")
+
+    def visit() -> None:
+        visits = sql("SELECT value FROM setting WHERE name = 'visits'")
+        sql(f"UPDATE setting SET value = {visits + 1} WHERE name = 'visits'")
+        sql(f"UPDATE setting SET value = {time.time()} WHERE name = 'seen'")
+
+    verdict = explore_races(visit, visit, reset=reset, schedules=15)
+    assert race_of(verdict).columns == ("setting.value",)
+
+
+@pytest.mark.search
+def test_an_id_of_the_wrong_row_is_a_race_also_without_a_foreign_key(tmp_path: Path) -> None:
+    sql = Sql(partial(sqlite3.connect, tmp_path / "shop.db", isolation_level=None), "text", [])
+
+    def buy_for(owner: str) -> None:
+        sql(f"INSERT INTO cart (id, owner) VALUES ('{uuid.uuid4()}', '{owner}')")
+        latest = sql("SELECT id FROM cart ORDER BY rowid DESC")
+        sql(f"INSERT INTO item (id, name) VALUES ('of {owner}', '{latest}')")
+
+    verdict = sql.race(partial(buy_for, "ann"), partial(buy_for, "bob"))
+    assert race_of(verdict).columns == ("item.name",)
 
 
 def test_a_database_that_is_too_large_is_no_failure_of_an_operation(tmp_path: Path) -> None:

@@ -10,7 +10,7 @@ import sys
 import threading
 import time
 from collections.abc import Callable, Iterator
-from contextlib import ExitStack
+from contextlib import AsyncExitStack, ExitStack
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeAlias
 
@@ -25,6 +25,7 @@ from effactor import Actor, ActorRef, ActorSystem, handler
 from effactor.errors import ServerFull
 from effactor.interpreters import RedisMailbox, RedisRegistryStore, VirtualActorRegistry
 from effactor_interpreters.redis import clients, connection
+from effactor_interpreters.redis.claims_and_redelivery import StreamReader
 
 if TYPE_CHECKING:
     from subprocess import Popen
@@ -160,6 +161,46 @@ async def test_an_actor_gives_up_a_message_that_another_has_taken_over(
         assert count_of(redis_server, take_over, key) == 1  # as during a pause of this process
         assert await ref.ask(Job("next"), timeout=5) == "NEXT"
     assert count_of(redis_server, claims_of_other, key) == 1
+
+
+async def test_a_takeover_spares_a_claim_that_was_renewed_after_it_was_listed(
+    redis_server: RedisServer, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    key = new_key()
+    lease = 3600
+    redis_server.do("XADD", key, "1-1", "name", "held")
+    redis_server.do("XADD", key, "2-1", "name", "next")
+    settings = connection.settings_of(redis_server.url, redis_server.url)
+    async with AsyncExitStack() as stack:
+
+        async def new_reader(name: str) -> StreamReader:
+            link = connection.Connection(settings)
+            stack.push_async_callback(link.close)
+            reader = StreamReader(link, key, name, lease, None)
+            await reader.join()
+            return reader
+
+        owner = await new_reader("owner")
+        other = await new_reader("other")
+        held = await owner.take()
+        assert held is not None
+        end_lease = f"'XCLAIM', KEYS[1], 'actors', 'owner', 0, '1-1', 'IDLE', {2 * lease * 1000}"
+        assert count_of(redis_server, f"#redis.call({end_lease})", key) == 1
+        list_claims = other._claims
+        listed: list[bytes] = []
+
+        async def list_and_renew(*arguments: str | int) -> object:
+            found = await list_claims(*arguments)
+            listed.extend(claim.position for claim in found)
+            assert await owner.renew(held)
+            return found
+
+        monkeypatch.setattr(other, "_claims", list_and_renew)
+        taken = await other.take()
+        assert listed == [held.position]
+        assert taken is not None
+        assert taken.text(b"name") == "next"
+        assert await owner.renew(held)
 
 
 async def test_a_blocked_event_loop_is_no_outage_that_repeats_a_tell(

@@ -7,7 +7,7 @@ from copy import deepcopy
 from typing import TYPE_CHECKING, Any, Final
 
 import pytest
-from effort import sized
+from effort import scaled
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
@@ -55,7 +55,7 @@ _FAULTS: Final = st.sampled_from(["", "", "", "raises", "unencodable"])
 
 
 @pytest.mark.search
-@settings(max_examples=sized(12, 25), deadline=None)
+@settings(max_examples=scaled(25), deadline=None)
 @given(
     st.lists(st.tuples(st.lists(_OPERATIONS, max_size=4), _FAULTS), min_size=4, max_size=12),
     st.sampled_from([0, 3]),
@@ -94,3 +94,26 @@ def test_a_failed_event_leaves_no_trace_between_good_ones(
     if run.error is not None:
         raise run.error
     assert {number: views[number] for number in expected_views} == expected_views
+
+
+def test_a_default_that_one_event_has_read_is_no_value_for_the_next() -> None:
+    app = App("shop", broker=MemoryBroker())
+    carts = app.Table("carts", default=list[int])
+    seen: list[tuple[bool, list[int]]] = []
+
+    @app.agent(name="visits", tables=[carts], max_attempts=1)
+    async def agent(stream: StreamT[int]) -> None:
+        async for _ in stream:
+            has_cart = "ann" in carts
+            seen.append((has_cart, carts["ann"]))
+
+    async def scenario() -> None:
+        for visit in range(3):  # before the start, so that they are in one batch
+            await agent.cast(visit, key="ann")
+        async with app:
+            await asyncio.sleep(10)
+
+    run = simulate(scenario)
+    if run.error is not None:
+        raise run.error
+    assert seen == [(False, [])] * 3
