@@ -596,5 +596,5 @@ def test_no_message_meets_the_wrong_behavior_in_any_schedule() -> None:
         sim.settle()
         assert sorted(sim.actor(gate).passed) == ["ann", "ann, unseen", "bob", "bob, unseen"]
 
-    verdict = explore(scenario, scaled(60), seed=SEED)
+    verdict = explore(scenario, scaled(300), seed=SEED)
     assert verdict.ok, verdict

@@ -8,7 +8,6 @@ from typing import Any
 
 import pytest
 from common import Lost, log, outcome
-from effort import sized
 from returns.result import Failure
 from worlds import World
 
@@ -477,7 +476,7 @@ def test_other_actors_may_act_between_two_messages_that_were_put_back() -> None:
         passing = [entry for entry in log if str(entry).endswith("passes") or entry == "other"]
         sim.sometimes("bob waits" in log and passing.index("other") == 1, "in between")
 
-    assert explore(scenario, schedules=sized(300, 1000), seed=1).ok
+    assert explore(scenario, schedules=1000, seed=1).ok
 
 
 def test_a_crash_loses_what_was_set_aside_and_fails_its_asks() -> None:

@@ -464,7 +464,7 @@ def test_a_saved_state_is_one_that_the_actor_had_between_two_messages() -> None:
             sim.sometimes(state["left"] == 7 + 16, "loaded before the last")
             sim.sometimes(state["left"] == 7, "loaded after the last")
 
-    verdict = explore(scenario, scaled(60), seed=SEED, max_delay=math.inf)
+    verdict = explore(scenario, scaled(300), seed=SEED, max_delay=math.inf)
     assert verdict.ok, verdict
 
 

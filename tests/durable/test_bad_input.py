@@ -10,19 +10,7 @@ from inspect import unwrap
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from effort import sized
-from lives import (
-    DAY,
-    Book,
-    Note,
-    as_main,
-    engine_of,
-    life,
-    outsider,
-    process,
-    simulated,
-    simulated_in,
-)
+from lives import DAY, Book, Note, as_main, engine_of, life, outsider, process, simulated
 
 from effactor import (
     ActorSystem,
@@ -108,7 +96,7 @@ WRONG: list[tuple[Callable[[Any], Any], type[Exception], str]] = [
 
 @pytest.mark.search
 @pytest.mark.parametrize(("wrong", "error", "words"), WRONG)
-@simulated_in(orders=sized(1, 3))
+@simulated
 async def test_a_wrong_call(wrong: Any, error: type[Exception], words: str) -> None:
     async with process(order, refund) as durable:
         with pytest.raises(error, match=words):

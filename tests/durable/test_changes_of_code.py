@@ -11,20 +11,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from effort import sized
-from lives import (
-    DAY,
-    SUSPENDED,
-    Book,
-    Note,
-    as_main,
-    life,
-    outsider,
-    process,
-    simulated,
-    simulated_in,
-    slow,
-)
+from lives import DAY, SUSPENDED, Book, Note, as_main, life, outsider, process, simulated, slow
 from typing_extensions import override
 
 from effactor import (
@@ -162,7 +149,7 @@ CONTINUES: dict[str, tuple[Any, Any]] = {
 
 @pytest.mark.search
 @pytest.mark.parametrize("change", CONTINUES)
-@simulated_in(orders=sized(1, 3))
+@simulated
 async def test_a_run_continues_after(change: str) -> None:
     before, after = (version(body.attempt()) for body in CONTINUES[change])
     await life(before, 60)
@@ -206,7 +193,7 @@ STUCK: dict[str, tuple[Any, Any, str]] = {
 
 @pytest.mark.search
 @pytest.mark.parametrize("change", STUCK)
-@simulated_in(orders=sized(1, 3))
+@simulated
 async def test_a_run_is_stuck_after(change: str) -> None:
     before, after, words = STUCK[change]
     performed: list[str] = []

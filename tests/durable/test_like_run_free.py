@@ -8,9 +8,9 @@ from itertools import count
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from effort import sized
+from effort import scaled
 from hypothesis import given, settings
-from lives import Book, Note, Read, as_main, life, process, simulated, simulated_in
+from lives import Book, Note, Read, as_main, life, process, simulated
 from random_workflows import Node, Outside, racing_workflows
 
 from effactor import (
@@ -41,7 +41,7 @@ BOOK = virtual(Book, "b")
 
 
 @pytest.mark.search
-@settings(max_examples=sized(25, 50), deadline=None)
+@settings(max_examples=scaled(50), deadline=None)
 @given(racing_workflows())
 def test_a_random_program_has_the_same_result_and_effects(workflow: Node) -> None:
     async def scenario() -> None:
@@ -255,7 +255,7 @@ def buying(forgotten: Callable[[], object]) -> Program[str]:
     ],
     ids=count(),
 )
-@simulated_in(orders=sized(1, 3))
+@simulated
 async def test_a_discarded_program_makes_the_run_stuck(forgotten: Callable[[], object]) -> None:
     CHARGES.clear()
     with pytest.raises(RunStuck, match=r'line \d+ of .*run_free.py builds .*write "yield from"'):

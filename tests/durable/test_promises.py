@@ -10,7 +10,6 @@ from operator import attrgetter
 from typing import Any
 
 import pytest
-from effort import sized
 from lives import (
     DAY,
     SUSPENDED,
@@ -26,7 +25,6 @@ from lives import (
     outsider,
     process,
     simulated,
-    simulated_in,
     slow,
 )
 
@@ -440,7 +438,7 @@ async def test_the_program_gets_the_decoded_value_in_the_first_run_too() -> None
         (free_ask_stream(BOOK, Read()), NoInterpreter, r"free_ask\(Class, message\)"),
     ],
 )
-@simulated_in(orders=sized(1, 3))
+@simulated
 async def test_a_failed_run_raises_as_run_free_does(body: Any, error: Any, words: str) -> None:
     main = as_main(body)
     for _ in "first", "joined":

@@ -9,7 +9,7 @@ from functools import partial
 from typing import NamedTuple
 
 import pytest
-from effort import scaled, sized
+from effort import scaled
 from hypothesis import event, given, settings
 from hypothesis import strategies as st
 from lives import as_main, outsider, process
@@ -83,7 +83,7 @@ def fate_of(old: Node, new: Node, at: float) -> str:
     return fate
 
 
-@settings(max_examples=sized(25, 60), deadline=None)
+@settings(max_examples=scaled(60), deadline=None)
 @given(steady_workflows(), DEPLOY_TIMES, st.data())
 def test_after_any_edit_a_run_is_right_or_stuck_and_named_by_check(
     old: Node, at: float, data: st.DataObject
@@ -94,7 +94,7 @@ def test_after_any_edit_a_run_is_right_or_stuck_and_named_by_check(
     fate_of(old, new, at)
 
 
-@settings(max_examples=sized(15, 30), deadline=None)
+@settings(max_examples=scaled(30), deadline=None)
 @given(steady_workflows() | looping_workflows(has_equal_branches=False), DEPLOY_TIMES, st.data())
 def test_after_a_tuning_a_run_continues(old: Node, at: float, data: st.DataObject) -> None:
     assert fate_of(old, data.draw(edits_of(old, TUNINGS)), at) != "stuck"
@@ -151,7 +151,7 @@ def assert_that_a_version_continues(versions: list[Deployment]) -> None:
     assert ended.value
 
 
-@settings(max_examples=sized(12, 25), deadline=None)
+@settings(max_examples=25, deadline=None)
 @given(deployments())
 def test_the_last_version_that_has_passed_check_continues_a_run(versions: list[Deployment]) -> None:
     assert_that_a_version_continues(versions)

@@ -124,7 +124,7 @@ def test_signals_that_come_between_commits_are_each_received_once() -> None:
                 await durable.signal("r", "n", number)
             assert await durable.result("r") == [*range(6)]
 
-    verdict = explore(scenario, scaled(20), seed=SEED, strategy="random")
+    verdict = explore(scenario, scaled(40), seed=SEED, strategy="random")
     assert verdict.ok, str(verdict)
 
 
@@ -177,7 +177,7 @@ async def test_a_long_replay_gives_the_event_loop_turns(file: Path, how: str) ->
             turns += 1
             await asyncio.sleep(0)
 
-    steps = range(600)  # more than one page of events
+    steps = range(1200)  # more than one page of events
     async with process(long, path=file) as durable:
         await durable.start(long(), id="r")
         await waiting(durable)

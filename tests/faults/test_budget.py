@@ -10,7 +10,6 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from effort import sized
 from faults.programs import Account, Add, Get, Teller, moving, telling
 
 from effactor import (
@@ -37,7 +36,6 @@ if TYPE_CHECKING:
 
 KINDS = ("crash", "restart", "pause", "slow", "drop", "duplicate", "delay", "reorder")
 EVERYTHING: dict[str, Any] = dict.fromkeys((*KINDS, "partition", "clock"), True)
-SCHEDULES = sized(40, 75)
 
 
 def replicas(sim: Simulation) -> None:
@@ -48,7 +46,7 @@ def replicas(sim: Simulation) -> None:
     sim.settle()
 
 
-def taken(scenario: Any, faults: Faults, schedules: int = SCHEDULES) -> list[tuple[str, ...]]:
+def taken(scenario: Any, faults: Faults, schedules: int = 75) -> list[tuple[str, ...]]:
     """List the faults of many runs."""
     runs: list[tuple[str, ...]] = []
     for seed in range(schedules):
@@ -97,7 +95,7 @@ def test_faults_do_not_shift_what_programs_draw() -> None:
 @pytest.mark.search
 def test_without_a_fault_the_schedule_is_the_one_without_faults() -> None:
     same = 0
-    for seed in range(sized(20, 60)):
+    for seed in range(60):
         faulty = simulate(replicas, seed=seed, faults=Faults(drop=True, crash=True))
         if not faulty.faults:
             same += 1
@@ -187,7 +185,7 @@ def committing(*, again: bool) -> Callable[[Simulation], None]:
 @pytest.mark.search
 def test_a_healed_core_must_make_progress() -> None:
     faults = Faults(2, crash=True, pause=True, heal=["/leader", "/follower"])
-    assert explore(committing(again=True), sized(40, 100), faults=faults, max_delay=0).ok
+    assert explore(committing(again=True), 100, faults=faults, max_delay=0).ok
     failure = explore(committing(again=False), 100, faults=faults, max_delay=0).failure
     assert failure is not None
     assert isinstance(failure.error, Violation)
@@ -422,7 +420,7 @@ def test_without_a_budget_a_kind_keeps_its_own_maximum() -> None:
 
 @pytest.mark.search
 def test_a_plan_and_a_budget_go_together() -> None:
-    runs = taken(replicas, Faults(1, pause=True, plan=crash("/a", before_event=1)), sized(40, 100))
+    runs = taken(replicas, Faults(1, pause=True, plan=crash("/a", before_event=1)), 100)
     assert max(map(len, runs)) == 1
     assert all("crashed" not in fault for run in runs for fault in run)
 

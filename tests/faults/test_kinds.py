@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 import pytest
-from effort import SEED, scaled, sized
+from effort import SEED, scaled
 from faults.programs import CASES
 
 from effactor.interpreters import explore, replay
@@ -23,7 +23,7 @@ def _calm(conditions: dict[str, Any]) -> dict[str, Any]:
 def test_a_fault_breaks_who_did_not_expect_it(
     kind: str, wrong: Any, right: Any, conditions: dict[str, Any]
 ) -> None:
-    calm = explore(wrong, sized(60, 300), **_calm(conditions))
+    calm = explore(wrong, 300, **_calm(conditions))
     assert calm.ok, f"without faults: {calm.failure}"
     failure = explore(wrong, 2000, **conditions).failure
     assert failure is not None
@@ -41,7 +41,7 @@ def test_a_fault_breaks_who_did_not_expect_it(
 def test_a_fault_spares_who_expected_it(
     kind: str, wrong: Any, right: Any, conditions: dict[str, Any]
 ) -> None:
-    verdict = explore(right, scaled(40), seed=SEED, **conditions)
+    verdict = explore(right, scaled(400), seed=SEED, **conditions)
     assert verdict.ok, str(verdict)
 
 

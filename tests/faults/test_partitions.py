@@ -6,7 +6,6 @@ from functools import partial
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from effort import sized
 from faults.programs import Add, electing
 
 from effactor import Actor, ActorRef, Do, free_tell, gather, handler, program
@@ -109,7 +108,7 @@ def test_where_ways_were_drawn_nothing_is_proven() -> None:
 @pytest.mark.search
 def test_halves_leave_no_majority() -> None:
     group = ["/a", "/b", "/c", "/d"]
-    conditions: dict[str, Any] = {"max_delay": 0, "schedules": sized(100, 300)}
+    conditions: dict[str, Any] = {"max_delay": 0, "schedules": 300}
     assert not explore(electing(2), faults=Faults(partition=group), **conditions).ok
     faults = Faults(partition=group, recoverable=minority_of(group))
     verdict = explore(electing(2), faults=faults, **conditions)

@@ -6,7 +6,6 @@ import asyncio
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from effort import sized
 from faults.programs import (
     Account,
     Add,
@@ -105,7 +104,7 @@ def adds(number: int) -> Callable[[Simulation], Any]:
 )
 def test_a_planned_fault_happens_at_its_place(fault: Fault, expected: list[Any]) -> None:
     scenario = adds(3)
-    verdict = explore(scenario, sized(15, 50), faults=Faults(budget=0, plan=fault))
+    verdict = explore(scenario, 50, faults=Faults(budget=0, plan=fault))
     assert verdict.ok, str(verdict)
     for seed in range(5):
         run = simulate(scenario, seed=seed, max_delay=0, faults=Faults(0, plan=(fault,)))

@@ -8,7 +8,6 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from effort import scaled
 
 from effactor import Actor, ActorRef, Message, Terminated, free_ask, free_call, handler, program
 from effactor.interpreters import Faults, explore, simulate
@@ -113,14 +112,8 @@ TABLE: list[tuple[str, Any, set[str]]] = [
 @pytest.mark.parametrize(("kind", "whom", "touched"), TABLE, ids=[line[0] for line in TABLE])
 def test_a_fault_touches_what_the_guide_says(kind: str, whom: Any, touched: set[str]) -> None:
     faults = Faults(**{kind: whom})
-    found: set[str] = set()
-    for seed in range(150):
-        run = simulate(paying, seed, faults=faults)
-        found.update(text.removeprefix("fault: ") for text in run.faults)
-        # The further runs can show only that a fault touches too much.
-        if found >= touched and seed >= scaled(20):
-            break
-    assert found == touched
+    runs = [simulate(paying, seed, faults=faults) for seed in range(150)]
+    assert {text.removeprefix("fault: ") for run in runs for text in run.faults} == touched
 
 
 def test_a_notice_waits_only_where_the_hosts_are_apart() -> None:

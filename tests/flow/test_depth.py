@@ -34,7 +34,7 @@ if TYPE_CHECKING:
 
 pytestmark = pytest.mark.search
 
-DEEP = 6_000
+DEEP = 10_000
 AnyFlow = Flow[Any, Any]
 
 

@@ -52,7 +52,7 @@ def test_wherever_a_host_ends_each_ask_ends_and_one_at_most_is_lost(actor: Any) 
         lost.add(len(errors))
         assert errors in ([], ["AskLost"])
 
-    verdict = explore(scenario, scaled(30), seed=SEED)
+    verdict = explore(scenario, scaled(60), seed=SEED)
     assert verdict.ok, verdict
     assert lost == {0, 1}
 
@@ -82,7 +82,7 @@ def test_faults_of_messages_act_at_home_only() -> None:
         assert not any("was lost" in dead_letter.reason for dead_letter in sim.system.dead_letters)
         totals.add((await sim.system.save_state())["/a"])
 
-    assert explore(scenario, scaled(30), seed=SEED, faults=Faults(budget=1, drop=True)).ok
+    assert explore(scenario, scaled(60), seed=SEED, faults=Faults(budget=1, drop=True)).ok
     assert totals == {0, 1}
 
 

@@ -27,7 +27,7 @@ from effactor.actors import CancellationToken, stash
 if TYPE_CHECKING:
     from collections.abc import Coroutine
 
-MANY = 400
+MANY = 1000
 
 
 class Frame:

@@ -77,7 +77,7 @@ async def lines_among(operation: Operation, size: int) -> float:
         await scene.end()
 
 
-@pytest.mark.campaign
+@pytest.mark.search
 @pytest.mark.parametrize("operation", OPERATIONS, ids=lambda operation: operation.prepare.__name__)
 def test_an_operation_runs_no_more_lines_among_ten_times_the_neighbors(
     operation: Operation, caplog: pytest.LogCaptureFixture

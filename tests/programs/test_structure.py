@@ -55,7 +55,7 @@ from effactor.programs import Free, Quorum, _structure
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-DEEP = 2_000  # Python's recursion ends at 1,000
+DEEP = 5_000
 ref: ActorRef[Any] = ActorRef.at("/a")
 
 

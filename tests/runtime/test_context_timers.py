@@ -316,5 +316,5 @@ def test_one_tick_at_most_waits_whatever_the_order() -> None:
         assert sum(entry[0] == 1 for entry in after[1:]) <= 1
         assert len([entry for entry in log if entry[0] in (10, 11, 12)]) == 3
 
-    verdict = explore(scenario, scaled(60), seed=SEED, max_delay=math.inf)
+    verdict = explore(scenario, scaled(300), seed=SEED, max_delay=math.inf)
     assert verdict.ok, verdict

@@ -610,7 +610,7 @@ def test_an_interrupted_orchestration_leaves_no_child_and_no_ask_without_a_reply
         assert list(system_of(system).cells) == ["/helper"]
         assert await helper.ask(Work(9)) == 9
 
-    verdict = explore(scenario, scaled(60), seed=SEED, max_delay=math.inf)
+    verdict = explore(scenario, scaled(300), seed=SEED, max_delay=math.inf)
     assert verdict.ok, verdict
 
 

@@ -602,7 +602,7 @@ def test_in_every_order_a_pool_loses_nothing() -> None:
         await ref.join()
         assert not system_of(sim.system).cells
 
-    verdict = explore(scenario, scaled(50), seed=SEED)
+    verdict = explore(scenario, scaled(200), seed=SEED)
     assert verdict.ok, verdict.failure and verdict.failure.explain()
 
 

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, ClassVar
 
 import pytest
 from common import log
-from effort import SEED, sized
+from effort import SEED, scaled
 
 from effactor import (
     Actor,
@@ -1484,7 +1484,7 @@ def test_whatever_crashes_when_hooks_balance_and_nothing_is_lost(
         assert not Tracked.wrong
         assert not Tracked.alive, "started and not stopped"
 
-    verdict = explore(scenario, sized(5, 10), seed=SEED, max_delay=0)
+    verdict = explore(scenario, scaled(30), seed=SEED, max_delay=0)
     assert verdict.ok, verdict.failure and verdict.failure.explain()
 
 

@@ -11,7 +11,7 @@ from typing import get_args
 import pytest
 from effort import SEED, scaled, seeds
 
-from benchmarks.actorbugs import BUGS, Bug, Kind, peers, processes, replaying, shrinking, twins
+from benchmarks.actorbugs import BUGS, Bug, Kind, peers, replaying, shrinking, twins
 from benchmarks.actorbugs.__main__ import main
 from benchmarks.actorbugs.replaying import Recorded
 from benchmarks.actorbugs.searching import Search
@@ -23,14 +23,7 @@ from effactor.interpreters import explore, replay, simulate
 
 
 def each_of(bugs: Iterable[Bug]) -> pytest.MarkDecorator:
-    """Run a test with each bug: the gate with the first of each kind, and the campaign the rest."""
-    first_of_kind: dict[Kind, Bug] = {}
-    cases = []
-    for bug in bugs:
-        is_first = bug not in processes.BUGS and first_of_kind.setdefault(bug.kind, bug) is bug
-        marks = () if is_first else pytest.mark.campaign
-        cases.append(pytest.param(bug, id=bug.name, marks=marks))
-    return pytest.mark.parametrize("bug", cases)
+    return pytest.mark.parametrize("bug", list(bugs), ids=lambda bug: bug.name)
 
 
 each = each_of(BUGS)
@@ -70,6 +63,7 @@ def test_the_twin_passes(bug: Bug) -> None:
     assert verdict.ok, str(verdict)
 
 
+@pytest.mark.search
 @each_of(bug for bug in BUGS if bug.max_delay > 1)
 def test_a_bug_that_has_a_larger_max_delay_needs_it(bug: Bug) -> None:
     verdict = explore(bug.scenario, scaled(10), faults=bug.faults)
@@ -83,6 +77,7 @@ def test_a_bug_that_has_faults_needs_them(bug: Bug) -> None:
     assert verdict.ok, str(verdict)
 
 
+@pytest.mark.search
 @each
 def test_no_handler_fails_in_the_twin_unnoticed(bug: Bug) -> None:
     # Supervision would restart the actor, and a twin that does nothing would pass.
@@ -92,7 +87,7 @@ def test_no_handler_fails_in_the_twin_unnoticed(bug: Bug) -> None:
         assert [error for error in failed if not isinstance(error, ActorStopped | Outdated)] == []
 
 
-@pytest.mark.parametrize("bug", BUGS, ids=lambda bug: bug.name)
+@each
 def test_what_is_known_about_it_is_complete(bug: Bug) -> None:
     assert bug.name == bug.scenario.__name__
     assert bug.fixed.__name__ == f"{bug.name}_fixed"
@@ -124,7 +119,7 @@ def test_the_runner_prints_both_tables(capsys: pytest.CaptureFixture[str]) -> No
     assert rows["| deviations"].startswith("| deviations | 2 of 2 | 0 |")
 
 
-@pytest.mark.campaign
+@pytest.mark.search
 def test_a_strategy_that_knows_no_faults_has_a_dash(capsys: pytest.CaptureFixture[str]) -> None:
     programs = ["--only", "lost_update", "--only", "write_behind"]
     assert main(["--seeds", "1", *programs, "--strategies", "deviations,dpor"]) == 0
@@ -135,7 +130,7 @@ def test_a_strategy_that_knows_no_faults_has_a_dash(capsys: pytest.CaptureFixtur
     assert main(["--seeds", "1", "--only", "write_behind", "--strategies", "dpor"]) == 0
 
 
-@pytest.mark.campaign
+@pytest.mark.search
 def test_the_runner_says_what_is_missed(capsys: pytest.CaptureFixture[str]) -> None:
     arguments = ["--seeds", "2", "--limit", "3", "--only", "lost_update"]
     assert main([*arguments, "--strategies", "deviations"]) == 1
@@ -144,14 +139,12 @@ def test_the_runner_says_what_is_missed(capsys: pytest.CaptureFixture[str]) -> N
     assert "| deviations | 0 of 1 | 2 |" in text
 
 
-@pytest.mark.campaign
 def test_the_runner_refuses_an_unknown_strategy(capsys: pytest.CaptureFixture[str]) -> None:
     with pytest.raises(SystemExit):
         main(["--strategies", "luck"])
     assert "got 'luck'" in capsys.readouterr().err
 
 
-@pytest.mark.campaign
 def test_figures_are_those_of_the_seeds() -> None:
     bugs = [bug for bug in BUGS if bug.name == "last_seat"]
     one = Search("last_seat", "random", (2, 4, None), 9, 4000.0)
@@ -167,7 +160,7 @@ def test_figures_are_those_of_the_seeds() -> None:
     ]
 
 
-@pytest.mark.campaign
+@pytest.mark.search
 def test_the_command_tells_of_a_run_that_is_another_elsewhere(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -181,7 +174,7 @@ def test_the_command_tells_of_a_run_that_is_another_elsewhere(
     assert lines[1].startswith("2 of 3 runs, ")
 
 
-@pytest.mark.campaign
+@pytest.mark.search
 def test_the_share_of_failures_with_the_fewest_deviations_is_counted(
     capsys: pytest.CaptureFixture[str],
 ) -> None:
@@ -197,7 +190,7 @@ def test_the_share_of_failures_with_the_fewest_deviations_is_counted(
     assert shrinking.share([missed]) == 0.5
 
 
-@pytest.mark.campaign
+@pytest.mark.search
 def test_a_twin_that_fails_is_told(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:

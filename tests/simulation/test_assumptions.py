@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any
 import anyio
 import anyio.lowlevel
 import pytest
-from effort import SEED, sized
+from effort import seeds
 from typing_extensions import override
 
 from effactor import Actor, ActorSystem
@@ -95,8 +95,7 @@ async def mixed(seed: int) -> list[str]:
 
 @pytest.mark.search
 def test_the_order_of_asyncio_is_exactly_that_of_its_own_loop() -> None:
-    drawn = range(SEED, SEED + sized(30, 60))
-    for seed in (*drawn, 13_426_181, 10_143_442):  # these two set many timers for at once
+    for seed in (*seeds(60), 13_426_181, 10_143_442):  # these two set many timers for at once
         with asyncio.Runner(loop_factory=SleeplessLoop) as runner:
             expected = runner.run(mixed(seed))
         run = simulate(partial(mixed, seed), seed, order="asyncio", max_delay=1)

@@ -33,9 +33,7 @@ def held_for(verdict: Verdict) -> int:
     return int(held[1])
 
 
-@pytest.mark.parametrize(
-    "seed", [0, *(pytest.param(n, marks=pytest.mark.campaign) for n in (1, 2))]
-)
+@pytest.mark.parametrize("seed", range(3))
 def test_a_stale_cache_is_found_and_told_as_one_request_that_was_held_back(seed: int) -> None:
     verdict = explore(stale_cache, 200, seed)
     assert held_for(verdict) > 10
@@ -61,7 +59,6 @@ async def reader_between_two_steps_of_a_writer(before: int, after: int) -> None:
     assert "".join(log) != "r" * before + "w" * after + "r"
 
 
-@pytest.mark.campaign
 @pytest.mark.parametrize("seed", range(3))
 def test_the_portfolio_lets_a_task_get_ahead_and_then_holds_it_back(seed: int) -> None:
     # `pos` finds this in one of some thousand runs.

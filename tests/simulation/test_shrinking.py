@@ -8,7 +8,6 @@ from time import perf_counter
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from effort import sized
 from faults.programs import Account, Add, Teller, moving
 from races import count
 from simulation.generated import MAX_DELAY
@@ -73,11 +72,9 @@ def test_they_are_undone_beside_a_fault_too() -> None:
 
 
 @pytest.mark.search
-@pytest.mark.parametrize(
-    "seed", [2, 3, *(pytest.param(n, marks=pytest.mark.campaign) for n in (0, 1, 4))]
-)
+@pytest.mark.parametrize("seed", range(5))
 def test_what_is_left_breaks_the_same_property(seed: int) -> None:
-    """With the gate's seeds several are lost, so a smaller failure of another name exists."""
+    """With the seeds 2 and 3 several are lost, so a smaller failure of another name exists."""
     broken: list[str] = []
 
     def scenario(sim: Simulation) -> None:
@@ -100,7 +97,7 @@ def test_a_fault_that_plays_no_part_is_left_out() -> None:
         sim.settle()
         raise Violation("goal", "this fails anyway", 0)
 
-    for seed in range(sized(10, 20)):
+    for seed in range(20):
         faults = Faults(3, crash=True, drop=True, duplicate=True, pause=True)
         failure = explore(scenario, 1, seed=seed, strategy="random", faults=faults).failure
         assert failure is not None

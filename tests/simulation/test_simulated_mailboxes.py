@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, get_args
 
 import pytest
-from effort import SEED, sized
+from effort import SEED, scaled
 
 from effactor import Actor, MemoryMailbox, Message, SendOptions, free_ask, free_tell, handler
 from effactor.actors import CancellationToken, Order, Overflow
@@ -26,7 +26,7 @@ pytestmark = pytest.mark.search
 
 PRODUCERS = 3
 MESSAGES = 4
-SCHEDULES = sized(3, 6)
+SCHEDULES = scaled(16)
 
 
 @dataclass(frozen=True)

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 import pytest
 from auditing import auditing
 from common import Get
-from effort import SEED, scaled, sized
+from effort import SEED, scaled
 from simulation.comparing import Comparison
 from simulation.generated import MAX_DELAY, Add, Double, Nap, Node, generated, one_by_one
 from simulation.philosophers import philosophers
@@ -98,9 +98,9 @@ def test_each_finds_a_race_that_its_token_replays(strategy: str) -> None:
 @pytest.mark.search
 @pytest.mark.parametrize("strategy", ALL)
 def test_each_passes_what_is_right_and_tries_the_same_again(strategy: str) -> None:
-    verdict = explore(right, sized(30, 60), seed=7, strategy=strategy)
+    verdict = explore(right, scaled(60), seed=7, strategy=strategy)
     assert verdict.ok
-    assert str(explore(right, sized(30, 60), seed=7, strategy=strategy)) == str(verdict)
+    assert str(explore(right, scaled(60), seed=7, strategy=strategy)) == str(verdict)
 
 
 def tolerant(sim: Simulation) -> None:

@@ -11,7 +11,6 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Any, get_args
 
 import pytest
-from effort import sized
 from faults.programs import Account, Add, Get, Set, moving
 from hypothesis import given
 from hypothesis import strategies as st
@@ -281,7 +280,7 @@ def test_a_planned_fault_is_in_the_token_and_is_not_shrunk_away() -> None:
 def test_a_run_is_its_token(max_delay: float) -> None:
     kinds = ("crash", "restart", "pause", "drop", "duplicate", "delay", "reorder")
     permitted: dict[str, Any] = dict.fromkeys(kinds, True)
-    for seed in range(sized(15, 40)):
+    for seed in range(40):
         scenario = counter()
         run = simulate(scenario, seed, max_delay=max_delay, faults=Faults(5, **permitted))
         again = replay(scenario, run.token)

@@ -10,7 +10,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, ClassVar
 
 import pytest
-from effort import SEED, sized
+from effort import SEED, scaled
 
 from effactor import (
     Actor,
@@ -239,8 +239,7 @@ async def workload(
 
 
 def passes(scenario: Callable[[Simulation], Any], schedules: int = 20) -> None:
-    size = sized(10, schedules)
-    verdict = explore(scenario, size, seed=SEED, strategy="random", max_delay=10)
+    verdict = explore(scenario, scaled(schedules), seed=SEED, strategy="random", max_delay=10)
     assert verdict.ok, str(verdict)
 
 

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 import pytest
-from effort import SEED, sized
+from effort import SEED, scaled
 from held_commits import HeldCommits, stored_entries
 from worlds import Simulated, in_one_world
 
@@ -468,7 +468,7 @@ def test_two_workers_count_each_event_once_in_any_order() -> None:
             await asyncio.sleep(100)
             assert await sums.snapshot() == {"a": 1111, "d": 1111}
 
-    verdict = explore(scenario, sized(15, 30), seed=SEED, max_delay=100)
+    verdict = explore(scenario, scaled(30), seed=SEED, max_delay=100)
     assert verdict.ok, verdict
 
 

@@ -641,5 +641,5 @@ def test_order_is_kept_and_nothing_lost_in_any_schedule() -> None:
         await first.stop()
         assert got == {"a": [0, 1, 2, 3], "b": [0, 1, 2, 3]}
 
-    verdict = explore(scenario, scaled(30), seed=SEED, max_delay=100)
+    verdict = explore(scenario, scaled(100), seed=SEED, max_delay=100)
     assert verdict.ok, verdict

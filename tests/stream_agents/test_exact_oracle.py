@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 import pytest
 from deployments import Deployment
-from effort import FACTOR, sized
+from effort import FACTOR, scaled
 from hypothesis import HealthCheck, Phase, given, settings
 from hypothesis import strategies as st
 from waiting import until
@@ -318,7 +318,7 @@ async def check(plan: Plan, deployment: Deployment) -> None:
 
 
 @pytest.mark.search
-@settings(max_examples=sized(12, 25), deadline=None)
+@settings(max_examples=scaled(25), deadline=None)
 @given(plans(), st.integers(0, 1000))
 def test_random_agents_are_exact_in_the_simulator(plan: Plan, seed: int) -> None:
     async def scenario(sim: Simulation) -> None:

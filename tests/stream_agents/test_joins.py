@@ -11,7 +11,7 @@ from operator import methodcaller
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 import pytest
-from effort import sized
+from effort import scaled
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from kafka_servers import new_name
@@ -250,7 +250,7 @@ class Sent:
 
 
 @pytest.mark.search
-@settings(max_examples=sized(8, 15), deadline=None)
+@settings(max_examples=scaled(15), deadline=None)
 @given(
     how=st.sampled_from(["inner", "left", "outer"]),
     within=st.sampled_from([0, 3, 10]),

@@ -9,7 +9,7 @@ from datetime import UTC, datetime, timedelta
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 import pytest
-from effort import sized
+from effort import scaled
 from held_commits import HeldCommits
 from hypothesis import given, settings
 from hypothesis import strategies as st
@@ -114,7 +114,7 @@ any_step = st.builds(Step, st.sampled_from("abde"), st.integers(0, 60), st.sampl
 
 @pytest.mark.search
 @in_one_of_each
-@settings(max_examples=sized(6, 10))
+@settings(max_examples=scaled(10))
 @given(st.lists(any_step, min_size=10, max_size=30), st.booleans())
 def test_tables_equal_a_recount_of_all_events(
     world: World, steps: list[Step], encode: bool

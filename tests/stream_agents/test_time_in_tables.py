@@ -105,7 +105,7 @@ steps = st.tuples(
 
 @pytest.mark.search
 @pytest.mark.parametrize("way", ["group_by", "twice", "through", "topics and group_by"])
-@settings(max_examples=scaled(2))
+@settings(max_examples=scaled(5))
 @given(st.lists(steps, min_size=3, max_size=6))
 def test_events_that_were_sent_in_order_are_never_late_and_each_window_closes_once(
     way: str, steps: list[Any]

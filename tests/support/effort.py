@@ -12,11 +12,6 @@ def scaled(amount: int) -> int:
     return amount * FACTOR
 
 
-def sized(gate: int, campaign: int) -> int:
-    """Return the size of a search that is too costly for the gate at the campaign's size."""
-    return scaled(campaign) if SEED else gate
-
-
 def seeds(count: int) -> range:
     """Return so many seeds in the gate, and more and other ones in a campaign."""
     return range(SEED, SEED + scaled(count))

@@ -208,8 +208,8 @@ async def ticking(work: Awaitable[Any]) -> Any:
     return task.result()
 
 
-def simulated(test: Callable[P, Awaitable[None]], orders: int = 3) -> Callable[P, None]:
-    """Run a test in virtual time, on the real SQL in memory, in several orders."""
+def simulated(test: Callable[P, Awaitable[None]]) -> Callable[P, None]:
+    """Run a test in virtual time, on the real SQL in memory, in three orders."""
 
     @wraps(test)
     def run(*args: P.args, **kwargs: P.kwargs) -> None:
@@ -217,15 +217,10 @@ def simulated(test: Callable[P, Awaitable[None]], orders: int = 3) -> Callable[P
             await test(*args, **kwargs)
             return True
 
-        for seed in range(orders):
+        for seed in range(3):
             ended = simulate(scenario, seed, jitter=0)
             if ended.error is not None:
                 raise ended.error
             assert ended.value
 
     return run
-
-
-def simulated_in(*, orders: int) -> Callable[[Callable[P, Awaitable[None]]], Callable[P, None]]:
-    """Like `simulated`, for a long table of cases that hardly depend on the order."""
-    return lambda test: simulated(test, orders)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import math
 import random
 import subprocess
 import sys
@@ -14,7 +13,7 @@ from typing import TYPE_CHECKING, Any
 from uuid import uuid4
 
 import pytest
-from effort import SEED, seeds
+from effort import seeds
 from typing_extensions import override
 from workload import HANDLERS, KNOCKS, Ledger, Note, Read, everything
 
@@ -50,8 +49,6 @@ if TYPE_CHECKING:
     from effactor_interpreters.durable.steps import DurableStep
 
 LEDGER = virtual(Ledger, "ada")
-# Downtimes multiply the trials. Where a test is not about them, only a campaign tries them.
-MAX_DOWNTIME = math.inf if SEED else 0
 
 
 class Provider:
@@ -267,14 +264,7 @@ def test_a_dead_process_does_nothing_more() -> None:
 
     whole = ("begin", "end", "finally")
     for by_actor in (False, True):
-        assert crash_sweep(
-            main(by_actor),
-            check,
-            setup=log.clear,
-            on_start=start,
-            cancel=False,
-            max_downtime=MAX_DOWNTIME,
-        )
+        assert crash_sweep(main(by_actor), check, setup=log.clear, on_start=start, cancel=False)
         assert seen == {whole, ("begin", *whole), (*whole, *whole)}
         seen.clear()
 
@@ -318,7 +308,7 @@ def test_the_clean_up_of_a_dead_process_is_silent(monkeypatch: pytest.MonkeyPatc
     def main() -> Do[None]:
         yield from free_call(call)
 
-    assert crash_sweep(main(), max_downtime=MAX_DOWNTIME)
+    assert crash_sweep(main())
     assert (heard, sys.unraisablehook) == ([], heard.append)
 
 
@@ -336,9 +326,7 @@ def test_signals_are_stored_once_and_again_continues_with_another_program() -> N
         assert outcome == Succeeded([1, 2, 3])
 
     signals = [("n", 1), ("n", 2), ("n", 3)]
-    verdict = crash_sweep(
-        main(), check, programs=[second], signals=signals, max_downtime=MAX_DOWNTIME
-    )
+    verdict = crash_sweep(main(), check, programs=[second], signals=signals)
     assert verdict.ok, str(verdict)
     assert crash_sweep(main(), programs=[second], signals={"n": 1}).failure is not None
 

@@ -12,7 +12,6 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from uuid import uuid4
 
 import pytest
-from effort import SEED
 
 from effactor import (
     Actor,
@@ -335,15 +334,10 @@ class Bug(NamedTuple):
     story: str
     arguments: dict[str, Any]
     step: str = ""
-    needs_downtimes: bool = True
 
     def sweep(self, *, has_bug: bool, token: str | None = None) -> Verdict:
         call = self.function(has_bug, self.step) if self.step else self.function(has_bug)
-        arguments = self.arguments
-        # The trials of downtimes would all come first, and pass. A campaign takes that time.
-        if has_bug and not self.needs_downtimes and not SEED:
-            arguments = arguments | {"max_downtime": 0}
-        return crash_sweep(call, setup=outside.reset, token=token, **arguments)
+        return crash_sweep(call, setup=outside.reset, token=token, **self.arguments)
 
 
 def finishes(outcome: object) -> bool:
@@ -371,20 +365,12 @@ BUGS = [
         APPROVAL | {"check": paid_if_shipped},
     ),
     Bug(refunds_after_its_timeout, "ran twice", APPROVAL | {"check": paid_at_most_once}),
-    Bug(
-        has_no_compensation, "pass cancel=False", {"check": paid_if_shipped}, needs_downtimes=False
-    ),
-    Bug(
-        refunds_in_its_finalizer,
-        "`call pay_back(True)` ran twice",
-        {"check": paid_at_most_once},
-        needs_downtimes=False,
-    ),
+    Bug(has_no_compensation, "pass cancel=False", {"check": paid_if_shipped}),
+    Bug(refunds_in_its_finalizer, "`call pay_back(True)` ran twice", {"check": paid_at_most_once}),
     Bug(
         guards_too_late,
         "cancelled before it stored the result of the step `call charge()`",
         {"check": paid_if_shipped},
-        needs_downtimes=False,
     ),
     Bug(stamps, "a body reads the clock at test_crash", {"check": finishes}),
     Bug(has_a_sale_on_one_day, "a body reads the clock at test_crash", {"check": finishes}),

@@ -164,7 +164,7 @@ def test_the_database_brings_a_failure_back_at_once(monkeypatch: pytest.MonkeyPa
     assert not runs[0]
 
 
-@pytest.mark.campaign
+@pytest.mark.search
 def test_a_failure_is_reproduced_from_its_blob() -> None:
     _, said = notes_of(settings(UNTIL_FOUND, print_blob=True)(seed(1)(a_test())))
     (call,) = [line for line in said.splitlines() if "@reproduce_failure" in line]
@@ -284,7 +284,7 @@ def test_wrong_arguments_are_refused_at_once(arguments: dict[str, Any], said: st
         World().run(3)  # type: ignore[call-overload]  # pyright: ignore[reportArgumentType, reportCallIssue]
 
 
-@pytest.mark.campaign
+@pytest.mark.search
 def test_faults_are_drawn_and_shrunk_with_the_data() -> None:
     @settings(QUICK, max_examples=300)
     @seed(1)

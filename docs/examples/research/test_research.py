@@ -82,7 +82,7 @@ def test_every_passage_is_found_by_its_own_words() -> None:
 # ---------------------------------------------------------------- errors
 
 
-@pytest.mark.campaign
+@pytest.mark.search
 @pytest.mark.parametrize("scenario", [failing_search, slow_search, hanging_search])
 def test_all_tasks_end_and_all_agents_stop_whatever_the_search_does(scenario: Any) -> None:
     the_corpus()  # else only the first run would build the index, and differ from the others

@@ -54,7 +54,7 @@ def test_in_each_order_messages_are_handled_once_or_refused(kind: type[Quick]) -
         assert [text for text in handled if text not in texts] == ["first", "second"]
         assert built <= 1
 
-    verdict = explore(scenario, scaled(40), seed=SEED)
+    verdict = explore(scenario, scaled(200), seed=SEED)
     assert verdict.ok, verdict
 
 

@@ -180,7 +180,7 @@ def test_every_send_beside_a_shutdown_has_a_response(kind: type[AsyncOrchestrato
         assert worker.log.count("shut down") == 1
 
     # The delay reaches the deadline, but not also the grace period.
-    verdict = explore(body, scaled(30), seed=SEED, max_delay=30)
+    verdict = explore(body, scaled(150), seed=SEED, max_delay=30)
     assert verdict.ok, str(verdict)
 
 
@@ -217,7 +217,7 @@ def test_cancelled_senders_leave_nothing_behind(kind: type[AsyncOrchestrator]) -
         over = {line[0] for line in worker.log if line.endswith(("ends", "is cancelled"))}
         assert begun == over
 
-    verdict = explore(body, scaled(30), seed=SEED, max_delay=100)
+    verdict = explore(body, scaled(150), seed=SEED, max_delay=100)
     assert verdict.ok, str(verdict)
 
 

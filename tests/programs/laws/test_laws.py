@@ -20,7 +20,6 @@ from effactor.programs import Exit
 from effactor_interpreters.durable.interpreter import observe
 
 if TYPE_CHECKING:
-    from _pytest.mark import ParameterSet
     from worlds import World
 
     from effactor import ActorSystem
@@ -95,26 +94,15 @@ INTERPRETERS: dict[str, tuple[tuple[Law, ...], int]] = {
     },
 }
 
-# These laws are about how the engine joins operations, which no interpreter has a part in. So the
-# gate checks them with the quick interpreters only.
-OF_THE_ENGINE = {"functor", "monad", "applicative", "values"}
-LEFT_TO_THE_CAMPAIGN = {
-    "durable": OF_THE_ENGINE,
-    "simulated-0": {*OF_THE_ENGINE, "errors"},  # it has the runtime of `live`
-}
-
-
-def case(name: str, law: Law) -> ParameterSet:
-    repeats = law.group in LEFT_TO_THE_CAMPAIGN.get(name, ())
-    return pytest.param(
-        name, law, id=f"{name}-{law}", marks=[pytest.mark.campaign] if repeats else []
-    )
-
 
 @pytest.mark.search
 @pytest.mark.parametrize(
     ("interpreter", "law"),
-    [case(name, law) for name, (laws, _) in INTERPRETERS.items() for law in laws],
+    [
+        pytest.param(name, law, id=f"{name}-{law}")
+        for name, (laws, _) in INTERPRETERS.items()
+        for law in laws
+    ],
 )
 def test_every_law_holds(interpreter: str, law: Law) -> None:
     _, quick = INTERPRETERS[interpreter]

@@ -99,7 +99,7 @@ def with_workload(scenario: Scenario, workload: int, seen: Counter[str]) -> Any:
 
 
 def campaign(
-    scenario: Scenario, schedules: int, first: int = 0, until: Sequence[str] = (), at_most: int = 0
+    scenario: Scenario, schedules: int, first: int = 0, until: Sequence[str] = ()
 ) -> Report:
     """Explore one scenario.
 
@@ -107,13 +107,13 @@ def campaign(
         scenario: The scenario.
         schedules: How many.
         first: Number of the first workload.
-        until: What is to be seen. While some of it is not, more schedules run.
-        at_most: How many may run in all for that.
+        until: What is to be seen. While some of it is not, up to 30 times as many schedules run.
     """
     report = Report(scenario.__name__)
     workload = first
     while report.failure is None:
-        limit = schedules if all(report.seen[name] for name in until) else at_most
+        # Some outcomes are possible in less than a third of the workloads, so ten are too few.
+        limit = schedules if all(report.seen[name] for name in until) else 30 * schedules
         left = min(SCHEDULES_A_WORKLOAD, limit - report.schedules)
         if left <= 0:
             break

@@ -110,10 +110,7 @@ each = pytest.mark.parametrize(
 @each
 def test_every_invariant_holds_in(scenario: Scenario) -> None:
     wanted = MET.get(scenario.__name__, ())
-    full = MORE.get(scenario, SCHEDULES)
-    schedules = full if SEED else SCHEDULES  # the gate goes on only for what it has not met
-    # Some outcomes are possible in less than a third of the workloads, so ten of them are too few.
-    report = campaign(scenario, schedules, first=SEED, until=wanted, at_most=30 * full)
+    report = campaign(scenario, MORE.get(scenario, SCHEDULES), first=SEED, until=wanted)
     assert report.failure is None, report.explain()
     never = [name for name in wanted if not report.seen[name]]
     assert not never, f"{scenario.__name__} never met {never} in {dict(report.seen)}"
