@@ -65,7 +65,7 @@ def _may_draw_other_cases(item: pytest.Item) -> bool:
     if is_hypothesis_test(item.obj):
         return True
     is_search = _has_mark(item, "search") and "world" not in item.fixturenames
-    return is_search and not {"scaled", "sized", "seeds", "SEED"}.isdisjoint(vars(item.module))
+    return is_search and not {"scaled", "seeds", "SEED"}.isdisjoint(vars(item.module))
 
 
 def _is_in_campaign(item: pytest.Item) -> bool:
