@@ -16,7 +16,7 @@ from effactor.cli._targets import load, load_scenario
 from effactor.cli._tracebacks import users_traceback
 from effactor.errors import BadToken, NonDeterminism, Violation
 from effactor_interpreters.simulation.choices.conditions import MAX_DELAY, TASK_ORDERS, times
-from effactor_interpreters.simulation.events.in_flight import ORDERS
+from effactor_interpreters.simulation.events.in_flight import DELIVERIES
 from effactor_interpreters.simulation.exploration.explore import Verdict, explore
 from effactor_interpreters.simulation.exploration.replay import replay as run_again
 from effactor_interpreters.simulation.reports.diagram import sequence
@@ -60,7 +60,12 @@ _RESET = click.option(
     metavar="SECONDS",
     help="By how much in all sleeps, packets and messages may be late in one run; inf is allowed.",
 )
-@click.option("--delivery", type=click.Choice(ORDERS), default="fifo", help="Order of messages.")
+@click.option(
+    "--delivery",
+    type=click.Choice(DELIVERIES),
+    default="local",
+    help="Order of messages: as in one process, or kept only for each sender.",
+)
 @click.option("--faults", metavar="MODULE:NAME", help="A Faults object with the faults to inject.")
 @_SERVER
 @_RESET

@@ -32,7 +32,7 @@ from effactor_interpreters.simulation.choices.conditions import (
 )
 from effactor_interpreters.simulation.choices.script import Chooser
 from effactor_interpreters.simulation.events.events import SimulatedEvent
-from effactor_interpreters.simulation.events.in_flight import Order
+from effactor_interpreters.simulation.events.in_flight import Delivery
 from effactor_interpreters.simulation.exploration.explore import failure_of
 from effactor_interpreters.simulation.exploration.replay import replay
 from effactor_interpreters.simulation.exploration.search_loop import search
@@ -273,7 +273,7 @@ def worlds(
     schedules: int = SCHEDULES,
     strategy: str = "portfolio",
     faults: Faults | None = None,
-    delivery: Order = "fifo",
+    delivery: Delivery = "local",
     order: TaskOrder = "any",
     max_delay: Duration = MAX_DELAY,
     max_steps: int = MAX_STEPS,

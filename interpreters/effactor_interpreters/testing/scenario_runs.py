@@ -354,6 +354,12 @@ def _progress(item: pytest.Function, settings: dict[str, Any]) -> ProgressLine |
 
 def _outdated(recording: Recording, settings: dict[str, Any]) -> str:
     """Say what a token has that the test's present conditions exclude."""
+    given = {name: settings[name] for name in ("delivery", "faults") if name in settings}
+    conditions = replace(CALM, **given).checked("explore")
+    for fault in recording.script.faults:
+        if fault.kind != "heal" and fault.kind not in conditions.kinds:
+            return f"contains the fault {fault.kind}, which the test does not allow any more"
+    settings = settings | {"delivery": conditions.delivery}  # its faults may imply another
     for name in ("order", "max_delay", "jitter", "delivery"):
         had = getattr(recording.conditions, name)
         asked = settings.get(name, getattr(CALM, name))
@@ -363,10 +369,6 @@ def _outdated(recording: Recording, settings: dict[str, Any]) -> str:
             continue
         if had > asked if name in {"max_delay", "jitter"} else had != asked:
             return f"was recorded with {name}={had!r}, but the test now uses {asked!r}"
-    conditions = replace(CALM, faults=settings.get("faults")).checked("explore")
-    for fault in recording.script.faults:
-        if fault.kind != "heal" and fault.kind not in conditions.kinds:
-            return f"contains the fault {fault.kind}, which the test does not allow any more"
     return ""
 
 

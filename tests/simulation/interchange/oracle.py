@@ -1,7 +1,7 @@
 """Run a scenario live, and look for its history among all orders of the simulator.
 
-The search is `exhaustive`, but it leaves a run as soon as its history differs from the live one. So
-it ends soon, and if it ends without that history, no order of the simulator has it.
+The search tries the same orders as `exhaustive`, but it leaves a run as soon as its history differs
+from the live one. So it ends soon, and if it ends without that history, no order has it.
 """
 
 from __future__ import annotations
@@ -9,7 +9,7 @@ from __future__ import annotations
 import asyncio
 from dataclasses import dataclass, field
 from itertools import count
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from typing_extensions import override
 from worlds import FakeClockLoop
@@ -18,9 +18,8 @@ from effactor_interpreters.live.world import LiveWorld
 from effactor_interpreters.runtime.handling.thread_calls import ThreadCalls, thread_calls_of
 from effactor_interpreters.runtime.system.actor_system import system_of
 from effactor_interpreters.simulation.choices.conditions import Conditions
-from effactor_interpreters.simulation.exploration.trials import Trials
 from effactor_interpreters.simulation.sandbox.guard import guarded
-from effactor_interpreters.simulation.scenario.run import MAX_STEPS
+from effactor_interpreters.simulation.scenario.run import MAX_STEPS, Setup
 from effactor_interpreters.simulation.strategies.dpor import Redundant
 
 if TYPE_CHECKING:
@@ -28,7 +27,6 @@ if TYPE_CHECKING:
 
     from simulation.interchange.steps import Scenario
 
-    from effactor_interpreters.simulation.choices.script import Chooser
 
 TICKS: Final = {"all": 0.0, "many": 0.0007, "few": 0.003, "no": 0.003}
 """By how many direct calls there is time for: the seconds between two reads of the clock.
@@ -71,19 +69,41 @@ def live_history(scenario: Scenario, direct_calls: str) -> list[str]:
     return history
 
 
+Deviations = dict[int, int]
+"""The choices of an order that are not the default, by their positions."""
+
+
 @dataclass
 class _WhileEqual:
-    """Chooses as another chooser does, while the history is the beginning of the wanted one."""
+    """Follows deviations, while the history is the beginning of the wanted one."""
 
     wanted: list[str]
-    chooser: Chooser | None = None
+    deviations: Deviations
     history: list[str] = field(default_factory=list[str])
 
-    def __call__(self, position: int, options: Sequence[Any]) -> int:
+    def __call__(self, position: int, _options: Sequence[object]) -> int:
         if self.history != self.wanted[: len(self.history)] or self.history == self.wanted:
             raise Redundant
-        assert self.chooser is not None
-        return self.chooser(position, options)
+        return self.deviations.get(position, 0)
+
+
+class _Untried(NamedTuple):
+    """An order, and how many entries of the history were right in the one that it departs from."""
+
+    equal_entries: int
+    deviations: Deviations
+
+
+def _take_next(untried: list[_Untried], runs: int) -> Deviations:
+    """Continue the best order. But its fault may be an early choice, so also try simple ones."""
+    if runs % 3 == 1:
+        chosen = max(reversed(untried), key=lambda each: each.equal_entries)
+    elif runs % 3 == 2:
+        chosen = max(untried, key=lambda each: (each.equal_entries, -len(each.deviations)))
+    else:
+        chosen = min(untried, key=lambda each: (len(each.deviations), -each.equal_entries))
+    untried.remove(chosen)
+    return chosen.deviations
 
 
 def _equal_entries(one: list[str], other: list[str]) -> int:
@@ -91,28 +111,35 @@ def _equal_entries(one: list[str], other: list[str]) -> int:
     return next((number for number, (a, b) in pairs if a != b), min(len(one), len(other)))
 
 
-def assert_simulated(scenario: Scenario, wanted: list[str], conditions: Conditions) -> int:
-    """Fail unless some order of the simulator has this history; return the runs that it took."""
-    guide = _WhileEqual(wanted)
+def _choices_of(scenario: Scenario, guide: _WhileEqual, conditions: Conditions) -> list[int]:
+    """Run one order, and return the number of options at each of its choices."""
 
-    async def play() -> None:
+    async def play(_sim: object) -> None:
         await scenario.play(scenario.make_system(), guide.history)
 
-    trials = Trials(lambda _sim: play(), 0, MAX_STEPS, conditions)
-    search = trials.plan("exhaustive")
+    return Setup(play, 0, MAX_STEPS, conditions).run(guide).recorded.widths
+
+
+def assert_simulated(scenario: Scenario, wanted: list[str], conditions: Conditions) -> int:
+    """Fail unless some order of the simulator has this history; return the runs that it took."""
+    untried = [_Untried(0, {})]
     nearest: list[str] = []
     runs = 0
     with guarded():
-        while not search.done and runs < _MOST_RUNS:
-            guide.chooser, draw = search.propose()
-            guide.history = []
-            search.observe(trials.once(guide, draw).recorded)
+        while untried and runs < _MOST_RUNS:
             runs += 1
+            guide = _WhileEqual(wanted, _take_next(untried, runs))
+            widths = _choices_of(scenario, guide, conditions)
             if guide.history == wanted:
                 return runs
-            nearest = max(nearest, guide.history, key=lambda each: _equal_entries(each, wanted))
+            equal = _equal_entries(guide.history, wanted)
+            if equal >= _equal_entries(nearest, wanted):
+                nearest = guide.history
+            for position in range(max(guide.deviations, default=-1) + 1, len(widths)):
+                others = range(1, widths[position])
+                untried += [_Untried(equal, guide.deviations | {position: n}) for n in others]
     equal = _equal_entries(nearest, wanted)
-    tried = "any order" if search.done else f"the first {runs:,} orders"
+    tried = f"the first {runs:,} orders" if untried else "any order"
     raise AssertionError(
         f"after {wanted[:equal]}, production continues with {wanted[equal:]}, but not {tried} of "
         f"the simulator; the nearest continues with {nearest[equal:]}"

@@ -565,7 +565,9 @@ class AskNewActors(Step):
 
     @override
     def program(self, stage: Stage, name: str) -> AnyProgram:
-        asks = [AskNewActor(work).program(stage, f"{name}-{n}") for n, work in enumerate(self.works)]
+        asks = [
+            AskNewActor(work).program(stage, f"{name}-{n}") for n, work in enumerate(self.works)
+        ]
         return gather(asks)
 
 

@@ -15,10 +15,12 @@ from effactor_interpreters.runtime.actors.router import Routee, Router
 from effactor_interpreters.runtime.handling.dispatchers import dispatchers_of
 from effactor_interpreters.runtime.lifecycle.idle_and_self_stop import policy_of, stop_by_policy
 from effactor_interpreters.runtime.lifecycle.join import when_stopped
+from effactor_interpreters.runtime.lifecycle.restart import Unstarted
 from effactor_interpreters.runtime.state.envelope import ACTS_FOR, Question
 from effactor_interpreters.runtime.state.replies import START_OF, Callback, Wait, wait_for
 from effactor_interpreters.runtime.state.system_messages import START
 from effactor_interpreters.runtime.turns.current_task import Steps, coroutine
+from effactor_interpreters.runtime.turns.turn import IDLE
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -97,6 +99,11 @@ class PoolRouter(Router):
             self.routees[worker] = None
             self._idle[worker] = None
             when_stopped(worker, Callback(partial(self._worker_stopped, worker)))
+
+    @override
+    def idle_workers(self) -> list[Cell]:
+        idle = (each for each in self._idle if each.state == IDLE and each in self.routees)
+        return [worker for worker in idle if type(worker.actor) is not Unstarted]
 
     def new_worker(self, actor: Actor[Any], path: str, variables: Context) -> Worker:
         """Make the cell of a worker. The first one that the pool ever has speaks for all."""

@@ -68,7 +68,7 @@ class AsyncIterableSource:
         self._loop: AbstractEventLoop = system.loop
         self._items = items
         self._ahead = ahead  # how many items may be read before they are asked for
-        self._may_step_inline = system.native and system.world.instant and not ahead
+        self._may_step_inline = system.native and not ahead
         self._context = copy_context()
         self._iterator: AsyncIterator[object] | None = None
         self._unfinished_step: Awaitable[object] | None = None  # for the task to finish

@@ -273,4 +273,9 @@ def _failed(
         return
     if not is_heard:  # it was sent with `tell`, or its sender has left
         report_failure(cell, item, message, failure)
+    elif cell.system.world.is_simulated and not isinstance(item, SystemMessage):
+        # After an ask on the sender's stack, the sender continues before the supervisor decides.
+        # A simulation can try that only if the decision has a turn of its own.
+        cell.front.fail_soon(FailureNotice(failure, message, instance_of(cell.front)))
+        return
     yield from supervise(cell, failure, message)

@@ -332,7 +332,9 @@ class Shutdown(Part):
         self._system.timers.end(None)
         at_once = phase is ShutdownPhase.KILLING or self._system.stops_together
         if stop_mode != "graceful" and not at_once:
-            busy = [cell for cell in self._system.cells.values() if is_busy(cell)]
+            under_way = self._system.world.count_under_way
+            cells = self._system.cells.values()
+            busy = [cell for cell in cells if is_busy(cell) or under_way(cell)]
             self._send_stops(iter(busy), EndWork(stop_mode, self._by))
             stop_mode = "graceful"  # without work left they stop quickly, and in order
         self._groups = self._groups_in_order(stop_mode)

@@ -240,7 +240,7 @@ def send_notice(notice: DeathNotice, watched: Cell) -> None:
     notice.watcher.system.world.deliver(notice.watcher, notice)
 
 
-def stop_idle(cell: Cell, by: str | Sender | None = None) -> bool:
+def stop_idle(cell: Cell, by: str | Sender | None = None, mode: HowToStop = "graceful") -> bool:
     """Stop an actor at once if it does nothing and nothing needs to be done for it.
 
     *by* is the requesting actor or run, or its path; "" for code outside of actors, and None for
@@ -255,11 +255,11 @@ def stop_idle(cell: Cell, by: str | Sender | None = None) -> bool:
     if (
         cell.state != IDLE
         or cell.behavior.has_stopped
-        or not world.instant
         or (extras is not None and extras.needs_full_stop)
         or system.observed  # a listener expects the events of a full stop
         or (system.timers.owned and cell in system.timers.owned)
         or get_ident() != system.thread
+        or not (world.instant or world.stops_at_once(cell, mode))
     ):
         return False
     # This is all that `close` and `stopped` do if there are no messages, timers and joiners.
@@ -367,7 +367,7 @@ def close(cell: Cell, reason: str) -> None:
 
 def _take_everything(cell: Cell, mailbox: CellMailbox | None) -> list[object]:
     """Take out the stashed items, and all of a mailbox that accepts no more messages."""
-    items = take_stashed(cell)
+    items = take_stashed(cell) + cell.system.world.take_under_way(cell)
     if isinstance(mailbox, deque):
         items += mailbox
         mailbox.clear()
@@ -407,7 +407,7 @@ def notify_of_end(cell: Cell) -> None:
 
 def stop_cell(cell: Cell, mode: HowToStop) -> None:
     """Ask a cell to stop, on behalf of the current actor or task."""
-    if cell.state == STOPPED or stop_idle(cell):
+    if cell.state == STOPPED or stop_idle(cell, None, mode):
         return
     if cell.is_elsewhere:
         cell.accept(StopRequest(mode, ""))

@@ -67,9 +67,6 @@ class CellExtras:
     # Whether the last hooks of an instance run, such as `on_stopped`. Only the deadline of a
     # shutdown interrupts these.
     in_last_hooks: bool = False
-    # In a simulation, the number of the `EndWork` event of a shutdown, or 0. Messages that were
-    # sent before it are refused, as they would be live, where they are in the mailbox by then.
-    refuses_before_event: int = 0
 
     # Joins and death watch.
     joiners: dict[Reply, None] = field(default_factory=dict)  # settled when it has stopped

@@ -63,6 +63,13 @@ class Routing(Protocol):
         """List the context variables of the routees, and those that their handlers copy."""
         ...
 
+    def idle_workers(self) -> list[Cell]:
+        """List the actors that may take the next message, the one that would by default first."""
+        ...
+
+    def prefer(self, worker: Cell) -> None:
+        """Let one of the `idle_workers` take the next message."""
+
     def take_idle(self) -> Cell | None:
         """Return a routee that handles a message from now on; None if none is `free`."""
 

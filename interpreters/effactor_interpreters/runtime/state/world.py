@@ -18,6 +18,7 @@ if TYPE_CHECKING:
     from datetime import datetime
     from random import Random
 
+    from effactor.actors._ref import HowToStop
     from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.runtime.state.envelope import MessageEnvelope
     from effactor_interpreters.runtime.state.hosts import Hosts, RunningHost
@@ -50,6 +51,7 @@ class World(Protocol):
         direct: Whether a sender may put its message into the mailbox without `deliver`.
         instant: Whether what is delivered arrives at once, so that an idle actor may stop without
             a `StopRequest`.
+        is_simulated: Whether the order of events is searched.
         reaches_servers: Whether the address of a server means that server. In the simulator it
             names a store in memory.
         names: Names for systems that are given none.
@@ -58,6 +60,7 @@ class World(Protocol):
     inline: bool
     direct: bool
     instant: bool
+    is_simulated: bool
     reaches_servers: bool
     names: SystemNames
 
@@ -155,6 +158,14 @@ class World(Protocol):
 
     def count_under_way(self, cell: Cell) -> int:
         """Count the messages that were sent to *cell*, and have not reached its mailbox."""
+        ...
+
+    def take_under_way(self, cell: Cell) -> list[object]:
+        """Take these messages out, in order, because the actor empties its mailbox."""
+        ...
+
+    def stops_at_once(self, cell: Cell, mode: HowToStop) -> bool:
+        """Tell whether an idle actor stops within the call, although the world is not `instant`."""
         ...
 
     def when_quiet(self, system: System, callback: Callable[[], None]) -> None:

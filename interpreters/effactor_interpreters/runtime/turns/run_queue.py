@@ -14,8 +14,8 @@ Invariants:
 Rejected:
 
 * A callback of the event loop for each turn. A turn of the loop costs more than several asks.
-* Slices of time in a simulation. Virtual time does not pass while code runs, so `drain` counts
-  turns there, and no ask runs on its sender's stack.
+* This queue in a simulation. There each entry is an event, and no ask runs on its sender's stack:
+  see `simulation/events/turns.py`.
 """
 
 from __future__ import annotations
@@ -101,7 +101,7 @@ class RunQueue(Generic[W]):
                     if clock() >= deadline:
                         break
             else:
-                # Virtual time does not pass while code runs, so turns are counted instead.
+                # A private system has no time slices, so its turns are counted instead.
                 for _ in range(len(ready)):
                     if ready:
                         ready.popleft().run_turn()

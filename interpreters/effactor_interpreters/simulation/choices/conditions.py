@@ -10,7 +10,7 @@ from effactor._arguments import check_choice, check_type, in_seconds, number
 from effactor.faults._budget import Faults
 from effactor.faults._fault import KINDS, Kind
 from effactor_interpreters.simulation.choices.servers import NO_SERVERS, RealServers
-from effactor_interpreters.simulation.events.in_flight import ORDERS, Order
+from effactor_interpreters.simulation.events.in_flight import DELIVERIES, Delivery
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -28,6 +28,9 @@ NO_FAULTS: Final = "no faults"
 USUAL: Final = frozenset(("order any", "max_delay 1 s", NO_FAULTS))
 """What is said of the conditions that `explore` has by default."""
 
+_OF_NETWORKS: Final = frozenset(("drop", "duplicate", "delay", "reorder", "partition"))
+"""The kinds of faults that say that the actors stand for the nodes of a network."""
+
 _NAMED: Final = 3
 """A verdict names so many targets of a kind of fault; of more, it gives the number."""
 _MOST_JITTER: Final = 10
@@ -38,7 +41,7 @@ class Conditions:
     """What may vary in a run, and what may go wrong.
 
     Attributes:
-        delivery: In which order messages arrive.
+        delivery: Whether the messages of different senders may overtake each other.
         faults: What is planned and permitted.
         jitter: By what part of its time a sleep of asyncio may take longer than another.
         order: In which order ready tasks and callbacks run.
@@ -46,7 +49,7 @@ class Conditions:
         servers: The real servers that a run may reach. Tokens do not have them.
     """
 
-    delivery: Order = "fifo"
+    delivery: Delivery = "local"
     faults: Faults | None = None
     jitter: float = JITTER
     order: TaskOrder = "any"
@@ -66,7 +69,7 @@ class Conditions:
     @property
     def reduces(self) -> bool:
         """Whether partial-order reduction finds all outcomes: it knows no faults and no turns."""
-        return self.is_calm and self.delivery == "fifo" and self.order == "any"
+        return self.is_calm and self.order == "any"
 
     @property
     def chosen(self) -> tuple[Kind, ...]:
@@ -89,7 +92,8 @@ class Conditions:
         """
         said = [f"order {self.order}", f"max_delay {self.max_delay:g} s".replace("inf s", "inf")]
         said += [] if self.jitter == JITTER else [f"jitter {self.jitter:g}"]
-        said += [] if self.delivery == "fifo" else [f"delivery {self.delivery}"]
+        if self.delivery == "network" and _OF_NETWORKS.isdisjoint(self.kinds):
+            said.append("delivery network")
         said += self.servers.in_words()
         if self.faults is not None:
             said.append(self.faults.in_words())
@@ -113,15 +117,16 @@ class Conditions:
         return ", ".join(said)
 
     def checked(self, where: str) -> Conditions:
-        """Check them as arguments of a function; round the jitter, as tokens do."""
+        """Check them as arguments of a function, and complete them as tokens have them."""
         number(where, "jitter", self.jitter, kind="part of a sleep's time", most=_MOST_JITTER)
         check_choice(where, "order", self.order, TASK_ORDERS)
         if self.max_delay != math.inf:
             in_seconds(where, "max_delay", self.max_delay, others=", or math.inf")
         expected = "Faults(...), as in Faults(crash=True)"
         check_type(where, "faults", self.faults, Faults | None, expected)
-        check_choice(where, "delivery", self.delivery, ORDERS)
-        return replace(self, jitter=round(self.jitter, 3))
+        check_choice(where, "delivery", self.delivery, DELIVERIES)
+        delivery = self.delivery if _OF_NETWORKS.isdisjoint(self.kinds) else "network"
+        return replace(self, delivery=delivery, jitter=round(self.jitter, 3))
 
     def without_choice(self) -> Conditions:
         """Leave only what happens in any case, for runs that repeat the rest."""
@@ -140,14 +145,13 @@ def times(count: int) -> str:
 
 
 CALM = Conditions()
-"""Messages of one sender and receiver in order, and nothing goes wrong."""
+"""All actors are in one process, and nothing goes wrong."""
 
 
 def check_reduction(where: str, strategy: str, conditions: Conditions) -> None:
     """Refuse `dpor` where it would leave out what matters."""
-    if strategy == "dpor" and (conditions.may_fail or conditions.delivery != "fifo"):
+    if strategy == "dpor" and conditions.may_fail:
         raise ValueError(
-            f'{where}: strategy "dpor" does not support random faults, and supports only '
-            'delivery="fifo"; use "portfolio" or "deviations", or plan each fault with '
-            "Faults(budget=0, plan=(...))"
+            f'{where}: strategy "dpor" does not support random faults; use "portfolio" or '
+            '"deviations", or plan each fault with Faults(budget=0, plan=(...))'
         )

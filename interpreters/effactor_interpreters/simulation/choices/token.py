@@ -1,6 +1,6 @@
 """Write and read tokens: one line of text that replays a run.
 
-`ef5:` and base64 of: conditions (order, delivery), jitter, delay, fingerprints
+`ef6:` and base64 of: conditions (order, delivery), jitter, delay, fingerprints
 of the scenario's name and of the program, seed, deviations, faults, checksum. A deviation is the
 distance from the previous one, the index, and the identities of the event and of the default; a
 fault says what happened to whom, so that it needs no plan to happen again. So a token is as long as
@@ -28,10 +28,10 @@ from effactor_interpreters.simulation.choices.script import (
     RecordedFault,
     Script,
 )
-from effactor_interpreters.simulation.events.in_flight import ORDERS
+from effactor_interpreters.simulation.events.in_flight import DELIVERIES
 
-PREFIX: Final = "ef5:"
-_OLD: Final = ("ef1:", "ef2:", "ef3:", "ef4:")
+PREFIX: Final = "ef6:"
+_OLD: Final = ("ef1:", "ef2:", "ef3:", "ef4:", "ef5:")
 _JITTERS: Final = 1000
 """Parts of a sleep's time, as tokens count them."""
 _PLACES: Final[tuple[FaultPlace, ...]] = get_args(FaultPlace)
@@ -73,7 +73,7 @@ class Recording:
         """Write the token."""
         data = bytearray()
         had = self.conditions
-        delivery = ORDERS.index(had.delivery)
+        delivery = DELIVERIES.index(had.delivery)
         # Two small numbers in one byte; `_read` parts them with `divmod`.
         _varint(data, TASK_ORDERS.index(had.order) + len(TASK_ORDERS) * delivery)
         _varint(data, round(had.jitter * _JITTERS))
@@ -148,9 +148,7 @@ def decode(token: str, scenario: str | None) -> Recording:
 
 
 def _read(reader: _TokenReader, scenario: str | None) -> Recording | None:
-    conditions, order = divmod(reader.varint(), len(TASK_ORDERS))
-    # Some stored tokens also say here that their run failed. A replay does not need that.
-    delivery = conditions % len(ORDERS)
+    delivery, order = divmod(reader.varint(), len(TASK_ORDERS))
     jitter = reader.varint() / _JITTERS
     max_delay = float(reader.text())
     # Unlike `< 0`, this also refuses NaN.
@@ -185,7 +183,9 @@ def _read(reader: _TokenReader, scenario: str | None) -> Recording | None:
             RecordedFault(kind, target, place, at, events, message, detail, lasting - 1, default)
         )
     script = Script(tuple(deviations), tuple(faults))
-    had = Conditions(ORDERS[delivery], jitter=jitter, order=TASK_ORDERS[order], max_delay=max_delay)
+    had = Conditions(
+        DELIVERIES[delivery], jitter=jitter, order=TASK_ORDERS[order], max_delay=max_delay
+    )
     return Recording(scenario or "", seed, had, script, program)
 
 

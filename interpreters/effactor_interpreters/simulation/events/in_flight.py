@@ -1,26 +1,33 @@
 """`EventsInFlight`: messages, replies and beginnings under way, and in which order they may arrive.
 
-`fifo` keeps the order of one sender and one receiver; `causal` also that of a message and
-all that its sender knew of when it was sent (Birman, Joseph, "Reliable Communication in the
-Presence of Failures", 1987); `unordered` keeps none.
+Within a process, a message is in its mailbox as soon as it is sent. So each actor has one line of
+messages, and what is explored is who sends first. A sender in another process has a line of its own
+to each actor, and with `delivery="network"` so has each sender.
+
+Rejected:
+
+* A line for each sender by default. An ask then overtook a tell that had returned before its task
+  was made, which production never does.
+* Causal order, and no order at all. The first is weaker than one line for each actor, and the fault
+  `reorder` gives the second.
 """
 
 from __future__ import annotations
 
 from collections import deque
+from itertools import takewhile
 from operator import attrgetter
 from typing import TYPE_CHECKING, Any, Final, Literal, TypeAlias, get_args
 
 from effactor_interpreters.runtime.state.system_messages import START, SystemMessage
 from effactor_interpreters.simulation.events.events import (
-    SCENARIO,
+    LOCAL,
     Beginning,
     MessageArrival,
     Return,
     SimulatedEvent,
     TakingFromInbox,
     Unstashed,
-    takings,
 )
 
 if TYPE_CHECKING:
@@ -28,78 +35,13 @@ if TYPE_CHECKING:
 
     from effactor_interpreters.runtime.actors.configured import ConfiguredCell
     from effactor_interpreters.runtime.state.cell import Cell
-    from effactor_interpreters.runtime.state.runs import ProgramRun
+    from effactor_interpreters.runtime.state.envelope import MessageEnvelope
     from effactor_interpreters.runtime.state.system import System
     from effactor_interpreters.simulation.events.events import Channel
 
 
-Order: TypeAlias = Literal["fifo", "causal", "unordered"]
-ORDERS: Final[tuple[Order, ...]] = get_args(Order)
-
-
-def any_of(line: list[MessageArrival]) -> list[MessageArrival]:
-    """List what may arrive next from one sender where messages are unordered.
-
-    The runtime's own items stay where they are, and so does what is behind them.
-    """
-    found: list[MessageArrival] = []
-    for event in line:
-        if isinstance(event.subject, SystemMessage):
-            if not found:
-                found.append(event)
-            break
-        if not event.is_cancelled():
-            found.append(event)
-    return [event for event in found if event.enabled()]
-
-
-class Causality:
-    """Knows on which messages that are still under way each actor and run causally depends."""
-
-    def __init__(self) -> None:
-        # Dicts in place of sets: their order is that of insertion, everywhere.
-        self._pending: dict[SimulatedEvent, None] = {}
-        self._known: dict[str, dict[SimulatedEvent, None]] = {}
-        self._carried: dict[SimulatedEvent, dict[SimulatedEvent, None]] = {}
-        self._runs: list[ProgramRun] = []
-
-    def sent(self, event: SimulatedEvent) -> None:
-        """Learn that a message has been sent."""
-        known = self._of(event.source)
-        self._carried[event] = dict(known)
-        known[event] = None
-        self._pending[event] = None
-
-    def begins(self, run: ProgramRun) -> None:
-        """Learn that the scenario begins a program: it knows what the scenario knows."""
-        known = self._of(SCENARIO)
-        # The scenario has the results of the programs that have ended, and so knows what they knew.
-        for each in [each for each in self._runs if each.fiber.outcome is not None]:
-            self._runs.remove(each)
-            known.update(self._of(each.path))
-        self._known[run.path] = dict(known)
-        self._runs.append(run)
-
-    def may_happen(self, event: SimulatedEvent) -> bool:
-        """Tell whether all messages to the same target have arrived that its sender knew of."""
-        return not any(
-            before.target == event.target and before in self._pending and not _is_void(before)
-            for before in self._carried.get(event, ())
-        )
-
-    def over(self, event: SimulatedEvent, *, happened: bool) -> None:
-        """Learn that a message has arrived, or is lost."""
-        self._pending.pop(event, None)
-        carried = self._carried.pop(event, None)
-        if happened and carried:
-            self._of(event.target).update(carried)
-
-    def _of(self, path: str) -> dict[SimulatedEvent, None]:
-        known = self._known.get(path, {})
-        # What has arrived holds nothing up any more; without this, the dicts would only grow.
-        known = {event: None for event in known if event in self._pending}
-        self._known[path] = known
-        return known
+Delivery: TypeAlias = Literal["local", "network"]
+DELIVERIES: Final[tuple[Delivery, ...]] = get_args(Delivery)
 
 
 def _is_void(event: SimulatedEvent) -> bool:
@@ -108,21 +50,51 @@ def _is_void(event: SimulatedEvent) -> bool:
     return isinstance(event, Return) and bool(event.reply.done())
 
 
+def _can_take(cell: ConfiguredCell) -> bool:
+    return cell.can_take and not cell.starting and cell.is_alive
+
+
+def _ways_to_take(cell: ConfiguredCell, envelope: MessageEnvelope | None) -> list[SimulatedEvent]:
+    """List who may get a message. Live, the worker that has just ended one may take the next."""
+    router = cell.own_router
+    others = [] if router is None or envelope is None else router.idle_workers()[1:]
+    return [TakingFromInbox(cell, envelope, worker) for worker in (None, *others)]
+
+
 _DEFAULT_ORDER: Final = attrgetter("order")
 
 
 class EventsInFlight:
     """All events that may still happen, but for timers."""
 
-    __slots__ = ("_causality", "_in_order", "_inboxes", "_lines", "_loose", "_unstashed")
+    __slots__ = ("_inboxes", "_is_network", "_lines", "_loose", "_remote", "_unstashed")
 
-    def __init__(self, order: Order) -> None:
-        self._in_order = order != "unordered"
-        self._causality: Causality | None = Causality() if order == "causal" else None
+    def __init__(self, delivery: Delivery) -> None:
+        self._is_network = delivery == "network"
+        self._remote: set[tuple[str, Cell]] = set()  # senders in another process than this cell's
         self._lines: dict[Channel, list[MessageArrival]] = {}  # none is empty
         self._unstashed: dict[Cell, deque[Unstashed]] = {}  # before other messages, in order
         self._loose: list[SimulatedEvent] = []  # replies, and programs that begin
         self._inboxes: dict[ConfiguredCell, None] = {}  # those that have something
+
+    # ------------------------------------------------------------ who shares a line
+
+    def sends_from_afar(self, source: str, cell: Cell) -> None:
+        """Learn that a sender is in another process than an actor."""
+        self._remote.add((source, cell))
+
+    def line_of(self, source: str, cell: Cell) -> str:
+        """Name the line of a sender to an actor: its own path, or `LOCAL`."""
+        has_own = self._is_network or (self._remote and (source, cell) in self._remote)
+        return source if has_own else LOCAL
+
+    def become_network(self) -> None:
+        """Give each sender its own line from now on, so that a fault holds up no other sender."""
+        self._is_network = True
+        sent = [event for line in self._lines.values() for event in line]
+        self._lines.clear()
+        for event in sent:
+            self.send(event)
 
     # ------------------------------------------------------------ what is sent
 
@@ -133,22 +105,17 @@ class EventsInFlight:
             first: Whether it is an item of the runtime's own that arrives before what is under
                 way from the same sender, and not behind it.
         """
-        if self._causality is not None and not first:
-            self._causality.sent(event)
-        event.channel = channel = (event.source, event.cell, event.urgent)
+        channel = (self.line_of(event.source, event.cell), event.cell, event.urgent)
+        event.channel = channel
         event.line = line = self._lines.setdefault(channel, [])
         line.insert(0 if first else len(line), event)
 
     def send_back(self, event: Return) -> None:
         """Let a reply arrive."""
-        if self._causality is not None:
-            self._causality.sent(event)
         self._loose.append(event)
 
-    def begin(self, run: ProgramRun, event: Beginning) -> None:
+    def begin(self, event: Beginning) -> None:
         """Let a program begin."""
-        if self._causality is not None:
-            self._causality.begins(run)
         self._loose.append(event)
 
     def put_back(self, cell: Cell, events: list[Unstashed]) -> None:
@@ -169,7 +136,6 @@ class EventsInFlight:
         """
         ready: list[SimulatedEvent] = []
         unstashed = self._unstashed
-        in_order = self._in_order
         if unstashed:
             ready += self._put_back_first()
         for line in self._lines.values():
@@ -180,9 +146,7 @@ class EventsInFlight:
                 return self.ready(held)
             if unstashed and first.cell in unstashed and not first.urgent:
                 continue
-            if not in_order:
-                ready += any_of(line)
-            elif first.enabled():
+            if first.enabled():
                 ready.append(first)
         if self._inboxes:
             ready += self._takings(held)
@@ -195,8 +159,6 @@ class EventsInFlight:
             # Replies for which nobody waits any more are dropped.
             if len(ready) - before != len(loose):
                 self._loose = ready[before:]
-        if self._causality is not None:
-            ready = [e for e in ready if self._causality.may_happen(e)]
         if len(ready) > 1:
             ready.sort(key=_DEFAULT_ORDER)
         return ready
@@ -215,12 +177,40 @@ class EventsInFlight:
     def _takings(self, held: Callable[[Any], bool] | None) -> list[SimulatedEvent]:
         found: list[SimulatedEvent] = []
         for taker in list(self._inboxes):
-            takes = takings(taker, held, in_order=self._in_order)
-            if takes is None:
+            queue = taker.queue
+            if queue is None or not (queue.waiting or queue):
                 del self._inboxes[taker]
-            elif taker not in self._unstashed:
-                found += takes
+            elif taker not in self._unstashed and _can_take(taker):
+                for envelope in self._next_in_inbox(taker, held):
+                    found += _ways_to_take(taker, envelope)
         return found
+
+    def _next_in_inbox(
+        self, cell: ConfiguredCell, held: Callable[[Any], bool] | None
+    ) -> list[MessageEnvelope | None]:
+        """List the first message of each line, among those of the highest priority.
+
+        None stands for whatever the inbox hands out next. One that is not of this package has its
+        own order.
+        """
+        queue: Any = cell.queue
+        candidates = getattr(queue.inbox, "candidates", None)
+        if candidates is None or not queue.waiting:
+            return [None]
+        first: dict[str, MessageEnvelope | None] = {}
+        cancelled: MessageEnvelope | None = None
+        for envelope in candidates(held):
+            if envelope.reply is not None and envelope.reply.is_over:
+                cancelled = envelope
+            else:
+                first.setdefault(self.line_of(envelope.source, cell), envelope)
+        if first:
+            return list(first.values())
+        # Only cancelled asks are left, and to take them frees their room. While a fault holds some
+        # messages up, the inbox must not choose by itself.
+        if held is None:
+            return [None]
+        return [] if cancelled is None else [cancelled]
 
     def _forget_cancelled(self) -> None:
         for channel, line in list(self._lines.items()):
@@ -242,7 +232,7 @@ class EventsInFlight:
                 events.append(TakingFromInbox(taker, None))
             if candidates is not None:
                 wanted = (e for e in candidates() if e.reply is None or not e.reply.is_over)
-                events += [TakingFromInbox(taker, envelope) for envelope in wanted]
+                events += [way for each in wanted for way in _ways_to_take(taker, each)]
         return events + [event for event in self._loose if not _is_void(event)]
 
     def receivers(self, system: System) -> list[str]:
@@ -253,6 +243,10 @@ class EventsInFlight:
     def is_any_to(self, system: System) -> bool:
         """Tell whether a message is under way to an actor of a system."""
         return any(event.cell.system is system for event in self._messages())
+
+    def is_any_for(self, cell: Cell) -> bool:
+        """Tell whether a message or an item of the runtime is under way to an actor."""
+        return any(event.cell is cell for event in self._messages())
 
     def count_to(self, cell: Cell) -> int:
         """Count the messages under way to an actor, without those of the runtime."""
@@ -265,12 +259,8 @@ class EventsInFlight:
 
     # ------------------------------------------------------------ what happens, or is lost
 
-    def over(self, event: SimulatedEvent, *, happened: bool) -> None:
-        """Take out what is not under way any more.
-
-        Args:
-            happened: Whether it arrives; it is lost otherwise.
-        """
+    def over(self, event: SimulatedEvent) -> None:
+        """Take out what has arrived, or is lost."""
         if type(event) is MessageArrival:
             line = event.line
             line.remove(event)
@@ -280,15 +270,28 @@ class EventsInFlight:
             _ = self._unstashed[event.cell].popleft()
         elif not isinstance(event, TakingFromInbox):
             self._loose.remove(event)
-        if self._causality is not None:
-            self._causality.over(event, happened=happened)
+
+    def take_messages(
+        self, cell: Cell, is_held: Callable[[SimulatedEvent], bool]
+    ) -> list[MessageArrival]:
+        """Remove the users' messages to an actor, up to the first of each line that is held up."""
+        taken: list[MessageArrival] = [*self._unstashed.pop(cell, ())]
+        for channel, line in list(self._lines.items()):
+            if line[0].cell is not cell:
+                continue
+            free = list(takewhile(lambda event: not is_held(event), line))
+            taken += [event for event in free if not isinstance(event.subject, SystemMessage)]
+            line[: len(free)] = [each for each in free if isinstance(each.subject, SystemMessage)]
+            if not line:
+                del self._lines[channel]
+        return [event for event in taken if not event.is_cancelled()]
 
     def lose_messages(self, cell: Cell) -> list[MessageArrival]:
         """Remove all messages to an actor; the runtime's own items stay."""
         sent = [event for line in self._lines.values() for event in line if event.cell is cell]
         lost = [e for e in sent if not isinstance(e.subject, SystemMessage) or e.subject is START]
         for event in lost:
-            self.over(event, happened=False)
+            self.over(event)
         lost += self._unstashed.pop(cell, ())
         return [event for event in lost if not event.is_cancelled()]
 

@@ -2,56 +2,76 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, NamedTuple
+from dataclasses import dataclass
+from functools import partial
+from typing import TYPE_CHECKING
 
 from effactor_interpreters.runtime.state.cell import is_busy
 
 if TYPE_CHECKING:
-    import asyncio
     from collections.abc import Callable, Sequence
 
     from effactor_interpreters.runtime.state.system import System
     from effactor_interpreters.simulation.events.in_flight import EventsInFlight
+    from effactor_interpreters.simulation.events.turns import Turns
 
 
-class QuiescenceWait(NamedTuple):
-    """A callback that waits for a system."""
+@dataclass(eq=False)
+class QuiescenceWait:
+    """A callback that waits for a system, on behalf of a path."""
 
     system: System
     callback: Callable[[], None]
+    path: str
 
 
 class Quiescence:
-    """A system is quiescent if no message is under way to it, and none of its handlers runs.
+    """A system is quiescent if no message is under way to it, and nothing of it runs or is ready.
+
+    Live, that is noticed some turns of the loop later. So the callback has a turn of its own.
+
+    Args:
+        give_turn: Calls a function in a later step, for a wait.
 
     Attributes:
-        waits: The callbacks that have not been called yet.
+        waits: Those whose system was busy after the latest step.
     """
 
     def __init__(
-        self, under_way: EventsInFlight, systems: Sequence[System], loop: asyncio.AbstractEventLoop
+        self,
+        under_way: EventsInFlight,
+        turns: Turns,
+        systems: Sequence[System],
+        give_turn: Callable[[Callable[[], None], object, str, System], object],
     ) -> None:
         self.waits: list[QuiescenceWait] = []
         self._under_way = under_way
+        self._turns = turns
         self._systems = systems
-        self._loop = loop
+        self._give_turn = give_turn
 
     @property
     def is_awaited(self) -> bool:
         """Whether somebody waits for it, as a system that shuts down does."""
-        return bool(self.waits) or any(system.closing for system in self._systems)
-
-    def wait(self, system: System, callback: Callable[[], None]) -> None:
-        """Call back as soon as the system is quiescent: this is checked now and after each step."""
-        self.waits.append(QuiescenceWait(system, callback))
-        self._loop.call_soon(self.check)
+        has_turn = any(type(owner) is QuiescenceWait for owner in self._turns.lines)
+        return bool(self.waits) or has_turn or any(system.closing for system in self._systems)
 
     def check(self) -> None:
-        """Call those back whose system is quiescent."""
-        for wait in self.waits[:]:
-            if not self._is_busy(wait.system):
-                self.waits.remove(wait)
-                wait.callback()
+        """Give a turn to those whose system is quiescent. Call it before each step."""
+        for wait in [wait for wait in self.waits if not self._is_busy(wait.system)]:
+            self.waits.remove(wait)
+            self._give_turn(partial(self._call_back, wait), wait, wait.path, wait.system)
+
+    def _call_back(self, wait: QuiescenceWait) -> None:
+        if self._is_busy(wait.system):
+            self.waits.append(wait)
+        else:
+            wait.callback()
 
     def _is_busy(self, system: System) -> bool:
-        return self._under_way.is_any_to(system) or any(map(is_busy, system.cells.values()))
+        if self._under_way.is_any_to(system) or any(map(is_busy, system.cells.values())):
+            return True
+        return any(
+            line[0].system is system and type(owner) is not QuiescenceWait
+            for owner, line in self._turns.lines.items()
+        )

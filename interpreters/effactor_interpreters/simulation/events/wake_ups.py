@@ -11,6 +11,9 @@ makes, wakes or cancels tasks and then awaits `asyncio.sleep(0)` continues after
 With `order="asyncio"` only the first of them may resume. Otherwise one of the first `MOST_OFFERED`
 may, so that a step does not get dearer with their number.
 
+An ask may not have waited: live, an idle actor answers on the asker's stack. So a task that gets a
+reply while no other task has run may continue before all that are ready, with either `order`.
+
 Code that calls `asyncio.sleep(0)` until something has happened is always ready. Once it comes
 back to the same place with the same variables, although nothing else has happened, it waits, as
 in one turn of a live loop after the other, until all that was under way has happened. That is a
@@ -127,6 +130,7 @@ class WakeUps:
     Attributes:
         ready: Those that may resume, in the order in which they became ready.
         waiting: Those that busy-wait.
+        direct: The one of `ready` that may not have waited at all, live; or None.
         has_late: Whether one of them was ever overtaken.
         moves: How many steps have changed something, as far as that is known.
     """
@@ -134,11 +138,14 @@ class WakeUps:
     def __init__(self, paused: Container[str], left_out: dict[str, None], *, exact: bool) -> None:
         self.ready: list[WakeUp] = []
         self.waiting: list[WakeUp] = []
+        self.direct: WakeUp | None = None
         self.has_late: bool = False
         self.moves: int = 0
         self._paused = paused
         self._left_out = left_out
         self._exact = exact
+        self._running = ""  # the path that has resumed last, unless a timer or packet came since
+        self._has_reply = False  # whether a reply has arrived since
         self._last_turns: dict[str, _Turn] = {}  # by path
         self._since = 0  # the last event that was under way when somebody began to busy-wait
         self._step = 0
@@ -170,7 +177,19 @@ class WakeUps:
                         self._since = event.order[1]
                         self._counts |= not same
             self._last_turns[event.source] = _Turn(place, self.moves, turns)
+        elif self._has_reply and event.source == self._running:
+            self.direct = event
         queue.append(event)
+
+    def loop_runs(self, path: str = "") -> None:
+        """Learn that a task or callback of a path resumes; without a path, a timer or a packet."""
+        self._running = path
+        self._has_reply = False
+        self.direct = None
+
+    def reply_arrives(self) -> None:
+        """Learn of a reply, which live may have come within the call."""
+        self._has_reply = True
 
     def is_any_before(self, number: int) -> bool:
         """Tell whether anybody is ready since before the event of that number, and not paused."""
@@ -228,6 +247,9 @@ class WakeUps:
             room -= not is_paused
             wakers.add(event.waker)
         first = able[0] if able else late[0]
+        direct = self.direct
+        if direct is not None and direct not in able and direct not in late:
+            late.insert(0, direct)
         if first.place is not None and any(each.order[1] < first.order[1] for each in others):
             return [*others, *able, *late]
         return [*able, *others, *late]

@@ -34,7 +34,7 @@ from effactor_interpreters.simulation.choices.conditions import (
 from effactor_interpreters.simulation.choices.script import unnumbered
 from effactor_interpreters.simulation.choices.servers import real_servers
 from effactor_interpreters.simulation.events.events import short
-from effactor_interpreters.simulation.events.in_flight import Order
+from effactor_interpreters.simulation.events.in_flight import Delivery
 from effactor_interpreters.simulation.events.timers import TIMEOUT
 from effactor_interpreters.simulation.exploration.interruption import SearchInterrupted
 from effactor_interpreters.simulation.exploration.reduction import reduced
@@ -316,7 +316,7 @@ def explore(
     order: TaskOrder = "any",
     max_delay: Duration = MAX_DELAY,
     *,
-    delivery: Order = "fifo",
+    delivery: Delivery = "local",
     jitter: float = JITTER,
     max_steps: int = MAX_STEPS,
     budget: Duration | None = None,
@@ -350,8 +350,9 @@ def explore(
             many seconds in all in one run; `math.inf` for no limit. Other timers are never late,
             nor, beyond the jitter, is a sleep in the test function itself. So a timeout fires only
             if the work and *max_delay* together reach it: raise it to test timeouts and leases.
-        delivery: The order of messages. `"fifo"` keeps the order between one sender and one
-            receiver, `"causal"` keeps the order of cause and effect, `"unordered"` keeps no order.
+        delivery: With `"local"`, messages reach an actor in the order in which they were sent, as
+            in one process. With `"network"`, only those of one sender stay in order. The faults
+            `drop`, `duplicate`, `delay`, `reorder` and `partition` imply `"network"`.
         jitter: Sleeps of asyncio may end in any order if their ends differ by at most 10 ms, or
             by at most this fraction of their time. With 0, only *max_delay* lets a sleep end
             after one with a later end.

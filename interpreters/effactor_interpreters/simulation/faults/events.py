@@ -101,8 +101,7 @@ class FaultState:
         held: Messages that are held up, by identity.
     """
 
-    def __init__(self, paused: dict[str, None], *, in_order: bool) -> None:
-        self._in_order = in_order
+    def __init__(self, paused: dict[str, None]) -> None:
         self.paused: dict[str, None] = paused
         self.slow: dict[str, None] = {}
         self.cuts: dict[int, Cut] = {}
@@ -149,7 +148,7 @@ class FaultState:
         if key in self.held:
             return True
         # It waits behind an older message of its sender that is held up.
-        return self._in_order and any(
+        return any(
             (held.source, held.target) == (source, target) and held.order[1] < number
             for held in self.held.values()
         )

@@ -40,6 +40,7 @@ from effactor_interpreters.fibers.synchronous import SECOND
 from effactor_interpreters.runtime.lifecycle.shutdown import shutdown_of
 from effactor_interpreters.runtime.state.cell import Cell
 from effactor_interpreters.simulation.events.events import Firing, MessageArrival, Return
+from effactor_interpreters.simulation.events.turns import Turn, Turns
 from effactor_interpreters.simulation.events.wake_ups import WakeUp
 
 if TYPE_CHECKING:
@@ -107,7 +108,7 @@ def system_of_event(event: SimulatedEvent) -> System | None:
     """Return the system in whose process an event happens; None for a client's."""
     if isinstance(event, MessageArrival):
         return event.cell.system
-    if isinstance(event, Return):
+    if isinstance(event, Return | Turn):
         return event.system
     if isinstance(event, Firing):
         return event.timer.system
@@ -140,6 +141,7 @@ class Replicas:
         scheduler: EventScheduler,
         timers: SimulatedTimers,
         wake_ups: WakeUps,
+        turns: Turns,
         loop: SimulatedLoop,
         crashes: Crashes,
         release: Callable[[System], None],
@@ -153,6 +155,7 @@ class Replicas:
         self._scheduler = scheduler
         self._timers = timers
         self._wake_ups = wake_ups
+        self._turns = turns
         self._loop = loop
         self._crashes = crashes
         self._release = release
@@ -278,6 +281,7 @@ class Replicas:
             if run.fiber.on_end is not None:
                 run.fiber.on_end(Died(error))
         shutdown_of(system).kill()
+        self.stopped[system].suspended += self._turns.take_all_of(system)
         self._participants.systems.remove(system)  # what it waits for is no deadlock
 
     def _stop(self, process: ReplicaProcess) -> _Stop:
@@ -333,7 +337,7 @@ class Replicas:
         return others
 
     def keeps_back(self, event: SimulatedEvent) -> bool:
-        """Tell whether a message or a reply must wait. The actors of a killed system refuse."""
+        """Tell whether a message, reply or turn must wait. The actors of a killed system refuse."""
         system = system_of_event(event)
         if system not in self.stopped:
             return False

@@ -48,6 +48,11 @@ def process(path: str) -> Object:
     return ("process", path)
 
 
+def inbox_of(cell: Cell) -> Object:
+    """Name the messages that wait for an actor, or are under way to it."""
+    return ("inbox", cell.front.ref.path)
+
+
 def has_room(cell: Cell) -> bool:
     """Tell whether an inbox takes in every message, and hands them out in any order."""
     configuration = cell.configuration
@@ -76,8 +81,7 @@ class Footprint:
 
     def takes(self, cell: Cell) -> None:
         """Add that a message leaves an inbox, which may make room for another."""
-        inbox = ("inbox", cell.front.ref.path)
-        (self.reads if has_room(cell) else self.writes).add(inbox)
+        (self.reads if has_room(cell) else self.writes).add(inbox_of(cell))
 
     def conflicts(self, other: Footprint) -> bool:
         """Tell whether the order of two steps may matter."""
@@ -120,8 +124,9 @@ class RunStep:
         was_idle: Whether its target did nothing when it happened.
         obstacles: What may have stood in its way: its target, if that was busy; timers with
             earlier deadlines; or the programs that the scenario waits for.
+        line: What it has waited in, behind the earlier steps of that line; empty for nothing.
         is_timer: Whether it is a timer that fires.
-        ready_tasks: The wake-ups among `enabled`. Until they have happened, they hold timers back.
+        ready_tasks: The wake-ups and turns among `enabled`, which hold timers back.
         ahead: How many timers had to fire before it although something else could happen: each
             set because of the one before.
         segment: How often the scenario had waited for all to be quiet before.
@@ -140,6 +145,7 @@ class RunStep:
     needs_idle: bool = False
     was_idle: bool = False
     is_chosen: bool = True
+    line: Key = ()
     is_timer: bool = False
     ready_tasks: tuple[Object, ...] = ()
     ahead: int = 0

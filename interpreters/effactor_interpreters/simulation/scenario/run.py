@@ -43,7 +43,7 @@ from effactor_interpreters.simulation.choices.script import (
 from effactor_interpreters.simulation.choices.servers import RealServers, real_servers
 from effactor_interpreters.simulation.choices.token import Recording
 from effactor_interpreters.simulation.events.events import Firing, MessageArrival, Return
-from effactor_interpreters.simulation.events.in_flight import Order
+from effactor_interpreters.simulation.events.in_flight import Delivery
 from effactor_interpreters.simulation.faults.events import Swarm
 from effactor_interpreters.simulation.internals.patches import Patches
 from effactor_interpreters.simulation.sandbox.call_sites import place
@@ -364,7 +364,7 @@ def simulate(
     max_delay: Duration = 0.0,
     max_steps: int = MAX_STEPS,
     faults: Faults | None = None,
-    delivery: Order = "fifo",
+    delivery: Delivery = "local",
     jitter: float = JITTER,
     servers: Sequence[str] = (),
     reset: Callable[[], object] | None = None,
@@ -378,7 +378,7 @@ def simulate(
     max_delay: Duration = 0.0,
     max_steps: int = MAX_STEPS,
     faults: Faults | None = None,
-    delivery: Order = "fifo",
+    delivery: Delivery = "local",
     jitter: float = JITTER,
     servers: Sequence[str] = (),
     reset: Callable[[], object] | None = None,
@@ -392,7 +392,7 @@ def simulate(
     max_delay: Duration = 0.0,
     max_steps: int = MAX_STEPS,
     faults: Faults | None = None,
-    delivery: Order = "fifo",
+    delivery: Delivery = "local",
     jitter: float = JITTER,
     servers: Sequence[str] = (),
     reset: Callable[[], object] | None = None,
@@ -406,7 +406,7 @@ def simulate(
     max_delay: Duration = 0.0,
     max_steps: int = MAX_STEPS,
     faults: Faults | None = None,
-    delivery: Order = "fifo",
+    delivery: Delivery = "local",
     jitter: float = JITTER,
     servers: Sequence[str] = (),
     reset: Callable[[], object] | None = None,
@@ -419,7 +419,7 @@ def simulate(
     max_delay: Duration = 0.0,
     max_steps: int = MAX_STEPS,
     faults: Faults | None = None,
-    delivery: Order = "fifo",
+    delivery: Delivery = "local",
     jitter: float = JITTER,
     servers: Sequence[str] = (),
     reset: Callable[[], object] | None = None,
@@ -437,8 +437,9 @@ def simulate(
             see `explore`.
         max_steps: Number of steps after which the run counts as a livelock.
         faults: The faults to inject.
-        delivery: The order of messages. `"fifo"` keeps the order between one sender and one
-            receiver, `"causal"` keeps the order of cause and effect, `"unordered"` keeps no order.
+        delivery: With `"local"`, messages reach an actor in the order in which they were sent, as
+            in one process. With `"network"`, only those of one sender stay in order. The faults
+            `drop`, `duplicate`, `delay`, `reorder` and `partition` imply `"network"`.
         jitter: Sleeps of asyncio may end in any order if their ends differ by at most 10 ms, or
             by at most this fraction of their time. With 0, only *max_delay* lets a sleep end
             after one with a later end.

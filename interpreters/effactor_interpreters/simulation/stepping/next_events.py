@@ -28,6 +28,7 @@ from effactor_interpreters.simulation.events.events import (
     SimulatedEvent,
 )
 from effactor_interpreters.simulation.events.timers import MOST_OFFERED, SOON, TimerReach
+from effactor_interpreters.simulation.events.turns import Turn, Turns
 from effactor_interpreters.simulation.events.wake_ups import CROWDED, LATE, WakeUp
 from effactor_interpreters.simulation.sandbox.call_sites import waits_at
 
@@ -136,6 +137,7 @@ class Options:
         record: RunRecord,
         timers: SimulatedTimers,
         wake_ups: WakeUps,
+        turns: Turns,
         under_way: EventsInFlight,
         rounds: RoundCounter,
         replicas: Replicas,
@@ -158,6 +160,7 @@ class Options:
         self._record = record
         self._timers = timers
         self._wake_ups = wake_ups
+        self._turns = turns
         self._under_way = under_way
         self._rounds = rounds
         self._replicas = replicas
@@ -191,12 +194,28 @@ class Options:
     def _held_for(self, departure: Departure) -> int:
         """Count the steps that have overtaken the default, if it is an arrival or a task."""
         default = departure.default
-        if not isinstance(default, Arrival | WakeUp) or not default.late_until:
+        if not isinstance(default, Arrival | WakeUp | Turn) or not default.late_until:
             return 0
         return self._released_at.get(default.key, self._counters.steps) - departure.at
 
     def now(self, *, timers: bool = True) -> list[SimulatedEvent]:
         """List what may happen next, in the default order."""
+        if not self._turns.lines:
+            return self._besides_turns(timers=timers, has_turns=False)
+        turns = [turn for turn in self._turns.first_of_each() if not self.is_held(turn)]
+        others = self._besides_turns(timers=timers, has_turns=bool(turns))
+        steps = self._counters.steps
+        first = [turn for turn in turns if turn.late_until <= steps]
+        last = [turn for turn in turns if turn.late_until > steps]
+        return [*first, *others, *last]
+
+    def is_held(self, event: SimulatedEvent) -> bool:
+        """Tell whether a fault keeps an event from happening now."""
+        if self._replicas.stopped and self._replicas.keeps_back(event):
+            return True
+        return self.injector is not None and self.injector.state.keeps_back(event)
+
+    def _besides_turns(self, *, timers: bool, has_turns: bool) -> list[SimulatedEvent]:
         is_fair = self._rounds.is_fair
         if is_fair and self._max_delay and _SETTLING not in self.left_out:
             reach = self._clock.nanoseconds + self._max_delay - self.delayed
@@ -213,10 +232,11 @@ class Options:
         late: list[SimulatedEvent] = []
         if faults is not None:
             ready, late = faults.sift(ready)
-            timers = timers and not (is_fair and (ready or late))
+            timers = timers and not (is_fair and (ready or late or has_turns))
         if not (self._exact or self._arrivals):  # the usual case
             if timers and self._timers.queue:
-                ready += self._firings(busy=bool(ready), early=bool(ready or late))
+                busy = has_turns or bool(ready)
+                ready += self._firings(busy=busy, early=busy or bool(late), has_turns=has_turns)
             return ready + late
         first = next((event for event in ready if type(event) is WakeUp), None)
         if first is not None and first.late_until > self._counters.steps:
@@ -224,7 +244,9 @@ class Options:
         between_turns = first is None or first.order[1] > self._turn_ends
         if self._exact and not between_turns:
             return ready + late
-        return self._with_the_outside(ready, late, timers=timers, between_turns=between_turns)
+        return self._with_the_outside(
+            ready, late, timers=timers, between_turns=between_turns, has_turns=has_turns
+        )
 
     def _with_the_outside(
         self,
@@ -233,6 +255,7 @@ class Options:
         *,
         timers: bool,
         between_turns: bool,
+        has_turns: bool,
     ) -> list[SimulatedEvent]:
         """Add packets, threads and timers, where a live loop would notice them."""
         now = self._clock.nanoseconds
@@ -247,17 +270,22 @@ class Options:
         if self._max_delay:
             late += [way for arrival in arrivals for way in arrival.ways[1:]]
         elif first and self._exact:
-            return first + last
+            return first + last + self._without_tasks(ready)
         if timers and self._timers.queue:
-            busy = bool(ready or self._arrivals)
-            for firing in self._firings(busy=busy, early=busy or bool(late)):
+            busy = bool(ready or self._arrivals) or has_turns
+            for firing in self._firings(busy=busy, early=busy or bool(late), has_turns=has_turns):
                 timer = firing.timer
                 is_due = self._exact and timer.when <= now and not self._comes_last(firing)
                 (first if is_due else last).append(firing)
                 may_be_late = timer.latest > timer.when or (timer.is_work and self._max_delay)
                 if is_due and not may_be_late:
-                    ready = [event for event in ready if type(event) is not WakeUp]
+                    ready = self._without_tasks(ready)
         return first + ready + last + late
+
+    def _without_tasks(self, ready: list[SimulatedEvent]) -> list[SimulatedEvent]:
+        """Leave only what needs no turn of the loop live: messages, replies and a direct call."""
+        direct = self._wake_ups.direct
+        return [event for event in ready if type(event) is not WakeUp or event is direct]
 
     def _overtaken_last(
         self, ready: list[SimulatedEvent], arrivals: list[SimulatedEvent]
@@ -279,22 +307,25 @@ class Options:
         others = [event for event in arrivals if event not in held]
         return [event for event in ready if event not in held], [*others, *held]
 
-    def _firings(self, *, busy: bool, early: bool) -> list[Firing]:
+    def _firings(self, *, busy: bool, early: bool, has_turns: bool) -> list[Firing]:
         """List the timers that may fire: none long before a task or handler that is ready.
 
         Args:
             busy: Whether something other than a timer is due now.
             early: The same, or something is due that a fault has made slow.
+            has_turns: Whether a turn is due, before which no time passes.
         """
         now = self._clock.nanoseconds
         beats = self._max_delay > 0 and not self._rounds.is_fair
         until, left = self.until, self._max_delay - self.delayed if beats else 0
-        if early and self._wake_ups.ready:
+        if has_turns:
+            until = min(until, now)
+        elif early and self._wake_ups.ready:
             until = min(until, max(now, self._wake_ups.ready[0].since + SOON))
         if busy:
             first = self._timers.queue[0]
             is_far = (first.when > until or first.when > now + left) and not first.cancelled
-            if is_far or not (beats or self._exact):
+            if is_far or (self._rounds.is_fair and not self._exact):
                 return []
         due = self._timers.due(
             () if self.injector is None else self.injector.state.paused, beats=beats
@@ -325,7 +356,8 @@ class Options:
         timers = [Firing(timer) for timer in self._timers.pending()]
         ways = [way for arrival in self._arrivals for way in arrival.ways]
         outside = [*ways, *self.cancellations()]
-        return [*self._wake_ups.ready, *self._under_way.pending(), *outside, *timers]
+        ready = [*self._turns, *self._wake_ups.ready]
+        return [*ready, *self._under_way.pending(), *outside, *timers]
 
     def cancellations(self) -> list[SimulatedEvent]:
         """List the events of `cancel_anywhere` whose task has not ended."""
@@ -367,24 +399,34 @@ class Options:
             self._hold_back(passed, event)
         if type(event) is Arrival and event.ways[0].late_until:
             self._released_at[event.ways[0].key] = self._counters.steps
+        if isinstance(event, WakeUp | Turn) and event.late_until:
+            self._released_at[event.key] = self._counters.steps
         if type(event) is WakeUp:
-            if event.late_until:
-                self._released_at[event.key] = self._counters.steps
-            self.has_competing_tasks |= len(options) > 1
-            self.has_reordered |= event is not self._wake_ups.ready[0]
-            if event.order[1] > self._turn_ends:
-                self._turn_ends, self._has_polled = self._counters.events, False
+            self._resumes(event, options)
         elif type(event) is Firing:
             self._fires(event, options)
-        elif self._timers.queue:
+        elif self._timers.queue and type(event) is not Turn:
             self.reach.note(self._clock.nanoseconds - self.delayed)
         return event
+
+    def _resumes(self, event: WakeUp, options: list[SimulatedEvent]) -> None:
+        """Note whom a task that resumes has overtaken, and whether a turn of the loop begins."""
+        self.has_competing_tasks |= len(options) > 1
+        overtakes = event is not self._wake_ups.ready[0]
+        if overtakes and event is self._wake_ups.direct:
+            return  # live, it is still in the step in which it has asked
+        self.has_reordered |= overtakes
+        if event.order[1] > self._turn_ends:
+            self._turn_ends = self._counters.events
+            self._has_polled = False
 
     def _hold_back(self, overtaken: list[SimulatedEvent], chosen: SimulatedEvent) -> None:
         """Let events come last from now on, as far as they may be late."""
         steps = self._counters.steps
         for event in overtaken:
-            if type(event) is WakeUp and not self._exact:
+            if type(event) is Turn:
+                event.late_until = steps + LATE
+            elif type(event) is WakeUp and not self._exact:
                 event.late_until = steps + LATE
                 self._wake_ups.has_late = True
             elif type(event) is Firing and self._max_delay:

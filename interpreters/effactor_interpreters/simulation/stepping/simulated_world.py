@@ -44,8 +44,9 @@ from effactor_interpreters.simulation.events.events import (
     SimulatedEvent,
 )
 from effactor_interpreters.simulation.events.in_flight import EventsInFlight
-from effactor_interpreters.simulation.events.quiescence import Quiescence
+from effactor_interpreters.simulation.events.quiescence import Quiescence, QuiescenceWait
 from effactor_interpreters.simulation.events.timers import SimulatedTimer, SimulatedTimers
+from effactor_interpreters.simulation.events.turns import Turns
 from effactor_interpreters.simulation.events.wake_ups import WakeUps
 from effactor_interpreters.simulation.faults.actions import FaultActions
 from effactor_interpreters.simulation.faults.budget import FaultBudget
@@ -87,7 +88,7 @@ from effactor_interpreters.simulation.stepping.outside import (
 )
 from effactor_interpreters.simulation.stepping.rounds import RoundCounter
 from effactor_interpreters.simulation.stepping.shared_transactions import SimulatedPostgres
-from effactor_interpreters.simulation.stepping.stepper import ObservedRunQueue, Stepper
+from effactor_interpreters.simulation.stepping.stepper import Stepper
 from effactor_interpreters.simulation.stepping.wait_graph import cause_in
 from effactor_interpreters.simulation.world.actor_clocks import Clocks, current_clocks
 from effactor_interpreters.simulation.world.clock import VirtualClock
@@ -110,6 +111,7 @@ if TYPE_CHECKING:
     from datetime import datetime
     from random import Random
 
+    from effactor.actors._ref import HowToStop
     from effactor_interpreters.runtime.state.hosts import Hosts, RunningHost
     from effactor_interpreters.runtime.state.parts import Part
     from effactor_interpreters.runtime.state.replicas import KillableReplica, ReplicaState
@@ -143,6 +145,7 @@ class SimulatedWorld:
         unheard: Errors that no caller received; they fail the run in the end.
         timers: Those that are set.
         wake_ups: The tasks and handlers that are ready.
+        turns: The entries of the run queues.
         under_way: Messages, replies and the beginnings of programs.
         delivery: Makes the events of messages and replies.
         scheduler: Makes all other events.
@@ -163,6 +166,7 @@ class SimulatedWorld:
     inline = False
     direct = False
     instant = False
+    is_simulated = True
     reaches_servers = False
 
     def __init__(self, tape: Tape, seed: int, conditions: Conditions, max_refuels: int) -> None:
@@ -190,6 +194,7 @@ class SimulatedWorld:
         self.wake_ups: WakeUps = WakeUps(
             self.participants.paused, self.record.left_out, exact=exact
         )
+        self.turns: Turns = Turns()
         self.under_way: EventsInFlight = EventsInFlight(conditions.delivery)
         self.clocks: Clocks = Clocks(
             self.virtual_clock, self.participants, self.timers, self.footprints
@@ -203,6 +208,7 @@ class SimulatedWorld:
             self.footprints,
             self.timers,
             self.wake_ups,
+            self.turns,
             self.under_way,
         )
         self.delivery: MessageDelivery = MessageDelivery(
@@ -262,6 +268,7 @@ class SimulatedWorld:
             self.scheduler,
             self.timers,
             self.wake_ups,
+            self.turns,
             self._loop,
             self.crashes,
             self._release,
@@ -270,7 +277,7 @@ class SimulatedWorld:
             self.counters, self.timers, self.participants.paused
         )
         self.quiescence: Quiescence = Quiescence(
-            self.under_way, self.participants.systems, self._loop
+            self.under_way, self.turns, self.participants.systems, self.scheduler.give_turn
         )
         self.options: Options = Options(
             conditions,
@@ -280,11 +287,13 @@ class SimulatedWorld:
             self.record,
             self.timers,
             self.wake_ups,
+            self.turns,
             self.under_way,
             self.rounds,
             self.replicas,
             self.scheduler.arrivals,
         )
+        self.delivery.is_held = self.options.is_held
         self.stepper: Stepper = Stepper(
             conditions,
             self.virtual_clock,
@@ -293,6 +302,7 @@ class SimulatedWorld:
             self.record,
             self.footprints,
             self.wake_ups,
+            self.turns,
             self.under_way,
             self.delivery,
             self.unheard,
@@ -328,7 +338,7 @@ class SimulatedWorld:
             script: The faults of an earlier run, to repeat them.
         """
         conditions = self.conditions
-        state = FaultState(self.participants.paused, in_order=conditions.delivery != "unordered")
+        state = FaultState(self.participants.paused)
         budget = FaultBudget(
             conditions=conditions,
             state=state,
@@ -479,7 +489,7 @@ class SimulatedWorld:
 
     def bound(self, system: System) -> None:
         """Let another system take part: what it does is recorded, and ends with the rest."""
-        system.ready = ObservedRunQueue(self.counters, self._loop, self.footprints, self.stepper)
+        vars(system)["make_ready"] = self.scheduler.make_ready  # in place of its run queue
         if self.footprints is not None:
             system.cells = TrackedCells(self.footprints)
             system.dead_letters = TrackedDeadLetters(self.footprints, system.dead_letters)
@@ -495,10 +505,8 @@ class SimulatedWorld:
             self.participants.has_systems = True
 
     def schedule(self, drain: Callable[[], None]) -> None:
-        """Drain the run queue within this step."""
-        # `drain` is a method of its system, whose process may be stopped.
-        system = getattr(drain, "__self__", None) if self.participants.has_systems else None
-        self._loop.call_within_step(drain, system=system)
+        """Refuse: `bound` has replaced the run queue, so nothing asks for this."""
+        raise AssertionError(drain)
 
     async def let_others_run(self) -> None:
         """Do nothing: each message that is sent arrives in a step of its own."""
@@ -574,9 +582,17 @@ class SimulatedWorld:
         """Count the messages to *cell* whose arrival has not happened yet."""
         return self.under_way.count_to(cell)
 
+    def take_under_way(self, cell: Cell) -> list[object]:
+        """Take these messages out."""
+        return self.delivery.take_under_way(cell)
+
+    def stops_at_once(self, cell: Cell, mode: HowToStop) -> bool:
+        """Let an idle actor stop within the call, if it would live."""
+        return self.delivery.stops_at_once(cell, mode)
+
     def when_quiet(self, system: System, callback: Callable[[], None]) -> None:
-        """Call back as soon as the system is quiescent."""
-        self.quiescence.wait(system, callback)
+        """Call back in a step of its own, when the system is quiescent."""
+        self.quiescence.waits.append(QuiescenceWait(system, callback, self.participants.acting()))
 
     def report_failure(self, cell: Cell, message: object, error: BaseException) -> None:
         """Record an exception that no sender receives. If it is a deadlock, the run fails."""
@@ -668,6 +684,7 @@ class SimulatedWorld:
     def record_out_of_fuel(self, path: str) -> None:
         """Record that a program has run long without waiting."""
         self.stepper.count_refuel(path)
+        self.scheduler.is_out_of_fuel = True
 
     # ------------------------------------------------------------ the end
 

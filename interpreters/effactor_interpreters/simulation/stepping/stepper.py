@@ -6,22 +6,23 @@ live runtime has the same atomicity. `Options` lists what may happen, and the ta
 
 from __future__ import annotations
 
-from collections import deque
-from typing import TYPE_CHECKING, Any
-
-from typing_extensions import override
+from contextvars import copy_context
+from functools import partial
+from typing import TYPE_CHECKING, Final
 
 from effactor.errors import Livelock
-from effactor_interpreters.fibers.fiber import Fiber
+from effactor_interpreters.runtime.state.replies import Callback
 from effactor_interpreters.runtime.turns.current_task import current_tasks
 from effactor_interpreters.simulation.events.events import (
     SCENARIO,
     Arrival,
     Firing,
     MessageArrival,
+    Return,
     SimulatedEvent,
 )
 from effactor_interpreters.simulation.events.timers import TIMEOUT
+from effactor_interpreters.simulation.events.turns import Turn, Turns
 from effactor_interpreters.simulation.events.wake_ups import WakeUp
 from effactor_interpreters.simulation.faults.replicas import system_of_event
 from effactor_interpreters.simulation.footprints.footprint import SPINNING
@@ -50,16 +51,15 @@ if TYPE_CHECKING:
     from effactor_interpreters.simulation.world.participants import Participants
     from effactor_interpreters.simulation.world.record import RunRecord
 
+_FREE_TURNS: Final = 100_000
+"""So many turns do not count towards `max_steps`: a program may also make turns for ever."""
+
 
 class Stepper:
     """Makes the steps of a run.
 
     Args:
-        max_refuels: A program that has used up its fuel so often in one step is a livelock.
-
-    Attributes:
-        is_out_of_fuel: Whether the program that is put into the run queue next has run for so long
-            that tasks that are ready come first.
+        max_refuels: A program that has used up its fuel so often in a row is a livelock.
     """
 
     def __init__(
@@ -71,6 +71,7 @@ class Stepper:
         record: RunRecord,
         footprints: Footprints | None,
         wake_ups: WakeUps,
+        turns: Turns,
         under_way: EventsInFlight,
         delivery: MessageDelivery,
         unheard: Unheard,
@@ -85,13 +86,14 @@ class Stepper:
         arrivals: list[Arrival],
         max_refuels: int,
     ) -> None:
-        self.is_out_of_fuel: bool = False
         self._clock = clock
         self._counters = counters
         self._participants = participants
         self._record = record
         self._footprints = footprints
         self._wake_ups = wake_ups
+        self._turns = turns
+        self._free_turns = _FREE_TURNS
         self._under_way = under_way
         self._delivery = delivery
         self._unheard = unheard
@@ -120,6 +122,8 @@ class Stepper:
             self._threads.offer_events()
         if self._replicas.stopped:
             self._replicas.hold_events()
+        if self._quiescence.waits:
+            self._quiescence.check()
         options = self._options.now(timers=timers)
         wake_ups = self._wake_ups
         if wake_ups.waiting and self._resume_busy_waiters(options, timers=timers):
@@ -146,6 +150,7 @@ class Stepper:
         )
         for event in resumed:
             self._wake_ups.moves += 1
+            self._wake_ups.loop_runs(event.source)
             if self._footprints is not None:
                 self._footprints.called(event.callback)
             self.run(event.happen)
@@ -183,62 +188,108 @@ class Stepper:
     def _happen(self, event: SimulatedEvent, options: list[SimulatedEvent]) -> None:
         self._counters.steps += 1
         self._wake_ups.moves += 1
-        # A task that resumes continues the causal chain of the step that woke it.
-        self._counters.origin = -event.order[0] if type(event) is WakeUp else self._counters.steps
+        # What resumes continues the causal chain of the step that woke it.
+        resumes = type(event) is WakeUp or type(event) is Turn
+        self._counters.origin = -event.order[0] if resumes else self._counters.steps
         self._participants.affected = event.target
+        action = self._begin(event)
+        if self._options.injector is not None:
+            self._options.injector.happened(event)
+        at = self._clock.nanoseconds
+        if not resumes:
+            kind, subject = event.noted()
+            self._record.entries.append(RecordEntry(kind, event.source, event.target, subject, at))
+        elif type(event) is Turn:
+            if event is not options[0]:  # in the order of the run queue, it tells a reader nothing
+                entry = RecordEntry("wake", event.source, event.source, None, at)
+                self._record.entries.append(entry)
+        elif (
+            type(event) is WakeUp
+            and len(options) > 1
+            and (event is not options[0] or self._is_switch(event))
+        ):
+            # Not recorded: one without an alternative, after its own timer, or in asyncio's order.
+            verb = "begins" if event.begins else None
+            self._record.entries.append(RecordEntry("wake", event.source, event.source, verb, at))
+        if self._participants.has_systems:
+            self._participants.acting_system = system_of_event(event)
+        self.run(action, is_turn=type(event) is Turn)
+        self._counters.origin = self._counters.steps
+        if self._options.injector is not None:
+            self._options.injector.over_with(event)
+
+    def _begin(self, event: SimulatedEvent) -> Callable[[], object]:
+        """Take an event from where it has waited, and return what lets it happen."""
         if isinstance(event, MessageArrival):
             self._delivery.arrives(event)
             if event.reply is not None:
                 self._crashes.handles(event)
+        elif type(event) is Turn:
+            if self._free_turns:
+                self._free_turns -= 1
+                self._counters.max_steps += 1
+            return partial(self._take_turn, event)
         elif type(event) is Firing:
+            self._wake_ups.loop_runs()
             self._clock.advance_to(event.timer.when)
             if event.subject == TIMEOUT:
                 self._unheard.is_timeout_early = event.is_early or self._options.delayed > 0
             self._rounds.fires(event.timer, early=event.is_early)
         elif type(event) is WakeUp:
             self._wake_ups.ready.remove(event)
+            self._wake_ups.loop_runs(event.source)
             if self._footprints is not None:
                 self._footprints.called(event.callback)
         elif type(event) is Arrival:
+            self._wake_ups.loop_runs()
             self._arrivals.remove(event.ways[0])
         else:
-            self._under_way.over(event, happened=True)
-        if self._options.injector is not None:
-            self._options.injector.happened(event)
-        at = self._clock.nanoseconds
-        if type(event) is not WakeUp:
-            kind, subject = event.noted()
-            self._record.entries.append(RecordEntry(kind, event.source, event.target, subject, at))
-        elif len(options) > 1 and (event is not options[0] or self._is_switch(event)):
-            # Not recorded: one without an alternative, after its own timer, or in asyncio's order.
-            verb = "begins" if event.begins else None
-            self._record.entries.append(RecordEntry("wake", event.source, event.source, verb, at))
-        if self._participants.has_systems:
-            self._participants.acting_system = system_of_event(event)
-        self.run(event.happen)
-        self._counters.origin = self._counters.steps
-        if self._options.injector is not None:
-            self._options.injector.over_with(event)
-        # Through `run`, because the callbacks may make programs ready.
-        if self._quiescence.waits:
-            self.run(self._quiescence.check)
+            self._under_way.over(event)
+            if type(event) is Return:
+                return partial(self._reply, event)
+        return event.happen
+
+    def _take_turn(self, turn: Turn) -> None:
+        self._turns.remove(turn)
+        self._counters.fiber = turn.fiber
+        copy_context().run(turn.happen)  # what it does to context variables stays with it
+
+    def _reply(self, event: Return) -> None:
+        """Give a reply to its asker, which continues at once: live, it may not have waited."""
+        if not event.is_notice or event.outcome == "started":
+            self._wake_ups.reply_arrives()
+        latest_event = self._counters.events
+        event.happen()
+        turn = self._turns.made_for(event.target, latest_event)
+        if turn is None:
+            return
+        if type(event.reply) is Callback:
+            # An item of a stream. Live, its consumer may find it there, or take it and get its turn
+            # much later; and the producer continues as soon as it is taken.
+            self._turns.remove(turn)
+            turn.owner = turn
+            self._turns.add(turn)
+        else:
+            self._take_turn(turn)
 
     def _is_switch(self, event: WakeUp) -> bool:
         entries = self._record.entries
         is_other = not entries or entries[-1].source != event.source
         return is_other and self._is_any_order
 
-    def run(self, action: Callable[[], object] | None = None) -> None:
+    def run(self, action: Callable[[], object] | None = None, *, is_turn: bool = False) -> None:
         """Do something as one step: it, and what follows at once.
 
         Args:
             action: What to do; None for nothing but what follows.
+            is_turn: Whether it is a turn, by which a program in an endless loop gets new fuel.
 
         Raises:
             EscapedEffect: If something tried to leave the simulation.
         """
         loop = self._loop
-        self._refuels = 0
+        if not is_turn:
+            self._refuels = 0
         self._counters.fiber = None
         # The step may be asked for by a scenario's own coroutine: its task is not
         # the current one meanwhile.
@@ -265,44 +316,7 @@ class Stepper:
             raise error
 
     def count_refuel(self, path: str) -> None:
-        """Count how long a step lasts: a program in an endless loop never ends it."""
+        """Count how long programs run without any other event, to notice an endless loop."""
         self._refuels += 1
         if self._refuels > self._max_refuels:
             raise Livelock(self._counters.steps, (path,), in_program(self._counters.fiber))
-        # It yields only if somebody is ready; see `ObservedRunQueue.append`.
-        self.is_out_of_fuel = bool(self._wake_ups.ready)
-
-
-class ObservedRunQueue(deque[Any]):
-    """Cells and fibers that are ready; notes the fiber that it hands out."""
-
-    def __init__(
-        self,
-        counters: Counters,
-        loop: SimulatedLoop,
-        footprints: Footprints | None,
-        stepper: Stepper,
-    ) -> None:
-        super().__init__()
-        self._counters = counters
-        self._loop = loop
-        self._footprints = footprints
-        self._stepper = stepper
-
-    @override
-    def append(self, item: Any, /) -> None:
-        """Put in one that is ready; after the tasks that are, if it has run for too long."""
-        if self._stepper.is_out_of_fuel:
-            self._stepper.is_out_of_fuel = False
-            self._loop.call_soon(item.owner.system.make_ready, item)
-        else:
-            super().append(item)
-
-    @override
-    def popleft(self) -> Any:
-        """Take the next one."""
-        item = super().popleft()
-        self._counters.fiber = item if isinstance(item, Fiber) else None
-        if self._footprints is not None:
-            self._footprints.ran(item)
-        return item

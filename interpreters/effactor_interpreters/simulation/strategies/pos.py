@@ -14,6 +14,8 @@ of them drew again after each step, that would be 1 / 2**n.
 from __future__ import annotations
 
 import random
+from itertools import takewhile
+from operator import attrgetter
 from typing import TYPE_CHECKING, Final
 
 from typing_extensions import override
@@ -23,6 +25,7 @@ from effactor_interpreters.simulation.events.events import (
     Arrival,
     Firing,
     SimulatedEvent,
+    TakingFromInbox,
 )
 from effactor_interpreters.simulation.strategies.sampling import Sampling
 
@@ -65,7 +68,7 @@ class Priorities:
         best = 0
         highest = -1.0
         for index, event in enumerate(options):
-            if type(event) is Arrival and event.is_another_way:
+            if event.is_another_way:
                 continue  # with a priority for each of its ways, a packet would hardly ever wait
             key = event.key
             priority = drawn.get(key)
@@ -80,6 +83,8 @@ class Priorities:
             # The packet has won as a whole. Now it is drawn how it arrives.
             ways = [way for way in chosen.ways if way in options]
             return options.index(ways[int(draw() * len(ways))]) if len(ways) > 1 else best
+        if type(chosen) is TakingFromInbox and chosen.cell.own_router is not None:
+            best = self._any_worker(best, options)
         if type(chosen) is Firing:
             self._early += chosen.is_early
             for event in options:
@@ -92,6 +97,11 @@ class Priorities:
                 if event.target == target:
                     drawn.pop(event.key, None)
         return best
+
+    def _any_worker(self, first: int, options: Sequence[SimulatedEvent]) -> int:
+        """Draw who takes a message; its ways follow each other among the options."""
+        ways = 1 + sum(1 for _ in takewhile(attrgetter("is_another_way"), options[first + 1 :]))
+        return first + int(self.uniform() * ways) if ways > 1 else first
 
 
 class PartialOrderSampling(Sampling):

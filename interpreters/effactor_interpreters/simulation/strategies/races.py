@@ -184,7 +184,7 @@ class HappensBefore:
         earlier = self._steps[index]
         if later.key in earlier.enabled:
             return True
-        if later.since > earlier.segment:
+        if later.since > earlier.segment or (later.line and later.line == earlier.line):
             return False
         if later.cause >= index:
             # It came about later. Then nothing is in its way but a target that was busy.

@@ -19,7 +19,7 @@ class Counters:
 
     Attributes:
         steps: Events that have happened.
-        max_steps: After so many, the run counts as a livelock.
+        max_steps: After so many, the run counts as a livelock. Turns of the run queue raise it.
         events: Events that have come about, whether they happened or not.
         origin: The step that has led to what happens now: this one, or the one by which a task or
             handler became ready.

@@ -1,12 +1,16 @@
 """`MessageDelivery`: turns messages and replies into events.
 
-Messages from one sender to one receiver stay in order, unless the option `delivery` or a fault says
-otherwise. An actor with its own inbox gets them at once, as live: to take one is the event.
+`EventsInFlight` says in which order they arrive. An actor with its own inbox gets them at once, as
+live: to take one is the event.
+
+What is under way to an actor would be in its mailbox live. So a stop acts as it does there: an
+urgent one, and that of an idle actor, within the call; and it refuses the messages under way. Only
+a stop from another process, or one that a fault holds up, is an event.
 
 Rejected:
 
-* The live runtime's shortcuts, which handle a message within the sender's call (`inline`, `direct`,
-  `instant`): no other event could come in between.
+* The live runtime's shortcuts that handle a message within the sender's call (`inline`, `direct`):
+  no other event could come in between.
 """
 
 from __future__ import annotations
@@ -25,6 +29,7 @@ from effactor_interpreters.runtime.state.system_messages import (
 )
 from effactor_interpreters.runtime.turns.turn import IDLE
 from effactor_interpreters.simulation.events.events import (
+    LOCAL,
     MessageArrival,
     ReplyRoute,
     Return,
@@ -32,14 +37,16 @@ from effactor_interpreters.simulation.events.events import (
     TakingFromInbox,
     Unstashed,
 )
+from effactor_interpreters.simulation.footprints.footprint import inbox_of, process
 from effactor_interpreters.simulation.world.findings import MutableMessages
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
+    from effactor.actors._ref import HowToStop
     from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.runtime.state.system import System
-    from effactor_interpreters.simulation.events.events import EventPlace, Notice
+    from effactor_interpreters.simulation.events.events import EventPlace, Notice, SimulatedEvent
     from effactor_interpreters.simulation.events.in_flight import EventsInFlight
     from effactor_interpreters.simulation.footprints.recorder import Footprints
     from effactor_interpreters.simulation.world.actor_clocks import Clocks
@@ -55,6 +62,7 @@ class MessageDelivery:
     Attributes:
         turns_away: Rejects a message with its reply object, if the fault `mailbox_full` happens
             now, and tells whether it has. None while the run has no faults.
+        is_held: Tells whether a fault keeps an event from happening now.
     """
 
     def __init__(
@@ -68,6 +76,7 @@ class MessageDelivery:
         unheard: Unheard,
     ) -> None:
         self.turns_away: Callable[[Cell, object, object], bool] | None = None
+        self.is_held: Callable[[SimulatedEvent], bool] = lambda _: False
         self._clocks = clocks
         self._counters = counters
         self._participants = participants
@@ -101,6 +110,9 @@ class MessageDelivery:
             message.source = source
             if self._clocks.wrong:
                 self._translate_times(message, cell.ref.path)
+        is_remote = self._is_remote(source, cell)
+        if is_remote:
+            self._under_way.sends_from_afar(source, cell)
         has_inbox = isinstance(cell, ConfiguredCell) and cell.settings.inbox is not None
         if cell.is_elsewhere:  # the way to another process has steps of its own
             cell.accept(item_of(message, reply))
@@ -108,8 +120,82 @@ class MessageDelivery:
             self._put_into_inbox(cell, source, message, reply)
         else:
             event = MessageArrival(self._place(source), source, cell, message, reply, urgent=urgent)
-            self._mutable.keep(event.key, event.subject)
-            self._under_way.send(event)
+            if urgent and not is_remote and not self.is_held(event):
+                self._note_stop(event)
+                event.happen()
+            elif cell.closed and self._is_local(source, cell) and not self.is_held(event):
+                self._note_arrival(event)
+                self._accept(cell, source, message, reply)
+            else:
+                self._send(event)
+
+    def _accept(self, cell: Cell, source: str, message: object, reply: Returning | None) -> None:
+        """Give an item to a mailbox. What that refuses, a local sender learns within the call."""
+        if reply is not None:
+            reply.is_within_call = self._is_local(source, cell)
+        try:
+            cell.accept(item_of(message, reply))
+        finally:
+            if reply is not None:
+                reply.is_within_call = False
+
+    def _is_local(self, source: str, cell: Cell) -> bool:
+        return self._under_way.line_of(source, cell) == LOCAL
+
+    def _send(self, event: MessageArrival) -> None:
+        self._mutable.keep(event.key, event.subject)
+        self._under_way.send(event)
+        if self._footprints is not None and event.channel[0] == LOCAL:
+            self._footprints.write(inbox_of(event.cell))  # who sends first, arrives first
+
+    def _is_remote(self, source: str, cell: Cell) -> bool:
+        """Tell whether the sender is in another process: in a replica, or on a host."""
+        participants = self._participants
+        if not participants.has_systems:
+            return False
+        replica = participants.current_process()
+        if replica is not None and replica is not participants.replica_of(cell.system):
+            return True
+        sender = dict[str, Any].get(cell.system.cells, source)  # which records no read of the name
+        return sender is not None and getattr(sender.actor, "__effactor_link__", None) is not None
+
+    # ------------------------------------------------------------ stops
+
+    def stops_at_once(self, cell: Cell, mode: HowToStop) -> bool:
+        """Let an idle actor stop within the call, unless something is under way to it."""
+        if self._footprints is not None:
+            self._footprints.read(process(cell.ref.path))
+        if self._record.has_ended or cell.system.is_private or self._under_way.is_any_for(cell):
+            return False
+        source = self._participants.sender()
+        event = MessageArrival((0, 0, ()), source, cell, StopRequest(mode, source), None)
+        if self._is_remote(source, cell) or self.is_held(event):
+            return False
+        self._note_stop(event)
+        return True
+
+    def _note_stop(self, event: MessageArrival) -> None:
+        self._note_arrival(event)
+        if self._footprints is not None:
+            self._footprints.write(process(event.cell.front.ref.path))
+            self._footprints.write(inbox_of(event.cell))
+
+    def take_under_way(self, cell: Cell) -> list[object]:
+        """Take out the users' messages to an actor, which would be in its mailbox live."""
+        if self._record.has_ended:
+            return []
+        events = self._under_way.take_messages(cell, self.is_held)
+        for event in events:
+            self._note_arrival(event)
+        if self._footprints is not None:
+            self._footprints.write(inbox_of(cell))
+        return [item_of(event.item, event.reply) for event in events]
+
+    def _note_arrival(self, event: SimulatedEvent) -> None:
+        kind, subject = event.noted()
+        self._record.note(kind, event.source, event.target, subject)
+
+    # ------------------------------------------------------------ inboxes
 
     def _translate_times(self, envelope: MessageEnvelope, target: str) -> None:
         """Give an envelope the times of its receiver's clock, which a fault may have skewed."""
@@ -128,8 +214,8 @@ class MessageDelivery:
             self._mutable.keep(key, message.message)
         self._counters.events += 1
         if self._footprints is not None:
-            self._footprints.sent(cell, message)
-        cell.accept(item_of(message, reply))
+            self._footprints.sent(cell, message, is_local=self._is_local(source, cell))
+        self._accept(cell, source, message, reply)
 
     def _place(self, source: str) -> EventPlace:
         self._counters.events += 1
@@ -159,8 +245,7 @@ class MessageDelivery:
         message, reply = unpack_item(item)
         source = reply.asker if type(reply) is Returning else cell.ref.path
         if not self._record.has_ended:
-            event = MessageArrival(self._place(source), source, cell, message, reply)
-            self._under_way.send(event)
+            self._send(MessageArrival(self._place(source), source, cell, message, reply))
 
     def arrives(self, event: MessageArrival) -> None:
         """Learn that the event of a message is about to happen."""
@@ -168,7 +253,7 @@ class MessageDelivery:
             event.take()
         if self._mutable.has_changed(event):
             self._unheard.changed(event)
-        self._under_way.over(event, happened=True)
+        self._under_way.over(event)
 
     # ------------------------------------------------------------ replies
 
@@ -185,6 +270,20 @@ class MessageDelivery:
         )
 
     def _send_reply(self, reply: Returning, outcome: str, subject: object) -> None:
+        if reply.is_within_call:
+            event = Return(
+                (0, 0),
+                (),
+                reply.source,
+                reply.asker,
+                subject,
+                reply.asked,
+                outcome,
+                is_notice=False,
+            )
+            self._note_arrival(event)
+            event.happen()
+            return
         self.send_back(
             reply.source,
             reply.asker,

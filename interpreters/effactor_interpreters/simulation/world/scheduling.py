@@ -10,16 +10,19 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
+from effactor_interpreters.fibers.fiber import Fiber
 from effactor_interpreters.fibers.synchronous import SECOND
 from effactor_interpreters.simulation.events.events import SCENARIO, Arrival, Beginning
 from effactor_interpreters.simulation.events.timers import SimulatedTimer
-from effactor_interpreters.simulation.events.wake_ups import WakeUp, place_of
-from effactor_interpreters.simulation.footprints.footprint import CLOCK
+from effactor_interpreters.simulation.events.turns import Turn, Turns
+from effactor_interpreters.simulation.events.wake_ups import LATE, WakeUp, place_of
+from effactor_interpreters.simulation.footprints.footprint import CLOCK, process
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
     from effactor_interpreters.runtime.state.runs import ProgramRun
+    from effactor_interpreters.runtime.state.system import System
     from effactor_interpreters.simulation.events.in_flight import EventsInFlight
     from effactor_interpreters.simulation.events.timers import SimulatedTimers
     from effactor_interpreters.simulation.events.wake_ups import WakeUps
@@ -37,6 +40,7 @@ class EventScheduler:
 
     Attributes:
         arrivals: The packets and the like that have not arrived, each in its default way.
+        is_out_of_fuel: Whether the next turn is asked for only to let others run.
     """
 
     def __init__(
@@ -49,9 +53,11 @@ class EventScheduler:
         footprints: Footprints | None,
         timers: SimulatedTimers,
         wake_ups: WakeUps,
+        turns: Turns,
         under_way: EventsInFlight,
     ) -> None:
         self.arrivals: list[Arrival] = []
+        self.is_out_of_fuel: bool = False
         self._clock = clock
         self._clocks = clocks
         self._counters = counters
@@ -60,6 +66,7 @@ class EventScheduler:
         self._footprints = footprints
         self._timers = timers
         self._wake_ups = wake_ups
+        self._turns = turns
         self._under_way = under_way
 
     def call_later(
@@ -184,9 +191,39 @@ class EventScheduler:
             self.arrivals.append(events[0])
         return events[0]
 
+    def make_ready(self, item: Any) -> None:
+        """Give a cell or a fiber a turn. It takes the place of this method of each system."""
+        if self._record.has_ended:
+            return
+        fiber = item if isinstance(item, Fiber) else None
+        owner = item if fiber is None else fiber.owner
+        path: str = owner.ref.path
+        turn = self.give_turn(item.run_turn, owner, path, owner.system, fiber)
+        if self.is_out_of_fuel:  # it has run for so long that all others come first
+            self.is_out_of_fuel = False
+            turn.late_until = self._counters.steps + LATE
+
+    def give_turn(
+        self,
+        run: Callable[[], object],
+        owner: object,
+        path: str,
+        system: System,
+        fiber: Fiber | None = None,
+    ) -> Turn:
+        """Call a function in a later step, after the earlier turns of the same owner."""
+        if self._footprints is not None:
+            self._footprints.write(process(path))  # the order of its turns may matter
+            self._footprints.read(CLOCK)  # no time passes before it
+        order = (-self._counters.origin, self._counters.number())
+        key = self._counters.numbered((path, "turn", *(() if fiber is None else fiber.within)))
+        turn = Turn(order, key, path, path, None, run, owner, system, fiber)
+        self._turns.add(turn)
+        return turn
+
     def begin_later(self, run: ProgramRun) -> None:
         """Let a program begin in a later step."""
         order = (0, self._counters.number())
         path = run.path
         event = Beginning(order, (path, "begin"), path, path, None, run.begin)
-        self._under_way.begin(run, event)
+        self._under_way.begin(event)

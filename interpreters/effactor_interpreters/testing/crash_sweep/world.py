@@ -251,7 +251,8 @@ class SweptDatabase(SimulatedPostgres):
             return transaction.commit()
         # A turn takes long, so there is one only if others can come first, or to notice a livelock.
         world.counters.steps += writes
-        if world.wake_ups.ready or not world.counters.steps % _STEPS_BETWEEN_TURNS:
+        has_others = world.wake_ups.ready or world.turns.lines
+        if has_others or not world.counters.steps % _STEPS_BETWEEN_TURNS:
             await asyncio.sleep(0)
         with suppress(ProcessDied):
             if writes and world.observer is not None:
