@@ -35,6 +35,7 @@ The time slices end by that clock, and so do the batches of an actor and of the 
 """
 
 _MOST_RUNS: Final = 20_000
+_DEPTH_FIRST_RUNS: Final = 60
 
 
 class _LoopThatWaitsForThreads(FakeClockLoop):
@@ -95,15 +96,12 @@ class _Untried(NamedTuple):
 
 
 def _take_next(untried: list[_Untried], runs: int) -> Deviations:
-    """Continue the best order. But its fault may be an early choice, so also try simple ones."""
-    if runs % 3 == 1:
-        chosen = max(reversed(untried), key=lambda each: each.equal_entries)
-    elif runs % 3 == 2:
-        chosen = max(untried, key=lambda each: (each.equal_entries, -len(each.deviations)))
-    else:
-        chosen = min(untried, key=lambda each: (len(each.deviations), -each.equal_entries))
-    untried.remove(chosen)
-    return chosen.deviations
+    """Search depth first. But the wrong choice may be an early one, so also try simple orders."""
+    if runs < _DEPTH_FIRST_RUNS or runs % 2:
+        return untried.pop().deviations
+    simplest = min(untried, key=lambda each: (len(each.deviations), -each.equal_entries))
+    untried.remove(simplest)
+    return simplest.deviations
 
 
 def _equal_entries(one: list[str], other: list[str]) -> int:
@@ -136,7 +134,7 @@ def assert_simulated(scenario: Scenario, wanted: list[str], conditions: Conditio
             if equal >= _equal_entries(nearest, wanted):
                 nearest = guide.history
             for position in range(max(guide.deviations, default=-1) + 1, len(widths)):
-                others = range(1, widths[position])
+                others = reversed(range(1, widths[position]))
                 untried += [_Untried(equal, guide.deviations | {position: n}) for n in others]
     equal = _equal_entries(nearest, wanted)
     tried = f"the first {runs:,} orders" if untried else "any order"

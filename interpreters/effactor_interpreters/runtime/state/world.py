@@ -164,6 +164,10 @@ class World(Protocol):
         """Take these messages out, in order, because the actor empties its mailbox."""
         ...
 
+    def is_reply_under_way(self, reply: object) -> bool:
+        """Tell whether an outcome was sent for a reply object, and has not settled it yet."""
+        ...
+
     def stops_at_once(self, cell: Cell, mode: HowToStop) -> bool:
         """Tell whether an idle actor stops within the call, although the world is not `instant`."""
         ...

@@ -248,6 +248,10 @@ class EventsInFlight:
         """Tell whether a message or an item of the runtime is under way to an actor."""
         return any(event.cell is cell for event in self._messages())
 
+    def has_outcome_for(self, reply: object) -> bool:
+        """Tell whether something is under way that settles a reply object."""
+        return any(type(event) is Return and event.reply is reply for event in self._loose)
+
     def count_to(self, cell: Cell) -> int:
         """Count the messages under way to an actor, without those of the runtime."""
         to_cell = (event for event in self._messages() if event.cell is cell)

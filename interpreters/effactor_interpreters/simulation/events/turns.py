@@ -6,7 +6,8 @@ drain the run queue: each turn is an event. Only a reply continues its asker in 
 
 Invariants:
 
-* The turns of one actor or run happen in the order of the run queue.
+* The turns of one actor or run happen in the order of the run queue. The exceptions are those
+  that live may be part of a direct call: see `set_free`.
 * By default all turns come before any other event, as if the run queue were drained. One that was
   overtaken comes last from then on, so one deviation lets a whole chain of asks pass it.
 * Time does not pass while a turn may happen.
@@ -87,6 +88,12 @@ class Turns:
             line.remove(turn)
         if not line:
             del self.lines[turn.owner]
+
+    def set_free(self, turn: Turn) -> None:
+        """Give a turn its own line, so that it may come before or after its owner's others."""
+        self.remove(turn)
+        turn.owner = turn
+        self.add(turn)
 
     def first_of_each(self) -> list[Turn]:
         """List those that may happen next, in the order of the run queue."""

@@ -586,6 +586,10 @@ class SimulatedWorld:
         """Take these messages out."""
         return self.delivery.take_under_way(cell)
 
+    def is_reply_under_way(self, reply: object) -> bool:
+        """Tell whether the event of its outcome has yet to happen."""
+        return self.under_way.has_outcome_for(reply)
+
     def stops_at_once(self, cell: Cell, mode: HowToStop) -> bool:
         """Let an idle actor stop within the call, if it would live."""
         return self.delivery.stops_at_once(cell, mode)

@@ -11,6 +11,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from effactor.errors import Livelock
+from effactor_interpreters.fibers.parallel import group_of
 from effactor_interpreters.runtime.state.replies import Callback
 from effactor_interpreters.runtime.turns.current_task import current_tasks
 from effactor_interpreters.simulation.events.events import (
@@ -32,6 +33,7 @@ from effactor_interpreters.simulation.world.record import RecordEntry
 if TYPE_CHECKING:
     from collections.abc import Callable
 
+    from effactor_interpreters.fibers.fiber import Fiber
     from effactor_interpreters.simulation.choices.conditions import Conditions
     from effactor_interpreters.simulation.events.in_flight import EventsInFlight
     from effactor_interpreters.simulation.events.quiescence import Quiescence
@@ -266,11 +268,14 @@ class Stepper:
         if type(event.reply) is Callback:
             # An item of a stream. Live, its consumer may find it there, or take it and get its turn
             # much later; and the producer continues as soon as it is taken.
-            self._turns.remove(turn)
-            turn.owner = turn
-            self._turns.add(turn)
-        else:
-            self._take_turn(turn)
+            self._turns.set_free(turn)
+            return
+        self._take_turn(turn)
+        if _has_returned(turn.fiber):
+            # The handler of a program, or the asker of an ephemeral actor, may not have waited.
+            callers_turn = self._turns.made_for(event.target, latest_event)
+            if callers_turn is not None:
+                self._turns.set_free(callers_turn)
 
     def _is_switch(self, event: WakeUp) -> bool:
         entries = self._record.entries
@@ -320,3 +325,10 @@ class Stepper:
         self._refuels += 1
         if self._refuels > self._max_refuels:
             raise Livelock(self._counters.steps, (path,), in_program(self._counters.fiber))
+
+
+def _has_returned(fiber: Fiber | None) -> bool:
+    """Tell whether a fiber has ended that may have run on the stack of its caller."""
+    if fiber is None or fiber.outcome is None:
+        return False
+    return not fiber.is_fork and group_of(fiber) is None

@@ -125,19 +125,9 @@ class MessageDelivery:
                 event.happen()
             elif cell.closed and self._is_local(source, cell) and not self.is_held(event):
                 self._note_arrival(event)
-                self._accept(cell, source, message, reply)
+                cell.accept(item_of(message, reply))
             else:
                 self._send(event)
-
-    def _accept(self, cell: Cell, source: str, message: object, reply: Returning | None) -> None:
-        """Give an item to a mailbox. What that refuses, a local sender learns within the call."""
-        if reply is not None:
-            reply.is_within_call = self._is_local(source, cell)
-        try:
-            cell.accept(item_of(message, reply))
-        finally:
-            if reply is not None:
-                reply.is_within_call = False
 
     def _is_local(self, source: str, cell: Cell) -> bool:
         return self._under_way.line_of(source, cell) == LOCAL
@@ -215,7 +205,7 @@ class MessageDelivery:
         self._counters.events += 1
         if self._footprints is not None:
             self._footprints.sent(cell, message, is_local=self._is_local(source, cell))
-        self._accept(cell, source, message, reply)
+        cell.accept(item_of(message, reply))
 
     def _place(self, source: str) -> EventPlace:
         self._counters.events += 1
@@ -270,20 +260,6 @@ class MessageDelivery:
         )
 
     def _send_reply(self, reply: Returning, outcome: str, subject: object) -> None:
-        if reply.is_within_call:
-            event = Return(
-                (0, 0),
-                (),
-                reply.source,
-                reply.asker,
-                subject,
-                reply.asked,
-                outcome,
-                is_notice=False,
-            )
-            self._note_arrival(event)
-            event.happen()
-            return
         self.send_back(
             reply.source,
             reply.asker,
