@@ -12,7 +12,7 @@ import types
 import typing
 from collections import ChainMap
 from collections.abc import AsyncIterable, Iterator, Mapping
-from typing import Annotated, Any, NamedTuple
+from typing import Annotated, Any, NamedTuple, Never, NoReturn
 
 from effactor._quoting import quoted
 from effactor._type_hints import answer_of, fits, named, unaliased
@@ -63,7 +63,7 @@ def annotated_types(
             f"({error}); import the name at run time, not only under TYPE_CHECKING, or write "
             "@handler(MessageType)"
         ) from None
-    return tuple(with_priorities(where, annotation))
+    return _at_least_one(where, annotation)
 
 
 def text(annotation: object) -> str:
@@ -132,8 +132,16 @@ def message_types(where: str, annotation: Any) -> Iterator[type[Any]]:
     Yields:
         Classes; of a generic message its class, of a type variable its bound.
     """
-    for message_type, _ in with_priorities(where, annotation):
+    for message_type, _ in _at_least_one(where, annotation):
         yield message_type
+
+
+def _at_least_one(where: str, annotation: Any) -> MessageTypes:
+    """Return the classes of messages of a handler or topic, which makes no sense without any."""
+    found = tuple(with_priorities(where, annotation))
+    if not found:
+        raise TypeError(f"{where}: {quoted(annotation)} is not a message class")
+    return found
 
 
 def with_priorities(
@@ -145,6 +153,8 @@ def with_priorities(
         priority: What is stated around it; `Annotated[..., Priority(n)]` inside wins.
     """
     annotation = unaliased(annotation)
+    if annotation is Never or annotation is NoReturn:
+        return
     origin: Any = typing.get_origin(annotation)
     members: tuple[Any, ...] = ()
     if annotation is None:

@@ -80,7 +80,7 @@ def behavior_of(cls: type[Any]) -> Behavior:
     if "on_receive" in cls.__dict__:
         _check_method(cls, "on_receive", cls.__dict__["on_receive"])
     behavior = Behavior(rules, cls, annotation, priorities)
-    if declared:
+    if not is_open:
         behavior.declared = tuple(dict(declared))
         _check_declared(cls, behavior.declared, behavior, rules)
     return behavior
@@ -173,16 +173,18 @@ def _check_declared(
     cls: type[Any], messages: Iterable[type[Any]], behavior: Behavior, rules: Rules
 ) -> None:
     """Check that the handlers and the messages in `Actor[...]` match."""
-    names = " | ".join(message.__name__ for message in messages)
+    names = [message.__name__ for message in messages]
     for message_type, type_rules in rules.items():
         if issubclass(message_type, Terminated):
             continue  # the runtime sends it to watchers, so actors need not declare it
         if not any(_related(message_type, message) for message in messages):
             function = type_rules[0].function
             name = getattr(function, "__name__", None) or quoted(function)
+            present = " | ".join(names) or "Never"
+            needed = " | ".join([*names, message_type.__name__])
             raise TypeError(
-                f"{cls.__qualname__}.{name} handles {message_type.__name__}, which Actor[{names}] "
-                f"does not declare; write Actor[{names} | {message_type.__name__}]"
+                f"{cls.__qualname__}.{name} handles {message_type.__name__}, which "
+                f"Actor[{present}] does not declare; write Actor[{needed}]"
             )
     if behavior.catch_all is not None:
         return
