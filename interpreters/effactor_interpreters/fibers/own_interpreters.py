@@ -1,26 +1,31 @@
 """`step`: run a program step by step, to write your own interpreter.
 
 The engine evaluates blocks, recoveries, branches, forks, scopes, timeouts and interrupts. The
-caller performs only the operations.
+caller performs only the operations. It needs no timers of its own: each timeout is a `Sleep`.
 """
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable, Mapping
 from functools import partial
 from types import SimpleNamespace
-from typing import Any, Generic, cast
+from typing import Any, Generic, NamedTuple, cast
 
+from returns.maybe import Some
 from typing_extensions import override
 
 from effactor._quoting import quoted
 from effactor._typevars import A, E
-from effactor.errors import UnhandledEffect
+from effactor.actors._ref import Ask
+from effactor.actors._sending import AskEphemeral
+from effactor.actors._streamed_replies import AskStream, CloseReplies, NextReply
+from effactor.errors import AskTimeout, UnhandledEffect
 from effactor.programs._effects import Perform
 from effactor.programs._exits import Died, Exit, FailedWith, Interrupted, Succeeded
 from effactor.programs._operation import Operation
 from effactor.programs._program import Program
-from effactor.programs._structure import a_program
+from effactor.programs._structure import a_program, function_name
 from effactor.programs._time_random_log import Sleep
 from effactor_interpreters.fibers.coordination import Contents
 from effactor_interpreters.fibers.durable_branches import DurableBranch
@@ -40,7 +45,8 @@ class Request:
     Attributes:
         operation: The operation: `Ask`, `Tell`, `Sleep`, `Call` and so on, your own operation, or
             `Perform` for an effect that the program does not handle. A timeout is a `Sleep`:
-            completing it means that the time is over.
+            completing it means that the time is over. So is the `timeout=` of an ask, which comes
+            right after the ask. That of a streamed reply comes after each `NextReply`.
         is_open: Whether the result is still needed. It is not after the request was completed, or
             if the program was interrupted, for example because it lost a race.
         on_cancel: A function that is called when the result is no longer needed, or None. It can
@@ -50,6 +56,8 @@ class Request:
     began: tuple[str, float] | None = None  #: :meta private:
     fiber: Fiber | None = None  #: :meta private:
     is_interruptible: bool = True  #: :meta private:
+    timer: Request | None = None  #: :meta private:
+    on_outcome: Callable[[Exit[Any, Any]], None] | None = None  #: :meta private:
 
     def __init__(
         self, stepper: _Stepper, operation: Any, settle: Callable[[Exit[Any, Any]], object]
@@ -89,6 +97,8 @@ class Request:
 
     def _end(self, outcome: Exit[Any, Any]) -> None:
         self._close()
+        if self.on_outcome is not None:
+            self.on_outcome(outcome)
         self._settle(outcome)
         self._stepper.run_until_waiting()
 
@@ -99,6 +109,8 @@ class Request:
             )
         self.is_open = False
         del self._stepper.open_requests[self]
+        if self.timer is not None:
+            self.timer.cancel()
 
     def cancel_wait(self) -> bool:
         """Cancel the request, because its program was interrupted. The engine calls it."""
@@ -182,7 +194,82 @@ def requesting_table(
     return _RequestingTable({cls: function or _request for cls, function in functions.items()})
 
 
-_TABLE = requesting_table({})
+class _OpenStream(NamedTuple):
+    """A streamed reply with a timeout for each item."""
+
+    replies: object  # kept, so that no other object gets its `id`
+    seconds: float
+
+
+class _AskTimeouts:
+    """Offers the `timeout=` of each ask as a sleep. A durable run leaves it to the ask's step."""
+
+    def __init__(self) -> None:
+        # By the `id` of the replies, which hold an object of the caller, and may have no hash.
+        self._streams: dict[int, _OpenStream] = {}
+
+    def table(self) -> dict[type[Any], Callable[[Any, Fiber], Any]]:
+        """List the functions by operation."""
+        return {
+            Ask: self._ask,
+            AskEphemeral: self._ask_ephemeral,
+            AskStream: self._ask_stream,
+            NextReply: self._next_reply,
+            CloseReplies: self._close_replies,
+        }
+
+    def _ask(self, ask: Ask[Any, Any], fiber: Fiber) -> Any:
+        suspended = _request(ask, fiber)
+        _limit_wait(fiber, ask.ref.path, ask.message, ask.time_limit)
+        return suspended
+
+    def _ask_ephemeral(self, ask: AskEphemeral[Any, Any], fiber: Fiber) -> Any:
+        suspended = _request(ask, fiber)
+        name = ask.name or function_name(ask.actor).rpartition(".")[2]
+        _limit_wait(fiber, f"/{name}", ask.message, ask.time_limit)
+        return suspended
+
+    def _ask_stream(self, ask: AskStream[Any, Any], fiber: Fiber) -> Any:
+        def remember(outcome: Exit[Any, Any]) -> None:
+            if isinstance(outcome, Succeeded) and ask.time_limit is not None:
+                self._streams[id(outcome.value)] = _OpenStream(outcome.value, ask.time_limit)
+
+        suspended = _request(ask, fiber)
+        if isinstance(fiber.pending, Request):
+            fiber.pending.on_outcome = remember
+        return suspended
+
+    def _next_reply(self, operation: NextReply[Any, Any], fiber: Fiber) -> Any:
+        replies = operation.replies
+
+        def forget_at_the_end(outcome: Exit[Any, Any]) -> None:
+            if not (isinstance(outcome, Succeeded) and isinstance(outcome.value, Some)):
+                self._streams.pop(id(replies), None)
+
+        suspended = _request(operation, fiber)
+        stream = self._streams.get(id(replies))
+        if stream is not None and isinstance(fiber.pending, Request):
+            fiber.pending.on_outcome = forget_at_the_end
+            _limit_wait(fiber, replies.ref.path, replies.message, stream.seconds)
+        return suspended
+
+    def _close_replies(self, operation: CloseReplies, fiber: Fiber) -> Any:
+        self._streams.pop(id(operation.replies), None)
+        return _request(operation, fiber)
+
+
+def _limit_wait(fiber: Fiber, target: str, message: object, seconds: float | None) -> None:
+    """Let the request for which a fiber waits fail with `AskTimeout` after a sleep."""
+    request = fiber.pending  # None if an interrupt has ended the wait already
+    if seconds is None or seconds == math.inf or not isinstance(request, Request):
+        return
+
+    def expire() -> None:
+        if request.is_open:
+            request.cancel_wait()
+            fiber.resume_failed(AskTimeout(target, message, seconds))
+
+    request.timer = fiber.owner.call_later(seconds, expire, f"timeout of {request.describe()}")
 
 
 class _Stepper(VirtualOwner):
@@ -252,7 +339,9 @@ class Stepping(Generic[A, E]):
         self._stepper = _Stepper(on_request)
         if contents is not None:
             self._stepper.coordination = contents
-        self._fiber = new_fiber(table or _TABLE, self._stepper)
+        if table is None:
+            table = requesting_table(_AskTimeouts().table())
+        self._fiber = new_fiber(table, self._stepper)
         self._fiber.branch = branch
         self._stepper.run_until_waiting(partial(self._fiber.start, program))
 
@@ -299,6 +388,9 @@ class Stepping(Generic[A, E]):
 
 def step(program: Program[A, E, Any]) -> Stepping[A, E]:
     """Run a program until it waits, and let the caller perform its operations.
+
+    Each timeout is the request of a `Sleep`, also that of `free_ask(..., timeout=3)`. If you
+    complete this sleep first, the ask is cancelled, and fails with `AskTimeout`.
 
     Args:
         program: The program. It may perform effects that it does not handle.
