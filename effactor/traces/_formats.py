@@ -10,12 +10,12 @@ from __future__ import annotations
 
 import json
 import math
-from collections import deque
+from collections import defaultdict, deque
 from datetime import date, datetime, time
 from decimal import Decimal
 from enum import Enum
 from html import escape
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 from uuid import UUID
 
 from returns.primitives.container import BaseContainer
@@ -29,7 +29,7 @@ from effactor.traces._record import made_by, sentence
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
 
-    from effactor.traces._record import TraceRecord
+    from effactor.traces._record import Branch, TraceRecord
     from effactor.traces._trace import Trace
 
 
@@ -133,14 +133,15 @@ def to_mermaid(records: Iterable[TraceRecord], marks: Mapping[int, str] | None =
     Returns:
         The diagram's source. Asks are solid arrows, replies dashed ones, failures
         end in a cross, tells, spawns and stops are open arrows; everything else is
-        a note over the participant. Long texts are cut, and so is a diagram that
-        Mermaid would refuse as too large.
+        a note over the participant. Branches are the sections of a `par`. Long texts
+        are cut, and so is a diagram that Mermaid would refuse as too large.
     """
     aliases: dict[str, str] = {}
     steps: list[str] = []
     size = 0
     left_out = 0
     participant = "p1"
+    open_branches: tuple[Branch, ...] = ()
 
     def alias(path: str) -> str:
         nonlocal size
@@ -149,25 +150,78 @@ def to_mermaid(records: Iterable[TraceRecord], marks: Mapping[int, str] | None =
             size += len(path) + 25  # for the line that declares the participant
         return aliases[path]
 
-    for record in records:
+    for record, branches in _branch_by_branch(list(records)):
         if size > _MAX_MERMAID_SIZE:
             left_out += 1
             continue
+        lines = _change_branches(open_branches, branches)
+        open_branches = branches
+        indent = _indent(len(branches))
         if record.kind in ARROWS and record.source != record.target:
             participant = alias(record.source)
             target = alias(record.target)
-            line = f"    {participant}{ARROWS[record.kind]}{target}: {escaped(label(record))}"
+            arrow = f"{participant}{ARROWS[record.kind]}{target}"
+            lines.append(f"{indent}{arrow}: {escaped(label(record))}")
         else:
             participant = alias(record.target if record.kind == "crash" else record.source)
-            line = f"    Note over {participant}: {escaped(sentence(record))}"
+            lines.append(f"{indent}Note over {participant}: {escaped(sentence(record))}")
         if marks is not None and record.step in marks:
-            line += f"\n    Note over {participant}: {escaped(marks[record.step])}"
-        steps.append(line)
-        size += len(line)
+            lines.append(f"{indent}Note over {participant}: {escaped(marks[record.step])}")
+        text = "\n".join(lines)
+        steps.append(text)
+        size += len(text)
+    steps += _change_branches(open_branches, ())
     if left_out:
         steps.append(f"    Note over {participant}: {left_out} more are not drawn")
     heads = [f"    participant {name} as {escaped(path)}" for path, name in aliases.items()]
     return "\n".join(["sequenceDiagram", *heads, *steps])
+
+
+class _DrawnRecord(NamedTuple):
+    """A record, and the branches that are drawn around it."""
+
+    record: TraceRecord
+    branches: tuple[Branch, ...]
+
+
+def _branch_by_branch(records: list[TraceRecord]) -> list[_DrawnRecord]:
+    """Put the records of each branch together, at the place where their group begins.
+
+    Branches that wait take turns in a trace, but a section of a `par` cannot be continued. A group
+    in which only one branch has done anything is not drawn.
+    """
+    beginnings: dict[int, int] = {}  # by group, the index of its first record
+    numbers: defaultdict[int, set[int]] = defaultdict(set)  # by group, its branches with records
+    for index, record in enumerate(records):
+        for branch in record.branches:
+            beginnings.setdefault(branch.group, index)
+            numbers[branch.group].add(branch.number)
+    by_position: dict[tuple[int, ...], _DrawnRecord] = {}
+    for index, record in enumerate(records):
+        branches = tuple(each for each in record.branches if len(numbers[each.group]) > 1)
+        position: list[int] = []
+        for branch in branches:
+            position += [beginnings[branch.group], branch.number]
+        by_position[(*position, index)] = _DrawnRecord(record, branches)
+    return [by_position[position] for position in sorted(by_position)]
+
+
+def _change_branches(old: tuple[Branch, ...], new: tuple[Branch, ...]) -> list[str]:
+    """Write the lines `end`, `and` and `par` that lead from some branches into others."""
+    depth = 0  # how many branches stay open
+    while depth < min(len(old), len(new)) and old[depth] == new[depth]:
+        depth += 1
+    is_same_group = depth < min(len(old), len(new)) and old[depth].group == new[depth].group
+    open_groups = depth + 1 if is_same_group else depth
+    lines = [f"{_indent(level)}end" for level in reversed(range(open_groups, len(old)))]
+    for level in range(depth, len(new)):
+        keyword = "and" if level < open_groups else "par"
+        lines.append(f"{_indent(level)}{keyword} {escaped(new[level].label)}")
+    return lines
+
+
+def _indent(depth: int) -> str:
+    return "    " * (depth + 1)
 
 
 def label(record: TraceRecord) -> str:

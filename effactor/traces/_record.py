@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import partial
-from typing import Any, Final, Literal
+from typing import Any, Final, Literal, NamedTuple
 
 from effactor._quoting import class_of
 from effactor.programs._exits import Died, Exit, FailedWith, Interrupted, Succeeded
@@ -53,6 +53,14 @@ Kind = Literal[
 ]
 
 
+class Branch(NamedTuple):
+    """One of the programs that a `gather`, a `race` or the like runs at the same time."""
+
+    group: int  # the same for all branches of one `gather`, and for no others in the trace
+    number: int  # from 1
+    label: str
+
+
 @dataclass(frozen=True, slots=True)
 class TraceRecord:
     """One event of a trace.
@@ -81,6 +89,8 @@ class TraceRecord:
     subject: Any = None
     time: float = 0.0
     within: tuple[str, ...] = ()
+    # Outermost first. `within` cannot tell two gathers in a row from one, so diagrams need this.
+    branches: tuple[Branch, ...] = field(default=(), repr=False, compare=False)  #: :meta private:
 
 
 _SENTENCES: Final[dict[Kind, str]] = {

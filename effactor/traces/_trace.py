@@ -49,6 +49,9 @@ class Trace:
     def to_mermaid(self) -> str:
         """Draw the trace as a Mermaid sequence diagram.
 
+        In the trace of a dry run, the branches of `gather`, `race` and the like are drawn as
+        parallel, with `par`. The trace of a simulation shows the one order that its run took.
+
         Returns:
             The diagram's source for Markdown, a notebook or the Mermaid editor. Long texts are
             shortened, and a diagram that is too large for Mermaid is cut. `to_json` is always

@@ -8,14 +8,18 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Any, Final
 
 from effactor._quoting import class_of, quoted
+from effactor.actors._actor import Actor
+from effactor.actors._ref import ActorRef, Ask
+from effactor.actors._streamed_replies import AskStream
 from effactor.programs._call import Call, answer_keys
-from effactor.programs._program import Fail, Pure
+from effactor.programs._program import Fail, Program, Pure
 from effactor.programs._signals import Signal
 from effactor.programs._structure import is_program
 from effactor_interpreters.fibers.outcomes import Abandoned, OperationFailed
+from effactor_interpreters.fibers.stub_keys import name_of_key, why_never_called
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Collection, Iterator
 
 
 NO_STUB: Final[Any] = object()
@@ -44,6 +48,13 @@ class Answers:
                 stub.close()
                 raise _asynchronous(name)
 
+    def check_keys(self, operations: Collection[type[Any]]) -> None:
+        """Refuse the keys that can match nothing; *operations* are the classes that take stubs."""
+        for key in self._stubs:
+            why = _why_never_found(key, operations)
+            if why is not None:
+                raise TypeError(f"dry_run: the key {name_of_key(key)} in answers {why}")
+
     def find(self, operation: Any, subject: Any = NO_STUB) -> Any:
         """Find the stub for an operation.
 
@@ -71,9 +82,28 @@ class Answers:
         return NO_STUB
 
 
+def _why_never_found(key: object, operations: Collection[type[Any]]) -> str | None:
+    """Say why no operation is looked up under a key, and the way out; else return None."""
+    for_messages = "use a message, its class, or free_ask(ref, message) as the key"
+    cls: type[Any] = key if isinstance(key, type) else class_of(key)
+    is_agent_class = cls is key and hasattr(cls, "describe")
+    if issubclass(cls, Program) and cls not in operations:
+        return (
+            "is not an operation that takes an answer; use a single step as the key, such as "
+            "free_ask(ref, message), or replace the operation with handle"
+        )
+    if issubclass(cls, Actor | ActorRef) and not is_agent_class:
+        return f"is an actor, which may get many messages; {for_messages}"
+    for_operations = "call it, as in free_now(), or use the class of the operation, such as Now"
+    return why_never_called(key, for_messages=for_messages, for_operations=for_operations)
+
+
 def _keys(operation: Any, subject: object) -> Iterator[object]:
     """Yield the keys under which an operation may have a stub, the most specific first."""
     yield operation
+    is_stream = class_of(operation) is AskStream  # it also takes the answers of an ask
+    if is_stream:
+        yield Ask(operation.ref, operation.message, operation.time_limit)
     if class_of(operation) is Call:  # a function's class says nothing about it
         yield from answer_keys(subject)
     elif class_of(operation) is Signal:
@@ -82,6 +112,8 @@ def _keys(operation: Any, subject: object) -> Iterator[object]:
         yield subject
         yield from class_of(subject).__mro__
     yield class_of(operation)
+    if is_stream:
+        yield Ask
 
 
 def resolve(stub: Any, /, *args: object, **kwargs: object) -> Any:

@@ -20,12 +20,13 @@ from effactor.programs._effects import Effect
 from effactor.programs._names import name_of
 from effactor.programs._program import AnyProgram, Handle, Program
 from effactor.programs._structure import a_program
-from effactor.traces._record import Kind, TraceRecord, sentence
+from effactor.traces._record import Branch, Kind, TraceRecord, sentence
 from effactor.traces._trace import Trace
 from effactor_interpreters.dry_run.answers import Answers
 from effactor_interpreters.dry_run.operations import Operations
 from effactor_interpreters.fibers.fiber import Fiber
-from effactor_interpreters.fibers.outcomes import FUEL, Abandoned
+from effactor_interpreters.fibers.outcomes import FUEL, MAX_NAMES, Abandoned
+from effactor_interpreters.fibers.parallel import BranchGroup, group_of, number_of
 from effactor_interpreters.fibers.synchronous import VirtualOwner
 
 
@@ -42,16 +43,22 @@ def dry_run(
     declared type, such as `0`, `""`, an empty list, or None for an optional type. The type is the
     reply type of the message, or for `free_call` the return annotation; with `@safe` and the
     like it is in its container, as in `Success(0)`. Only `free_sleep` advances
-    the time, which starts at 2000-01-01. Random numbers are 0.5, UUIDs count from 1, and a lookup
-    always finds its actor. A signal that has neither an answer nor a type never comes, so a timeout
-    around it fires. The same holds for an answer that does not fit the type.
+    the time, which starts at 2000-01-01. Random numbers are 0.5, and UUIDs count from 1. A signal
+    that has neither an answer nor a type never comes, so a timeout around it fires. The same holds
+    for an answer that does not fit the type.
+
+    Every actor exists until the program stops it or its parent, in any mode. From then on its
+    *answers* are not used: an ask fails with `ActorStopped`, a lookup fails with `ActorNotFound`,
+    and a tell is only recorded. If the program spawns an actor under the same name, that is a new
+    actor. A virtual actor starts again with its next message.
 
     The keys of *answers* are tried in this order: an operation, such as `free_ask(ref,
     Look("tea"))`; a message, an effect, a function of `free_call`, or the name of a signal; the
     class of a message or effect, or a base class; the class of an operation. For a task of an
     ephemeral agent, the class of the agent comes first. A method of a class, such as
     `Payments.charge`, stands for that method of every instance, also of subclasses; a key for one
-    instance comes first.
+    instance comes first. A key that can match no operation is refused, such as a function with
+    `@program`, or the ref of an actor.
 
     The values of *answers* can be:
 
@@ -80,12 +87,15 @@ def dry_run(
         MissingAnswer: If an operation needs a result and has none. The error names the key to add
             to *answers*. Programs cannot catch it.
         Livelock: If the program needs more than *limit* operations, or loops without operations.
+        TypeError: If a key of *answers* can match no operation.
         ValueError: If *limit* is below 1.
     """
     program = a_program("dry_run", "program", program)
     count("dry_run", "limit", limit)
     recorder = Recorder(f"/{name_of(program)}#1", limit)
-    operations = Operations(recorder, Answers(answers))
+    stubs = Answers(answers)
+    operations = Operations(recorder, stubs)
+    stubs.check_keys(operations.with_answers())
     # Outermost, so it gets the effects that the program leaves unhandled.
     handled: Program[Any, Any, Any] = Handle(in_rounds(program), ((Effect, operations.perform),))
     fiber = Fiber(operations.table(), recorder)
@@ -109,6 +119,35 @@ _RECORDS_IN_AN_ERROR: Final = 8
 _CONTAINERS: Final = frozenset({list, dict, set, bytearray, deque})
 
 
+class _Branches:
+    """Knows in which parallel branches each fiber runs."""
+
+    def __init__(self) -> None:
+        self._by_fiber: dict[Fiber, tuple[Branch, ...]] = {}
+        self._group_numbers: dict[BranchGroup, int] = {}
+
+    def around(self, fiber: Fiber | None) -> tuple[Branch, ...]:
+        """List the branches around a fiber, outermost first."""
+        unknown: list[Fiber] = []  # no recursion, because fibers may be nested very deeply
+        while fiber is not None and fiber not in self._by_fiber:
+            unknown.append(fiber)
+            fiber = fiber.parent
+        branches = () if fiber is None else self._by_fiber[fiber]
+        for inner in reversed(unknown):
+            group = group_of(inner)
+            if group is not None and group.limit > 1 and len(branches) < MAX_NAMES:
+                branches = (*branches, self._branch(group, number_of(inner) + 1))
+            self._by_fiber[inner] = branches
+        return branches
+
+    def _branch(self, group: BranchGroup, number: int) -> Branch:
+        group_number = self._group_numbers.setdefault(group, len(self._group_numbers))
+        label = f"{group.name}, {number} of {group.size}"
+        if group.limit < group.size:
+            label += f", {group.limit} at a time"
+        return Branch(group_number, number, label)
+
+
 class Recorder(VirtualOwner):
     """Owns the program's fiber and writes down what it does.
 
@@ -128,6 +167,7 @@ class Recorder(VirtualOwner):
         self._limit = limit
         self._operations = 0
         self._idle_nodes = 0
+        self._branches = _Branches()
 
     def begin(self, kind: Kind, target: str, subject: object = None) -> None:
         """Record an operation.
@@ -155,7 +195,10 @@ class Recorder(VirtualOwner):
         step = len(self.records) + 1
         time = self.clock()
         within = () if self.fiber is None else self.fiber.within
-        self.records.append(TraceRecord(step, kind, source, target, subject, time, within))
+        branches = self._branches.around(self.fiber)
+        self.records.append(
+            TraceRecord(step, kind, source, target, subject, time, within, branches)
+        )
 
     def abandon(self, error: Exception, *advice: str) -> Never:
         """End the dry run with an error, which the program cannot catch."""
