@@ -42,6 +42,7 @@ class _Entered(Part):
     outer: System | None
     outer_owners: tuple[System, ...]
     is_default: bool
+    replacement: System | None = None  # of a default system
 
 
 def current_system(where: str) -> System:
@@ -53,6 +54,9 @@ def current_system(where: str) -> System:
             f'{where}: there is no current actor system; write the loop inside of "async with '
             'ActorSystem()", or write "async for item in system.items(stream)"'
         )
+    # Contexts that were copied before `replace_default` still have the old system.
+    while (entered := system.parts.find(_Entered)) and entered.replacement is not None:
+        system = entered.replacement
     return system
 
 
@@ -69,6 +73,15 @@ def enter_system(system: System, *, is_default: bool = False) -> None:
     if not is_default:
         others = [each for each in owners if each is not system and _is_open(each, system.loop)]
         OWNING_SYSTEMS.set((*others, system))
+
+
+def replace_default(old: System, new: System) -> None:
+    """Attach a system to the running loop, in place of a default system that was never used."""
+    old.parts.get(_Entered).replacement = new
+    old.start_nothing_more()
+    old.is_closed = True
+    new.parts.attach(_Entered(None, (), is_default=True))
+    new.bind()
 
 
 def leave_system(system: System) -> None:

@@ -1,0 +1,94 @@
+"""The keys of `sim.answer`: it replaces functions, and refuses what only a dry run can answer.
+
+Real actors and handlers of effects run in a simulation, so there is nothing to answer in their
+place. Most such keys are refused at once. A plain class may be a function of `free_call`, or the
+class of a message. It is refused at the first message of this class, unless it was called before.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any, Final
+
+from effactor._quoting import class_of, quoted
+from effactor.actors._actor import Actor
+from effactor.actors._message import Message
+from effactor.actors._ref import ActorRef
+from effactor.programs._call import Call
+from effactor.programs._effects import Effect, Perform
+from effactor.programs._program import Program
+from effactor.programs._signals import Signal
+from effactor.topics._topic import Subscription, Topic
+from effactor_interpreters.fibers.stub_keys import name_of_key, why_never_called
+
+if TYPE_CHECKING:
+    from effactor_interpreters.simulation.world.record import RunRecord
+
+_FOR_MESSAGES: Final = "spawn a fake actor that replies, in place of the real one"
+_FOR_OPERATIONS: Final = (
+    "wrap the program in handle, with the class of the operation, as in handle(Now)(function)"
+)
+_FOR_SIGNALS: Final = "send a signal with sim.signal(name, value)"
+
+
+class AnsweredKeys:
+    """Checks the keys of one run.
+
+    Attributes:
+        unclear_classes: The plain classes among them that no program has called yet.
+    """
+
+    def __init__(self, record: RunRecord) -> None:
+        self.unclear_classes: list[type[Any]] = []
+        self._record = record
+        self._entries_seen = 0
+
+    def add(self, key: object) -> None:
+        """Raise `TypeError` if a key cannot be the function of a `free_call`."""
+        why = _why_no_function(key)
+        if why is not None:
+            raise _refusal(key, why)
+        if isinstance(key, type):
+            self.unclear_classes.append(key)
+            self._entries_seen = len(self._record.entries)
+
+    def check_messages(self) -> None:
+        """Raise `TypeError` if one of the classes has turned out to be that of a message."""
+        entries = self._record.entries[self._entries_seen :]
+        self._entries_seen += len(entries)
+        for entry in entries:
+            subject = entry.subject
+            for cls in list(self.unclear_classes):
+                if isinstance(subject, Call) and subject.function is cls:
+                    self.unclear_classes.remove(cls)
+                elif entry.kind in {"ask", "tell"} and cls in class_of(entry.subject).__mro__:
+                    raise _refusal(
+                        cls, f"is the class of {quoted(entry.subject)}, a message; {_FOR_MESSAGES}"
+                    )
+
+
+def _why_no_function(key: object) -> str | None:
+    """Say what a key is, and the way out; None if it may be a function of `free_call`."""
+    cls: type[Any] = key if isinstance(key, type) else class_of(key)
+    kinds: list[tuple[tuple[type[Any], ...], str]] = [
+        ((Message,), f"is a message; {_FOR_MESSAGES}"),
+        ((Actor, ActorRef), f"is an actor; {_FOR_MESSAGES}"),
+        ((Effect, Perform), "is an effect; wrap the program in handle, or a service in provide"),
+        ((Call,), "is a call; give its function, as in sim.answer(fetch, 3)"),
+        ((Signal,), f"is a signal; {_FOR_SIGNALS}"),
+        ((Program,), f"is an operation or a program; {_FOR_OPERATIONS}"),
+        ((Topic, Subscription), "is a topic; publish to it with sim.system.publish"),
+    ]
+    for classes, what in kinds:
+        if issubclass(cls, classes):
+            return what
+    why = why_never_called(key, for_messages=_FOR_MESSAGES, for_operations=_FOR_OPERATIONS)
+    if why is None and not callable(key):
+        return f"is not callable; for a message, {_FOR_MESSAGES}; {_FOR_SIGNALS}"
+    return why
+
+
+def _refusal(key: object, why: str) -> TypeError:
+    return TypeError(
+        "sim.answer: function must be the function that programs call with free_call, but "
+        f"{name_of_key(key)} {why}"
+    )
