@@ -147,7 +147,7 @@ campaign-versions: ## Python 3.12 to 3.14, and the lowest versions of the depend
 # -- Demos
 
 demo: venv ## the story of the README: find two races, kill a workflow, and crash it at each step
-	@$(INSTALL) -e ".[cli]" --group examples pytest
+	@$(INSTALL) -e ".[cli,testing]" --group examples pytest
 	@python docs/examples/demo_readme.py build/demo
 
 demo-checkout: venv ## kill a shop among 500 orders, fix a bug, and refuse a bad deploy
