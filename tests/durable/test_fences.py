@@ -241,6 +241,13 @@ async def test_a_lease_ends_if_the_database_has_lost_its_last_renewal(
         assert lease.is_valid() is (lost_seconds == 0)
 
 
+async def test_a_renewal_tells_when_its_server_has_started(tables: Tables) -> None:
+    renewal = await tables.write(run_ownership.renew("ada", LEASE))
+    started = await tables.value("SELECT extract(epoch FROM pg_postmaster_start_time())::float8")
+    assert renewal is not None
+    assert renewal.server_started == started
+
+
 # ---------------------------------------------------------------- senders
 
 
