@@ -62,7 +62,7 @@ disable_mutation_types =
     string.lower
     string.upper
 """
-PYTEST_OPTIONS: Final = ("-q", "--exitfirst", "-p", "no:django", "-p", "no:cacheprovider")
+PYTEST_OPTIONS: Final = ("-qq", "--exitfirst", "-p", "no:django", "-p", "no:cacheprovider")
 
 # A test times out after SLOWDOWN times as long as without a mutant, and some extra seconds.
 SLOWDOWN: Final = 5
@@ -272,7 +272,7 @@ class Trials:
         # A test that fails when it is repeated would seem to kill each mutant.
         if self._run_forked("", session.items) is not Outcome.SURVIVED:
             test = self._last_killer.nodeid if self._last_killer else "a test"
-            pytest.exit(f"{test} passes only once in a process; fix it, or name other tests")
+            pytest.exit(f"{test} fails or hangs when it is repeated; fix it, or name other tests")
         with redirect_stdout(sys.__stdout__), progress_bar() as progress:
             for mutant in progress.track(self._mutants):
                 outcome = self._run_forked(mutant.key, self._tests_of(mutant, session.items))
@@ -348,7 +348,7 @@ def has_passed(results: Connection) -> bool:
 
 def progress_bar() -> Progress:
     """Make a bar with the time that is left. It shows only on a terminal."""
-    console = Console(file=sys.__stderr__)
+    console = Console(file=sys.__stderr__, soft_wrap=True)
     return Progress(
         BarColumn(),
         MofNCompleteColumn(),
