@@ -79,7 +79,7 @@ def race(shell: Shell) -> None:
 
 
 def token_in(text: str) -> str:
-    match = re.search(r"effactor replay race:race (ef5:\S+)", text)
+    match = re.search(r"effactor replay race:race (ef6:\S+)", text)
     assert match is not None, text
     return match[1]
 

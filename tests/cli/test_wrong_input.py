@@ -119,11 +119,11 @@ def files(shell: Shell) -> None:
         ("simulate stall:scenario --order now", "effactor simulate: invalid value for '--order': "),
         # tokens
         ("replay stall:scenario", "effactor replay: missing argument 'TOKEN' (see effactor repla"),
-        ("replay stall:scenario tea", "effactor: bad token 'tea': a token starts with 'ef5:'"),
-        ("replay stall:scenario ef5:A", "effactor: bad token 'ef5:A': it is damaged; copy the co"),
+        ("replay stall:scenario tea", "effactor: bad token 'tea': a token starts with 'ef6:'"),
+        ("replay stall:scenario ef6:A", "effactor: bad token 'ef6:A': it is damaged; copy the co"),
         (
-            "replay stall:scenario ef5:AGQBMDUgAAAAAADcyg",
-            "effactor: bad token 'ef5:AGQBMDUgAAAAAADcyg': it doe",
+            "replay stall:scenario ef6:AGQBMDUgAAAAAADcyg",
+            "effactor: bad token 'ef6:AGQBMDUgAAAAAADcyg': it doe",
         ),
         # dry runs
         ("dry-run stall:with_system", "effactor: stall:with_system needs an actor system, and a "),

@@ -408,7 +408,7 @@ WRONG: list[tuple[Any, str]] = [
         lambda: api.explore(moving(Teller), strategy="dpor", faults=api.Faults(crash=True)),
         'strategy "dpor" does not support random faults',
     ),
-    (lambda: api.replay(moving(Teller), "ef5:", mode="loose"), "mode must be"),
+    (lambda: api.replay(moving(Teller), "ef6:", mode="loose"), "mode must be"),
     (lambda: core.buggify(3), "site must be a non-empty string"),
 ]
 

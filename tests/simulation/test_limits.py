@@ -10,8 +10,6 @@ from typing import TYPE_CHECKING, Any
 import pytest
 import worlds
 from common import Put
-from conformance.conform import NotConforming, conform
-from conformance.recording import record
 
 from effactor import (
     Actor,
@@ -82,8 +80,9 @@ def compute() -> None:
     loop._now += 0.6
 
 
-async def slow_code_between_timers(system: ActorSystem) -> None:
-    log = await system.spawn(Log, "log")
+async def slow_code_between_timers(system: ActorSystem) -> tuple[int, ...]:
+    actor = Log()
+    log = await system.spawn(lambda: actor, "log")
 
     @program
     def waiting() -> Do[None]:
@@ -98,29 +97,23 @@ async def slow_code_between_timers(system: ActorSystem) -> None:
 
     await system.run_free(gather([waiting(), busy()]))
     await log.ask(Put(3))
+    return tuple(actor.got)
 
 
-def answering(answer: Callable[[], None]) -> Callable[[Simulation], Any]:
-    async def scenario(sim: Simulation) -> None:
-        sim.answer(compute, answer)
-        await slow_code_between_timers(sim.system)
+def test_slow_code_that_changes_the_order_of_timers_is_not_simulated_unless_it_sleeps() -> None:
+    def results(answer: Callable[[], None]) -> set[tuple[int, ...]]:
+        found: set[tuple[int, ...]] = set()
 
-    return scenario
+        async def scenario(sim: Simulation) -> None:
+            sim.answer(compute, answer)
+            found.add(await slow_code_between_timers(sim.system))
 
+        assert explore(scenario, strategy="exhaustive", max_delay=0).exhausted
+        return found
 
-def test_slow_code_that_changes_the_order_of_timers_does_not_conform_unless_it_sleeps() -> None:
-    async def live(system: ActorSystem) -> Any:
-        with record(system) as recording:
-            await slow_code_between_timers(system)
-        return recording
-
-    recording = worlds.Live().run(live)
-    assert [o.message for o in recording.occurrences if o.kind == "delivered"] == [
-        *("Put(n=1)", "Put(n=2)", "Put(n=3)"),
-    ]
-    with pytest.raises(NotConforming, match=r"delivered Put\(n=1\)"):
-        conform(recording, answering(lambda: None))
-    assert conform(recording, answering(lambda: time.sleep(0.6))).error is None
+    assert worlds.Live().run(slow_code_between_timers) == (1, 2, 3)
+    assert results(lambda: None) == {(2, 1, 3)}
+    assert (1, 2, 3) in results(lambda: time.sleep(0.6))
 
 
 def test_two_timers_fire_in_the_order_of_their_deadlines_in_every_schedule() -> None:

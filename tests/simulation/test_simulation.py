@@ -750,10 +750,10 @@ def test_wrong_arguments_are_refused_with_advice() -> None:
 @pytest.mark.parametrize(
     ("token", "reason"),
     [
-        ("nonsense", "a token starts with 'ef5:'"),
-        ("ef5:", "damaged"),
-        ("ef5:!!!!", "damaged"),
-        ("ef5:AAAA", "damaged"),
+        ("nonsense", "a token starts with 'ef6:'"),
+        ("ef6:", "damaged"),
+        ("ef6:!!!!", "damaged"),
+        ("ef6:AAAA", "damaged"),
         (simulate(oversells).token[:-3], "damaged"),
         ("ef1:AAAAAAAA", "its format 'ef1:' belongs to an older version of effactor"),
         (simulate(in_turn).token, "does not belong to the scenario 'oversells'"),

@@ -429,7 +429,7 @@ def test_a_fake_that_is_not_reset_is_named_as_the_cause() -> None:
         ({"signals": None}, "signals must be a dict"),
         ({"max_downtime": -1}, "max_downtime must be"),
         ({"seed": -1}, "seed must be"),
-        ({"token": "ef5:AAAA"}, "not the token of a crash sweep"),
+        ({"token": "ef6:AAAA"}, "not the token of a crash sweep"),
     ],
 )
 def test_a_wrong_argument_is_raised(arguments: dict[str, Any], text: str) -> None:

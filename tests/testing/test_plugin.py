@@ -408,10 +408,10 @@ def test_a_token_that_does_not_fit_any_more_is_loud(session: Session) -> None:
     ("content", "said"),
     [
         ("nonsense test_counts\n", "the saved token nonsense cannot be replayed: a token starts*"),
-        ("\x1b[2Jef5:AAAA test_counts\n", "the saved token  [[]2Jef5:AAAA cannot be replayed: *"),
+        ("\x1b[2Jef6:AAAA test_counts\n", "the saved token  [[]2Jef6:AAAA cannot be replayed: *"),
         (
-            "\ufeffef5:AAAA test_counts\r\n",
-            "the saved token ef5:AAAA cannot be replayed: it is da*",
+            "\ufeffef6:AAAA test_counts\r\n",
+            "the saved token ef6:AAAA cannot be replayed: it is da*",
         ),
         (
             "\udcff test_counts\n",

@@ -95,4 +95,9 @@ class Asker:
     def deadlock(self, cell: Cell, about: object) -> Deadlock | None:
         """Return why a reply about a message or a `WaitReason` can never come, or None."""
         blocked = self.blocked
-        return None if blocked is None else deadlocks.find_cycle(blocked, cell, about)
+        if blocked is None:
+            return None
+        deadlock = deadlocks.find_cycle(blocked, cell, about)
+        if deadlock is None or not isinstance(blocked, Cell):
+            return deadlock
+        return None if cell.system.world.breaks_circle_later(blocked, cell, deadlock) else deadlock

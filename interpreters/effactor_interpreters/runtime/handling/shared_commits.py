@@ -5,7 +5,7 @@ first in the mailbox, such as a stop, ends the sharing, and is handled after the
 persistence/shared_commit.py has the invariants.
 
 Like an ask on the sender's stack, this is a shortcut of live systems. In a simulation each message
-is an event of its own, so that a fault can come between any two.
+is an event of its own, so that a fault can come between any two. Its verdict says so.
 """
 
 from __future__ import annotations
@@ -31,14 +31,14 @@ _LONGEST_SHARING: Final = 0.02
 """Seconds after which no further message joins, because the event loop may not have had a turn."""
 
 
-def may_share_commits(cell: Cell, inbox: object) -> bool:
-    """Tell whether a persistent actor is to take its next messages with `handle_waiting`.
+def shares_commits(cell: Cell) -> bool:
+    """Tell whether an actor is persistent, and live would store its waiting messages together.
 
     A user's middleware would see replies that are not stored yet, and of an inbox that reorders,
     the next messages are not known.
     """
     queue = cell.queue
-    if queue is None or inbox is not queue or not cell.system.world.direct:
+    if queue is None or queue.configuration.persistence is None:
         return False
     return queue.is_direct and len(queue.configuration.middlewares) == 1
 

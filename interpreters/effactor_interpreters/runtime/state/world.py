@@ -19,6 +19,7 @@ if TYPE_CHECKING:
     from random import Random
 
     from effactor.actors._ref import HowToStop
+    from effactor.errors import Deadlock
     from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.runtime.state.envelope import MessageEnvelope
     from effactor_interpreters.runtime.state.hosts import Hosts, RunningHost
@@ -166,6 +167,10 @@ class World(Protocol):
 
     def is_reply_under_way(self, reply: object) -> bool:
         """Tell whether an outcome was sent for a reply object, and has not settled it yet."""
+        ...
+
+    def breaks_circle_later(self, asker: Cell, target: Cell, deadlock: Deadlock) -> bool:
+        """Tell whether the world will fail an actor of this circle; else the asker fails now."""
         ...
 
     def stops_at_once(self, cell: Cell, mode: HowToStop) -> bool:

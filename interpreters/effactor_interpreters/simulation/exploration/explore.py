@@ -64,6 +64,8 @@ from effactor_interpreters.simulation.servers.interleaving import NEVER_INTERLEA
 _NAMED: Final = 3
 """Timers that a verdict names."""
 
+_SHARED_VARIABLES: Final = "orders that matter only for a variable that programs or actors share"
+
 AUDITED_SHARE: Final = 0.01
 """The share of the schedules that run twice, to find code that is not deterministic."""
 
@@ -216,7 +218,7 @@ class Verdict:
         runs: Number of schedules that ran. Redundant schedules may have stopped early.
         exhausted: Whether all schedules were tried that the conditions allow. This is never true if
             something was left out, or if programs drew random numbers, because each schedule tries
-            only one value.
+            only one value. Nor is it true for `dpor`.
         failure: The first failure; None if there was none.
         bound: All schedules with up to this number of deviations from the default order were tried;
             None if the strategy does not count deviations.
@@ -237,6 +239,8 @@ class Verdict:
         warnings: Why a result without a failure may mislead, in words: Postgres's clock did not
             follow a sleep, the statements of two requests never interleaved, or only the run that
             warmed up failed.
+        all_conflicts_tried: Whether `dpor` has tried each order of the steps that use the same
+            actor, run, timer, or object of asyncio. It does not see a shared variable.
     """
 
     ok: bool
@@ -256,6 +260,7 @@ class Verdict:
     left_out: tuple[str, ...] = ()
     out_of_reach: dict[str, float] = field(default_factory=dict[str, float])
     warnings: tuple[str, ...] = ()
+    all_conflicts_tried: bool = False
 
     def __bool__(self) -> bool:
         """Tell whether no run failed."""
@@ -279,7 +284,7 @@ class Verdict:
         if self.distinct != self.runs and not is_dpor:
             text = f"{self.runs:,} runs of {text}"
         if self.exhausted:
-            text += f", all schedules tried{' if actors share no state' if is_dpor else ''}"
+            text += ", all schedules tried"
         return f"{text}: no failure"
 
     def _details(self) -> Iterator[str]:
@@ -292,6 +297,8 @@ class Verdict:
             yield reach_in_words(self.out_of_reach)
         if self.shared:
             yield f"other orders may matter too, because {', '.join(self.shared)}"
+        if self.all_conflicts_tried:
+            yield "tried: each order of the steps that use the same actor, run, timer or lock"
         if self.bound is not None and not self.exhausted:
             deviations = f"at most {plural(self.bound, 'deviation')} from the default order"
             remark = " (a fault counts as a deviation)" if self.conditions.may_fail else ""
@@ -339,8 +346,8 @@ def explore(
             samples partial orders. `"deviations"` tries schedules with few deviations from the
             default order first, and `"deviations(2)"` those with at most two. `"portfolio"` mixes
             these three, and also holds back single tasks and requests. `"exhaustive"` tries all
-            schedules. `"dpor"` tries one schedule for each order of conflicting steps, which proves
-            the same if actors share no state.
+            schedules. `"dpor"` tries one schedule for each order of conflicting steps, which needs
+            fewer runs, but misses the races on a variable that programs, tasks or actors share.
         faults: The faults to inject, such as `Faults(budget=1, crash=True)`.
         order: The order of ready tasks. With `"any"`, any of them may resume next, as if each
             `await` could take a little longer. With `"asyncio"`, ready tasks, callbacks and due
@@ -494,12 +501,12 @@ def verdict_of(request: SearchRequest, found: SearchOutcome) -> Verdict:
     """Shrink and explain what a search has found, within `guarded()`."""
     conditions = request.trials.conditions
     failure = _failure(request, found)
-    # What is planned may make a difference between orders that `dpor` takes to be the same.
-    is_complete = (request.strategy != "dpor" or conditions.reduces) and not found.left_out
+    is_dpor = request.strategy == "dpor"
+    is_complete = found.exhausted and not found.left_out
     return Verdict(
         ok=failure is None,
         runs=found.runs,
-        exhausted=found.exhausted and is_complete,
+        exhausted=is_complete and not is_dpor,
         failure=failure,
         bound=None if found.left_out else found.bound,
         distinct=len(found.seen),
@@ -511,9 +518,11 @@ def verdict_of(request: SearchRequest, found: SearchOutcome) -> Verdict:
         injected=dict.fromkeys(conditions.kinds, 0) | dict(found.injected),
         shared=found.shared,
         allowed=dict(found.allowed),
-        left_out=tuple(found.left_out),
+        left_out=(*found.left_out, _SHARED_VARIABLES) if is_dpor else tuple(found.left_out),
         out_of_reach=_out_of_reach(found.needed, conditions.max_delay),
         warnings=tuple(found.warnings),
+        # What is planned may make a difference between orders that `dpor` takes to be the same.
+        all_conflicts_tried=is_dpor and is_complete and conditions.reduces,
     )
 
 

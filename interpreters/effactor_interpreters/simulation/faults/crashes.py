@@ -80,6 +80,10 @@ class Crashes:
             ask for ask in self._handling if ask.cell is not cell or id(ask.reply) not in again
         ]
 
+    def is_handled(self, reply: object) -> bool:
+        """Tell whether the handler has begun of the ask whose sender has this reply object."""
+        return any(getattr(ask.reply, "asked", None) is reply for ask in self._handling)
+
     def is_starting(self, cell: Cell) -> bool:
         """Tell whether somebody waits for an actor's start, often the scenario, and would fail."""
         return cell.starting or any(

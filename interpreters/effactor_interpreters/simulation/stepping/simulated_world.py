@@ -40,6 +40,7 @@ from effactor_interpreters.runtime.state.dead_letters import UNHANDLED
 from effactor_interpreters.runtime.state.envelope import MessageEnvelope
 from effactor_interpreters.runtime.state.system_names import SystemNames
 from effactor_interpreters.runtime.topics.system_topics import topics_of
+from effactor_interpreters.simulation.events.cycles import victims_of
 from effactor_interpreters.simulation.events.events import (
     SimulatedEvent,
 )
@@ -112,6 +113,7 @@ if TYPE_CHECKING:
     from random import Random
 
     from effactor.actors._ref import HowToStop
+    from effactor.errors import Deadlock
     from effactor_interpreters.runtime.state.hosts import Hosts, RunningHost
     from effactor_interpreters.runtime.state.parts import Part
     from effactor_interpreters.runtime.state.replicas import KillableReplica, ReplicaState
@@ -589,6 +591,18 @@ class SimulatedWorld:
     def is_reply_under_way(self, reply: object) -> bool:
         """Tell whether the event of its outcome has yet to happen."""
         return self.under_way.has_outcome_for(reply)
+
+    def breaks_circle_later(self, asker: Cell, target: Cell, deadlock: Deadlock) -> bool:
+        """Offer the failure of each actor that may fail live, if there are several."""
+        victims = victims_of(asker, target, deadlock, self.crashes.is_handled)
+        if len(victims) == 1:
+            return False
+        for each in victims:
+            paths = each.asked.ref.path, each.cell.ref.path
+            self.delivery.send_back(
+                *paths, each.deadlock, each, "refusal", "deadlock", system=each.cell.system
+            )
+        return True
 
     def stops_at_once(self, cell: Cell, mode: HowToStop) -> bool:
         """Let an idle actor stop within the call, if it would live."""

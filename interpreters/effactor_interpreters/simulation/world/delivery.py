@@ -15,10 +15,11 @@ Rejected:
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, cast
+from typing import TYPE_CHECKING, Any, Final, cast
 
 from effactor_interpreters.runtime.actors.configured import ConfiguredCell
 from effactor_interpreters.runtime.handling.dispatchers import handled_in_thread
+from effactor_interpreters.runtime.handling.shared_commits import shares_commits
 from effactor_interpreters.runtime.state.envelope import MessageEnvelope, item_of, unpack_item
 from effactor_interpreters.runtime.state.loop_checks import elsewhere
 from effactor_interpreters.runtime.state.system_messages import (
@@ -27,6 +28,7 @@ from effactor_interpreters.runtime.state.system_messages import (
     StopRequest,
     SystemMessage,
 )
+from effactor_interpreters.runtime.turns.run_queue import MANY_TOLD
 from effactor_interpreters.runtime.turns.turn import IDLE
 from effactor_interpreters.simulation.events.events import (
     LOCAL,
@@ -54,6 +56,9 @@ if TYPE_CHECKING:
     from effactor_interpreters.simulation.world.findings import Unheard
     from effactor_interpreters.simulation.world.participants import Participants
     from effactor_interpreters.simulation.world.record import RunRecord
+
+_SHARED_COMMITS: Final = "one commit for several messages that wait for a persistent actor"
+_LONG_SERIES: Final = f"that other tasks run within a series of {MANY_TOLD} or more tells"
 
 
 class MessageDelivery:
@@ -85,6 +90,8 @@ class MessageDelivery:
         self._under_way = under_way
         self._unheard = unheard
         self._mutable = MutableMessages()
+        self._tells = 0  # in the step of this number:
+        self._step_of_tells = 0
         found_cancelled = None if footprints is None else footprints.found_cancelled
         self._route = ReplyRoute(self._send_reply, clocks.translated, found_cancelled)
 
@@ -101,7 +108,9 @@ class MessageDelivery:
         source = message.source if type(message) is DeathNotice else self._participants.sender()
         if self.turns_away is not None and self.turns_away(cell, message, reply):
             return
-        if reply is not None:
+        if reply is None:
+            self._count_tell()
+        else:
             system = self._participants.current_system()
             reply = Returning(
                 self._route, reply, cell.ref.path, source, _notice_of(message), system
@@ -132,9 +141,20 @@ class MessageDelivery:
     def _is_local(self, source: str, cell: Cell) -> bool:
         return self._under_way.line_of(source, cell) == LOCAL
 
+    def _count_tell(self) -> None:
+        """Notice so many tells in one step that a coroutine would let the event loop run, live."""
+        if self._step_of_tells != self._counters.steps:
+            self._step_of_tells = self._counters.steps
+            self._tells = 0
+        self._tells += 1
+        if self._tells == MANY_TOLD and self._participants.current_task() is not None:
+            self._record.left_out[_LONG_SERIES] = None
+
     def _send(self, event: MessageArrival) -> None:
         self._mutable.keep(event.key, event.subject)
         self._under_way.send(event)
+        if len(event.line) > 1 and shares_commits(event.cell):
+            self._record.left_out[_SHARED_COMMITS] = None
         if self._footprints is not None and event.channel[0] == LOCAL:
             self._footprints.write(inbox_of(event.cell))  # who sends first, arrives first
 
@@ -203,6 +223,8 @@ class MessageDelivery:
             message.event_position = (self._counters.origin, self._counters.events, key)
             self._mutable.keep(key, message.message)
         self._counters.events += 1
+        if cell.queue is not None and cell.queue.waiting and shares_commits(cell):
+            self._record.left_out[_SHARED_COMMITS] = None
         if self._footprints is not None:
             self._footprints.sent(cell, message, is_local=self._is_local(source, cell))
         cell.accept(item_of(message, reply))

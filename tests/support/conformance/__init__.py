@@ -1,1 +1,0 @@
-"""Record a live system, and check that the simulator can reproduce its events."""
