@@ -272,7 +272,7 @@ FAMILIES: Final = {
 }
 
 
-def scenario_of(family: str, seed: int) -> s.Scenario:
+def scenario_of(family: str, seed: str) -> s.Scenario:
     return Draw(FAMILIES[family], f"{family} {seed}").scenario()
 
 

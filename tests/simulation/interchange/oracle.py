@@ -27,6 +27,8 @@ if TYPE_CHECKING:
 
     from simulation.interchange.steps import Scenario
 
+    from effactor_interpreters.simulation.events.events import SimulatedEvent
+
 
 TICKS: Final = {"all": 0.0, "many": 0.0007, "few": 0.003, "no": 0.003}
 """By how many direct calls there is time for: the seconds between two reads of the clock.
@@ -35,7 +37,6 @@ The time slices end by that clock, and so do the batches of an actor and of the 
 """
 
 _MOST_RUNS: Final = 20_000
-_DEPTH_FIRST_RUNS: Final = 60
 
 
 class _LoopThatWaitsForThreads(FakeClockLoop):
@@ -76,32 +77,45 @@ Deviations = dict[int, int]
 
 @dataclass
 class _WhileEqual:
-    """Follows deviations, while the history is the beginning of the wanted one."""
+    """Follows deviations, while the history is the beginning of the wanted one.
+
+    Attributes:
+        visited: The states from which a run has continued; None to continue from each again.
+    """
 
     wanted: list[str]
     deviations: Deviations
+    visited: set[object] | None
     history: list[str] = field(default_factory=list[str])
+    _happened: set[object] = field(default_factory=set[object])
+    sees_all = True
 
-    def __call__(self, position: int, _options: Sequence[object]) -> int:
+    def __call__(self, position: int, options: Sequence[SimulatedEvent]) -> int:
         if self.history != self.wanted[: len(self.history)] or self.history == self.wanted:
             raise Redundant
-        return self.deviations.get(position, 0)
+        is_choice = len(options) > 1
+        if is_choice and self.visited is not None and position > max(self.deviations, default=-1):
+            offered = frozenset(option.key for option in options)
+            state = (len(self.history), frozenset(self._happened), offered)
+            if state in self.visited:
+                raise Redundant
+            self.visited.add(state)
+        index = self.deviations.get(position, 0) if is_choice else 0
+        self._happened.add(options[index].key)
+        return index
 
 
-class _Untried(NamedTuple):
-    """An order, and how many entries of the history were right in the one that it departs from."""
+class Search(NamedTuple):
+    """How a search for a history has ended.
 
-    equal_entries: int
-    deviations: Deviations
+    Attributes:
+        nearest: The history that has the longest beginning in common with the wanted one.
+        is_complete: Whether no order was left.
+    """
 
-
-def _take_next(untried: list[_Untried], runs: int) -> Deviations:
-    """Search depth first. But the wrong choice may be an early one, so also try simple orders."""
-    if runs < _DEPTH_FIRST_RUNS or runs % 2:
-        return untried.pop().deviations
-    simplest = min(untried, key=lambda each: (len(each.deviations), -each.equal_entries))
-    untried.remove(simplest)
-    return simplest.deviations
+    nearest: list[str]
+    runs: int
+    is_complete: bool
 
 
 def _equal_entries(one: list[str], other: list[str]) -> int:
@@ -118,27 +132,35 @@ def _choices_of(scenario: Scenario, guide: _WhileEqual, conditions: Conditions) 
     return Setup(play, 0, MAX_STEPS, conditions).run(guide).recorded.widths
 
 
-def assert_simulated(scenario: Scenario, wanted: list[str], conditions: Conditions) -> int:
-    """Fail unless some order of the simulator has this history; return the runs that it took."""
-    untried = [_Untried(0, {})]
+def _search(
+    scenario: Scenario, wanted: list[str], conditions: Conditions, visited: set[object] | None
+) -> Search:
+    untried: list[Deviations] = [{}]
     nearest: list[str] = []
     runs = 0
+    while untried and nearest != wanted and runs < _MOST_RUNS:
+        runs += 1
+        guide = _WhileEqual(wanted, untried.pop(), visited)
+        widths = _choices_of(scenario, guide, conditions)
+        nearest = max(guide.history, nearest, key=lambda each: _equal_entries(each, wanted))
+        for position in range(max(guide.deviations, default=-1) + 1, len(widths)):
+            others = reversed(range(1, widths[position]))
+            untried += [guide.deviations | {position: index} for index in others]
+    return Search(nearest, runs, is_complete=not untried)
+
+
+def assert_simulated(scenario: Scenario, wanted: list[str], conditions: Conditions) -> int:
+    """Fail unless some order of the simulator has this history; return the runs that it took."""
     with guarded():
-        while untried and runs < _MOST_RUNS:
-            runs += 1
-            guide = _WhileEqual(wanted, _take_next(untried, runs))
-            widths = _choices_of(scenario, guide, conditions)
-            if guide.history == wanted:
-                return runs
-            equal = _equal_entries(guide.history, wanted)
-            if equal >= _equal_entries(nearest, wanted):
-                nearest = guide.history
-            for position in range(max(guide.deviations, default=-1) + 1, len(widths)):
-                others = reversed(range(1, widths[position]))
-                untried += [_Untried(equal, guide.deviations | {position: n}) for n in others]
-    equal = _equal_entries(nearest, wanted)
-    tried = f"the first {runs:,} orders" if untried else "any order"
+        # Many steps leave no entry. Their orders mostly lead to the same state, but not always.
+        search = _search(scenario, wanted, conditions, visited=set())
+        if search.nearest != wanted:
+            search = _search(scenario, wanted, conditions, visited=None)
+    if search.nearest == wanted:
+        return search.runs
+    equal = _equal_entries(search.nearest, wanted)
+    tried = "any order" if search.is_complete else f"the first {search.runs:,} orders"
     raise AssertionError(
         f"after {wanted[:equal]}, production continues with {wanted[equal:]}, but not {tried} of "
-        f"the simulator; the nearest continues with {nearest[equal:]}"
+        f"the simulator; the nearest continues with {search.nearest[equal:]}"
     )

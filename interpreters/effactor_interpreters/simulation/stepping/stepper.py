@@ -53,8 +53,8 @@ if TYPE_CHECKING:
     from effactor_interpreters.simulation.world.participants import Participants
     from effactor_interpreters.simulation.world.record import RunRecord
 
-_FREE_TURNS: Final = 100_000
-"""So many turns do not count towards `max_steps`: a program may also make turns for ever."""
+_FREE_TURNS_PER_STEP: Final = 10
+"""For each of `max_steps`, so many turns are free. No more: a program may make turns for ever."""
 
 
 class Stepper:
@@ -95,7 +95,7 @@ class Stepper:
         self._footprints = footprints
         self._wake_ups = wake_ups
         self._turns = turns
-        self._free_turns = _FREE_TURNS
+        self._free_turns = 0  # so far
         self._under_way = under_way
         self._delivery = delivery
         self._unheard = unheard
@@ -227,8 +227,9 @@ class Stepper:
             if event.reply is not None:
                 self._crashes.handles(event)
         elif type(event) is Turn:
-            if self._free_turns:
-                self._free_turns -= 1
+            max_steps = self._counters.max_steps - self._free_turns
+            if self._free_turns < _FREE_TURNS_PER_STEP * max_steps:
+                self._free_turns += 1
                 self._counters.max_steps += 1
             return partial(self._take_turn, event)
         elif type(event) is Firing:

@@ -1,0 +1,112 @@
+"""What production does, the simulator tries; and it lets no message overtake an earlier one."""
+
+from __future__ import annotations
+
+import logging
+from functools import partial
+from typing import TYPE_CHECKING, Final
+
+import pytest
+from effort import seeds
+from simulation.interchange.families import FAMILIES, scenario_of, shrunk
+from simulation.interchange.oracle import TICKS, assert_simulated, live_history
+from simulation.interchange.steps import END, Ask, Both, Scenario, Sleep, Tell, Work
+
+from effactor.interpreters import simulate
+from effactor_interpreters.simulation.choices.conditions import Conditions
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterator
+
+pytestmark = pytest.mark.search
+
+CONDITIONS: Final = {
+    "any": Conditions(order="any", max_delay=0),
+    "asyncio": Conditions(order="asyncio", max_delay=0),
+    "network": Conditions(delivery="network"),  # as with faults, and with the usual `max_delay`
+}
+
+
+@pytest.fixture(autouse=True)
+def _no_log() -> Iterator[None]:
+    """Thousands of handlers fail by design."""
+    logging.disable(logging.CRITICAL)
+    yield
+    logging.disable(logging.NOTSET)
+
+
+def check_with_shrinking(check: Callable[[Scenario], None], scenario: Scenario) -> None:
+    def fails(simpler: Scenario) -> bool:
+        try:
+            check(simpler)
+        except AssertionError:
+            return True
+        return False
+
+    if fails(scenario):
+        smallest = shrunk(scenario, fails)
+        print(smallest)  # noqa: T201 - for the report
+        check(smallest)
+        pytest.fail(f"only once: {smallest}")  # the threads of a live run may take another order
+
+
+def assert_live_histories_are_simulated(conditions: Conditions, scenario: Scenario) -> None:
+    histories = {tuple(live_history(scenario, direct_calls)): None for direct_calls in TICKS}
+    for history in histories:
+        assert history[-1] == END
+        assert_simulated(scenario, list(history), conditions)
+
+
+@pytest.mark.parametrize("count", [10, pytest.param(50, marks=pytest.mark.campaign)])
+@pytest.mark.parametrize("conditions", CONDITIONS)
+@pytest.mark.parametrize("family", FAMILIES)
+def test_each_live_history_is_that_of_a_simulated_order(
+    family: str, conditions: str, count: int
+) -> None:
+    check = partial(assert_live_histories_are_simulated, CONDITIONS[conditions])
+    for seed in seeds(count):
+        # Each of the conditions gets other scenarios.
+        check_with_shrinking(check, scenario_of(family, f"{conditions} {count} {seed}"))
+
+
+def assert_messages_stay_in_order(scenario: Scenario, seed: int = 0) -> None:
+    history: list[str] = []
+
+    async def play() -> None:
+        await scenario.play(scenario.make_system(), history)
+
+    simulate(play, seed, max_delay=1)
+    assert history[-1] == END
+    for actor in "ab":
+        sent = [entry.split(":")[0] for entry in history if entry.endswith(f"sent to {actor}")]
+        handled = [entry.split(":")[0] for entry in history if entry.endswith(f"by /{actor}")]
+        waiting = iter(sent)
+        assert all(message in waiting for message in handled), history
+
+
+@pytest.mark.parametrize("family", ["combinators", "tasks", "timers", "handlers", "restarts"])
+def test_no_simulated_message_overtakes_an_earlier_one_to_the_same_actor(family: str) -> None:
+    for seed in seeds(60):
+        check = partial(assert_messages_stay_in_order, seed=seed)
+        check_with_shrinking(check, scenario_of(family, str(seed)))
+
+
+def test_a_history_that_no_order_has_is_refused() -> None:
+    scenario = Scenario((Work((Tell("a"), Ask("a")), "async"),))
+    history = live_history(scenario, "all")
+    first, second = (history.index(f"0.{step}: handled by /a") for step in (0, 1))
+    history[first], history[second] = history[second], history[first]
+    with pytest.raises(AssertionError, match="but not any order of the simulator"):
+        assert_simulated(scenario, history, CONDITIONS["any"])
+
+
+def test_the_time_for_direct_calls_changes_the_live_history() -> None:
+    scenario = Scenario((Work((Both("race", (Ask("a"),), ()),), "program"),))
+    assert "0.0: 0.0a" in live_history(scenario, "all")
+    assert "0.0: 0.0b" in live_history(scenario, "no")
+
+
+def test_a_failure_shrinks_to_a_small_scenario() -> None:
+    asks = (Tell("b"), Ask("a", Work((Sleep(2),), "async")))
+    scenario = Scenario((Work((Sleep(1), Both("gather", asks, asks))), Work(asks, "program")))
+    assert shrunk(scenario, lambda each: "Ask" in repr(each)) == Scenario((Work((Ask("a"),)),))

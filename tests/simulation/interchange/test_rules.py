@@ -1,0 +1,510 @@
+"""Each rule by which the simulator follows the live runtime, in a small case.
+
+`test_generated.py` shows that no live result is missing. These cases also show that the simulator
+adds none, and that the rules hold with faults, hosts, durable runs and races.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from contextlib import asynccontextmanager, suppress
+from typing import TYPE_CHECKING, Any, Final
+
+import pytest
+from lives import Book, Note, as_main, process
+
+from effactor import (
+    Actor,
+    ActorRef,
+    ActorSystem,
+    Deadlock,
+    Directive,
+    MemoryMailbox,
+    OneForOneStrategy,
+    free_ask,
+    free_call,
+    free_sleep,
+    gather,
+    pool,
+    pure,
+    virtual,
+)
+from effactor.errors import Livelock
+from effactor.interpreters import Durable, Faults, Simulation, explore, explore_races, simulate
+from effactor_interpreters.runtime.turns.run_queue import MANY_TOLD
+
+if TYPE_CHECKING:
+    from collections.abc import AsyncGenerator, Awaitable, Callable
+
+    from effactor import Program
+
+
+class Notes(Actor[Any]):
+    """Replies with all messages so far. It calls a message that is a function."""
+
+    def __init__(self) -> None:
+        self.notes: list[object] = []
+
+    def on_receive(self, message: Any) -> Any:
+        if callable(message):
+            return message()
+        self.notes.append(message)
+        return tuple(self.notes)
+
+
+def results(scenario: Callable[[Simulation], Awaitable[object]], **options: Any) -> set[object]:
+    """Collect what a scenario returns in all orders."""
+    found: set[object] = set()
+
+    async def noting(sim: Simulation) -> None:
+        found.add(await scenario(sim))
+
+    verdict = explore(noting, 5000, strategy="exhaustive", **{"max_delay": 0} | options)
+    assert verdict.exhausted, verdict
+    return found
+
+
+def sampled(scenario: Callable[[Simulation], Awaitable[object]], **options: Any) -> set[object]:
+    """Collect what it returns in some orders, where there are too many."""
+    found: set[object] = set()
+
+    async def noting(sim: Simulation) -> None:
+        found.add(await scenario(sim))
+
+    verdict = explore(noting, 25, **options)
+    assert verdict.ok, verdict
+    return found
+
+
+# ---------------------------------------------------------------- 1. turns are events
+
+
+def look_pay_and_top_up(account: ActorRef[Any]) -> Program[Any, Any]:
+    look, pay, top_up = (free_ask(account, text) for text in ("look", "pay", "top up"))
+    return gather([look.then(pay), top_up]).then(free_ask(account, "end"))
+
+
+BOTH_ORDERS: Final = {("look", "pay", "top up", "end"), ("look", "top up", "pay", "end")}
+
+
+@pytest.mark.parametrize("order", ["any", "asyncio"])
+def test_a_branch_may_make_all_its_asks_before_the_next_begins_but_not_begin_second(
+    order: str,
+) -> None:
+    async def scenario(sim: Simulation) -> object:
+        return await sim.system.run_free(look_pay_and_top_up(await sim.system.spawn(Notes)))
+
+    assert results(scenario, order=order) == BOTH_ORDERS
+
+
+def test_so_may_a_branch_of_a_handler() -> None:
+    async def scenario(sim: Simulation) -> object:
+        account, clerk = [await sim.system.spawn(Notes) for _ in range(2)]
+        return await clerk.ask(lambda: look_pay_and_top_up(account))
+
+    assert results(scenario) == BOTH_ORDERS
+
+
+@pytest.mark.search
+def test_so_may_a_branch_in_a_step_of_a_durable_run() -> None:
+    async def scenario(sim: Simulation) -> object:
+        async def step() -> list[str]:
+            account = await sim.system.spawn(Notes)
+            return list(await sim.system.run_free(look_pay_and_top_up(account)))
+
+        main = as_main(free_call(step))
+        async with process(main) as durable:
+            return tuple(await durable.run(main(), id="r"))
+
+    assert sampled(scenario) == BOTH_ORDERS
+
+
+@pytest.mark.search
+def test_so_may_a_branch_of_an_operation_of_explore_races() -> None:
+    found: set[object] = set()
+
+    async def operation() -> None:
+        async with ActorSystem() as system:
+            found.add(await system.run_free(look_pay_and_top_up(await system.spawn(Notes))))
+
+    assert explore_races(operation, operation, schedules=30).ok
+    assert found == BOTH_ORDERS
+
+
+def test_turns_do_not_count_towards_max_steps() -> None:
+    run = simulate(gather([pure(number) for number in range(50)]), max_steps=10)
+    assert run.value == list(range(50))
+
+
+def test_a_program_that_makes_turns_for_ever_is_a_livelock() -> None:
+    def for_ever(_: object = None) -> Program[Any]:
+        return gather([pure(1)]).bind(for_ever)
+
+    assert isinstance(simulate(for_ever(), max_steps=5).error, Livelock)
+
+
+def test_a_turn_is_in_the_trace_only_if_it_has_overtaken_something() -> None:
+    def scenario(sim: Simulation) -> None:
+        notes = sim.spawn(Notes)
+        sim.run(gather([free_ask(notes, 1), free_ask(notes, 2)]))
+        raise AssertionError
+
+    failure = explore(scenario).failure
+    assert failure is not None
+    assert "wake" not in {record.kind for record in failure.trace}
+
+
+def test_no_time_passes_while_a_turn_is_due() -> None:
+    async def scenario(sim: Simulation) -> object:
+        branches = gather([pure(1), gather([pure(2)])])
+        return await sim.system.run_free(branches.timeout(0.001).map(str))
+
+    assert results(scenario, max_delay=1) == {"[1, [2]]"}
+
+
+def test_the_asker_may_continue_before_the_supervisor_decides() -> None:
+    async def scenario(_sim: Simulation) -> bool:
+        async with ActorSystem(strategy=OneForOneStrategy(decider=lambda _: Directive.STOP)) as it:
+            notes = await it.spawn(Notes)
+            with suppress(ZeroDivisionError):
+                await notes.ask(lambda: 1 / 0)
+            return notes.is_alive
+
+    assert results(scenario) == {False, True}
+
+
+# ---------------------------------------------------------------- 2. an ask may not have waited
+
+
+def has_callback_run(
+    between: Callable[[ActorRef[Any]], Awaitable[object]],
+) -> Callable[[Simulation], Awaitable[bool]]:
+    async def scenario(sim: Simulation) -> bool:
+        notes = await sim.system.spawn(Notes)
+        called = asyncio.Event()
+        asyncio.get_running_loop().call_soon(called.set)
+        await between(notes)
+        return called.is_set()
+
+    return scenario
+
+
+async def ask_twice(notes: ActorRef[Any]) -> None:
+    await notes.ask(1)
+    await notes.ask(2)
+
+
+async def stop_when_busy_and_join(notes: ActorRef[Any]) -> None:
+    await notes.tell(1)
+    await notes.stop()
+    await notes.join()
+
+
+@pytest.mark.parametrize("order", ["any", "asyncio"])
+@pytest.mark.parametrize(
+    ("between", "expected"),
+    [
+        pytest.param(ask_twice, {False, True}, id="asks"),
+        pytest.param(lambda notes: notes.ask(lambda: asyncio.sleep(0)), {True}, id="handler waits"),
+        pytest.param(lambda notes: notes.ask(lambda: free_sleep(0)), {True}, id="timer"),
+        pytest.param(stop_when_busy_and_join, {True}, id="join"),
+    ],
+)
+def test_only_a_task_that_has_waited_for_nothing_but_replies_overtakes_a_callback(
+    between: Callable[[ActorRef[Any]], Awaitable[object]], expected: set[bool], order: str
+) -> None:
+    assert results(has_callback_run(between), order=order) == expected
+
+
+def test_a_finding_that_needs_a_direct_call_is_not_weak() -> None:
+    async def scenario(sim: Simulation) -> None:
+        assert await has_callback_run(ask_twice)(sim)
+
+    failure = explore(scenario).failure
+    assert failure is not None
+    assert not failure.needs_any_order
+
+
+# ---------------------------------------------------------------- 3. stops
+
+NO_FAULT_AND_FAULTS: Final = [{}, {"faults": Faults(drop=["/other"])}, {"delivery": "network"}]
+
+
+@pytest.mark.parametrize("options", NO_FAULT_AND_FAULTS)
+@pytest.mark.parametrize("mailbox", [None, MemoryMailbox(5)])
+@pytest.mark.parametrize("how", ["now", "current", "shutdown"])
+def test_an_urgent_stop_loses_the_message_that_was_told_before_it(
+    how: Any, mailbox: Any, options: dict[str, Any]
+) -> None:
+    async def scenario(_sim: Simulation) -> object:
+        handled: list[int] = []
+        async with ActorSystem() as system:
+            notes = await system.spawn(Notes, mailbox=mailbox)
+            await notes.tell(lambda: handled.append(1))
+            await (system.shutdown("now") if how == "shutdown" else notes.stop(how))
+            return len(system.dead_letters), len(handled), notes.is_alive
+
+    assert results(scenario, **options) == {(1, 0, False)}
+
+
+@pytest.mark.parametrize("options", NO_FAULT_AND_FAULTS)
+@pytest.mark.parametrize("is_idle", [True, False])
+def test_an_actor_stops_at_once_only_if_nothing_is_under_way_to_it(
+    is_idle: bool, options: dict[str, Any]
+) -> None:
+    async def scenario(sim: Simulation) -> object:
+        notes = await sim.system.spawn(Notes)
+        if not is_idle:
+            await notes.tell(1)
+        await notes.stop()
+        return notes.is_alive
+
+    assert results(scenario, **options) == {not is_idle}
+
+
+@pytest.mark.parametrize("mode", ["graceful", "now"])
+def test_a_stop_does_not_cross_a_partition(mode: Any) -> None:
+    async def scenario(sim: Simulation) -> object:
+        near, far = [await sim.system.spawn(Notes, name) for name in ("near", "far")]
+        sim.partition([far], [near])
+        await near.ask(lambda: far.stop_nowait(mode))
+        await asyncio.sleep(1)
+        before = far.is_alive
+        sim.heal()
+        await asyncio.sleep(1)
+        return before, far.is_alive
+
+    assert results(scenario) == {(True, False)}
+
+
+def test_a_paused_actor_has_no_turn() -> None:
+    async def scenario(sim: Simulation) -> object:
+        notes = await sim.system.spawn(Notes)
+        done: list[int] = []
+
+        def pause_and_branch() -> Program[Any]:
+            sim.pause(notes)
+            return gather([free_call(done.append, 1)])
+
+        await notes.tell(pause_and_branch)
+        await asyncio.sleep(1)
+        before = len(done)
+        sim.resume(notes)
+        await asyncio.sleep(1)
+        return before, len(done)
+
+    assert results(scenario) == {(0, 1)}
+
+
+@asynccontextmanager
+async def replica(name: str) -> AsyncGenerator[ActorSystem]:
+    async with ActorSystem(name) as system, Durable(system, "postgresql://db", [as_main(pure(1))]):
+        yield system
+
+
+@pytest.mark.search
+@pytest.mark.parametrize(("fault", "in_the_end"), [("kill_replica", 0), ("pause_replica", 1)])
+def test_a_stopped_replica_has_no_turn(fault: str, in_the_end: int) -> None:
+    async def scenario(sim: Simulation) -> object:
+        done: list[int] = []
+        async with replica("one") as system:
+            branches = gather([free_call(getattr(sim, fault), system), free_call(done.append, 1)])
+            running = asyncio.ensure_future(system.run_free(branches))
+            await asyncio.sleep(1)
+            before = len(done)
+            sim.resume_replica(system)
+            await asyncio.gather(running, return_exceptions=True)
+        return before, len(done)
+
+    assert sampled(scenario, max_delay=0) == {(0, in_the_end)}
+
+
+# ---------------------------------------------------------------- 4. the order of messages
+
+
+async def tell_then_ask_in_a_task(notes: ActorRef[Any]) -> object:
+    await notes.tell("put")
+    [seen] = await asyncio.gather(notes.ask("get"))
+    return seen
+
+
+IN_ORDER: Final = {("put", "get")}
+OVERTAKEN: Final = {("put", "get"), ("get",)}
+
+
+@pytest.mark.parametrize("mailbox", [None, MemoryMailbox(5), MemoryMailbox(order="priority")])
+@pytest.mark.parametrize(
+    ("options", "expected"),
+    [
+        ({}, IN_ORDER),
+        ({"order": "asyncio"}, IN_ORDER),
+        ({"faults": Faults(crash=["/other"], pause=["/other"])}, IN_ORDER),
+        ({"delivery": "network"}, OVERTAKEN),
+        ({"faults": Faults(drop=["/other"])}, OVERTAKEN),
+    ],
+)
+def test_an_ask_overtakes_an_earlier_tell_only_in_a_network(
+    options: dict[str, Any], expected: set[object], mailbox: Any
+) -> None:
+    async def scenario(sim: Simulation) -> object:
+        return await tell_then_ask_in_a_task(await sim.system.spawn(Notes, mailbox=mailbox))
+
+    assert results(scenario, **options) == expected
+
+
+@pytest.mark.search
+@pytest.mark.parametrize("dispatcher", [None, "process"])
+def test_nor_does_it_beside_durable_runs_or_on_a_host(dispatcher: str | None) -> None:
+    async def scenario(_sim: Simulation) -> object:
+        async with replica("one") as system:
+            return await tell_then_ask_in_a_task(await system.spawn(Notes, dispatcher=dispatcher))
+
+    assert sampled(scenario) == IN_ORDER
+
+
+@pytest.mark.search
+def test_a_sender_in_another_replica_has_a_line_of_its_own() -> None:
+    async def scenario(_sim: Simulation) -> object:
+        async with replica("one") as one, replica("two") as two:
+            notes = await one.spawn(Notes, "notes")
+            far = await two.spawn(Notes, "far")
+            await far.ask(lambda: notes.tell_nowait("put"))
+            return await notes.ask("get")
+
+    assert sampled(scenario) == OVERTAKEN
+
+
+class Teller(Actor[ActorRef[Any]]):
+    async def on_receive(self, message: ActorRef[Any]) -> None:
+        await message.tell("put")
+
+
+@pytest.mark.search
+@pytest.mark.parametrize(("dispatcher", "expected"), [(None, IN_ORDER), ("process", OVERTAKEN)])
+def test_a_sender_on_a_host_has_a_line_of_its_own(
+    dispatcher: str | None, expected: set[object]
+) -> None:
+    async def scenario(sim: Simulation) -> object:
+        notes = await sim.system.spawn(Notes)
+        await notes.tell(lambda: asyncio.sleep(5))  # so that both messages wait
+        teller = await sim.system.spawn(Teller, dispatcher=dispatcher)
+        await teller.ask(notes)
+        return await notes.ask("get")
+
+    assert sampled(scenario) == expected
+
+
+def test_a_partition_holds_up_no_other_sender() -> None:
+    async def scenario(sim: Simulation) -> object:
+        notes, far = [await sim.system.spawn(Notes, name) for name in ("notes", "far")]
+
+        def tell_and_part() -> None:
+            notes.tell_nowait("put")
+            sim.partition([far], [notes])
+
+        await far.ask(tell_and_part)
+        return await notes.ask("get")
+
+    assert sampled(scenario) == {("get",)}
+
+
+# ---------------------------------------------------------------- 5. pools, and circles of asks
+
+
+class Named(Actor[None]):
+    def on_receive(self, message: None) -> str:
+        return self.context.self_ref.name
+
+
+@pytest.mark.parametrize("strategy", ["exhaustive", "dpor", "pos", "random"])
+def test_any_idle_worker_may_take_a_message(strategy: str) -> None:
+    found: set[str] = set()
+
+    def scenario(sim: Simulation) -> None:
+        found.add(sim.run(free_ask(sim.spawn(pool(Named, 3)), None)))
+
+    assert explore(scenario, 30, strategy=strategy).ok
+    assert found == {"1", "2", "3"}
+
+
+@pytest.mark.parametrize("strategy", ["exhaustive", "dpor"])
+def test_any_actor_of_a_chain_of_asks_may_get_the_deadlock(strategy: str) -> None:
+    found: set[tuple[str, ...]] = set()
+
+    async def scenario(sim: Simulation) -> None:
+        a, b = [await sim.system.spawn(Notes, name) for name in "ab"]
+        failed: list[str] = []
+
+        async def ask(ref: ActorRef[Any], message: object) -> None:
+            try:
+                await ref.ask(message)
+            except Deadlock as deadlock:
+                failed.append(deadlock.waiting[0].split()[0])
+
+        await a.ask(lambda: ask(b, lambda: ask(a, "again")))
+        found.add(tuple(failed))
+
+    assert explore(scenario, strategy=strategy, max_delay=0).ok
+    assert found == {("/sim/a",), ("/sim/b",)}
+
+
+def test_an_actor_whose_reply_is_under_way_is_in_no_circle() -> None:
+    async def scenario(sim: Simulation) -> object:
+        a, b = [await sim.system.spawn(Notes, name) for name in "ab"]
+        asked_back: asyncio.Future[object] = asyncio.Future()
+
+        async def ask_back() -> None:
+            asked_back.set_result(await a.ask("back"))
+
+        await a.ask(lambda: b.ask(lambda: b.tell_nowait(ask_back)))
+        return await asked_back
+
+    assert results(scenario) == {("back",)}
+
+
+# ---------------------------------------------------------------- 6. what is not tried
+
+
+def test_dpor_says_what_it_has_covered_and_claims_no_proof() -> None:
+    def scenario(sim: Simulation) -> None:
+        sim.run(look_pay_and_top_up(sim.spawn(Notes)))
+
+    verdict = explore(scenario, strategy="dpor")
+    assert not verdict.exhausted
+    assert verdict.all_conflicts_tried
+    assert "all schedules" not in str(verdict)
+    assert "not tried: orders that matter only for a variable" in str(verdict)
+    assert "tried: each order of the steps that use the same actor" in str(verdict)
+
+
+@pytest.mark.parametrize("messages", [1, 2])
+def test_a_verdict_says_that_commits_were_not_shared(messages: int) -> None:
+    async def scenario(sim: Simulation) -> None:
+        for number in range(messages):
+            await sim.system.tell(virtual(Book, "b"), Note(str(number)))
+
+    verdict = explore(scenario, 1)
+    assert ("not tried: one commit for several messages" in str(verdict)) == (messages > 1)
+
+
+@pytest.mark.parametrize("tells", [MANY_TOLD - 1, MANY_TOLD])
+def test_a_verdict_says_that_a_long_series_of_tells_was_not_interrupted(tells: int) -> None:
+    async def scenario(sim: Simulation) -> None:
+        notes = await sim.system.spawn(Named)
+        for _ in range(tells):
+            await notes.tell(None)
+
+    assert explore(scenario, 2, strategy="exhaustive").exhausted == (tells < MANY_TOLD)
+
+
+async def test_a_tell_to_a_busy_actor_lets_no_other_task_run() -> None:
+    async with ActorSystem() as system:
+        notes = await system.spawn(Notes)
+        called = asyncio.Event()
+
+        async def tell_itself() -> bool:
+            asyncio.get_running_loop().call_soon(called.set)
+            await notes.tell(1)
+            return called.is_set()
+
+        assert not await notes.ask(tell_itself)
