@@ -21,16 +21,23 @@ from simulation.generated_sharing import sharing
 from simulation.generated_tasks import tasks
 
 from effactor.interpreters import explore, simulate
+from effactor_interpreters.simulation.events.in_flight import DELIVERIES
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from effactor.interpreters import Simulation
+    from effactor.interpreters import Simulation, Verdict
+    from effactor_interpreters.simulation.events.in_flight import Delivery
 
 PROBES = 3
 KINDS: dict[str, Any] = {"programs": generated, "tasks": tasks, "sharing": sharing}
 DELAYS = {"programs": MAX_DELAY, "tasks": 2, "sharing": 2}
 """Each reaches the longest timeout of its kind."""
+
+
+def is_complete(verdict: Verdict, strategy: str) -> bool:
+    """Tell whether a search has tried all that its strategy knows of."""
+    return verdict.all_conflicts_tried if strategy == "dpor" else verdict.exhausted
 
 
 @dataclass
@@ -61,6 +68,7 @@ class Comparison:
         limit: Most schedules that a program may have.
         clients: How many clients it has, at most.
         kind: What it is made of: one of `KINDS`.
+        delivery: Which messages may overtake each other.
         sizes: Counts by the number of digits of the exhaustive search's runs.
         too_large: How many programs were left out because they have more schedules.
         deadlocking: How many were because they can come to a deadlock.
@@ -70,6 +78,7 @@ class Comparison:
     limit: int
     clients: int = 3
     kind: str = "programs"
+    delivery: Delivery = "local"
     sizes: dict[int, Count] = field(default_factory=dict[int, Count])
     too_large: int = 0
     deadlocking: int = 0
@@ -87,6 +96,7 @@ class Comparison:
             self.limit,
             strategy="exhaustive",
             max_delay=DELAYS[self.kind],
+            delivery=self.delivery,
         )
         if full.ok and not full.exhausted:
             self.too_large += 1
@@ -97,13 +107,14 @@ class Comparison:
             2 * self.limit,
             strategy="dpor",
             max_delay=DELAYS[self.kind],
+            delivery=self.delivery,
         )
         if not full.ok:
             self.deadlocking += 1
             if reduced.ok:
                 self._miss(seed, f"no failure, but: {full}")
             return
-        if found != expected or not reduced.exhausted:
+        if found != expected or not reduced.all_conflicts_tried:
             self._miss(seed, f"{len(found)} of {len(expected)} outcomes")
         count = self.sizes.setdefault(len(str(full.runs)), Count())
         count.programs += 1
@@ -123,10 +134,10 @@ class Comparison:
         """
         scenario = self._scenario(seed, set())
         probes = (
-            simulate(scenario, probe, max_delay=DELAYS[self.kind]).recorded.widths
+            simulate(scenario, probe, max_delay=DELAYS[self.kind], delivery=self.delivery)
             for probe in range(PROBES)
         )
-        return sum(math.prod(widths) for widths in probes) / PROBES
+        return sum(math.prod(run.recorded.widths) for run in probes) / PROBES
 
     def _miss(self, seed: int, what: str) -> None:
         self.wrong.append(seed)
@@ -162,8 +173,9 @@ def main() -> int:
     parser.add_argument("--first", type=int, default=0)
     parser.add_argument("--limit", type=int, default=2500)
     parser.add_argument("--kind", choices=KINDS, default="programs")
+    parser.add_argument("--delivery", choices=DELIVERIES, default="local")
     options = parser.parse_args()
-    comparison = Comparison(options.limit, kind=options.kind)
+    comparison = Comparison(options.limit, kind=options.kind, delivery=options.delivery)
     seed: int = options.first
     while comparison.programs < options.programs:
         comparison.compare(seed)

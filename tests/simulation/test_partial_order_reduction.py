@@ -5,11 +5,12 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import math
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Literal
 
 import pytest
 from common import Add
 from counted_calls import calls_in
+from simulation.comparing import is_complete
 from simulation.generated import Double, Fetch, Nap, Node, Relay, one_by_one
 
 from effactor import (
@@ -217,9 +218,9 @@ def looked_at_dead_letters_backwards(sim: Simulation) -> object:
 
 
 def looked_at_who_lives(sim: Simulation) -> object:
-    """An actor that was told to stop may still be there."""
+    """An actor that was told to stop may still be there, if it had a message to handle."""
     ref = sim.spawn(Log, "log")
-    sim.run_all([free_stop(ref), free_spawn(Log, "other")])
+    sim.run_all([free_tell(ref, Add(1)).then(free_stop(ref)), free_spawn(Log, "other")])
     return sorted(sim.system.actors())
 
 
@@ -274,7 +275,7 @@ def message_for_a_sleeper_while_time_passes(sim: Simulation) -> object:
 def restarted_if_it_has_not_stopped(sim: Simulation) -> object:
     """An actor that has stopped by itself cannot come back."""
     ref = sim.spawn(Log, "log")
-    sim.run_all([free_stop(ref), free_sleep(0.0)])
+    sim.run_all([free_tell(ref, Add(1)).then(free_stop(ref)), free_sleep(0.0)])
     try:
         sim.restart(ref)
     except ValueError:
@@ -282,10 +283,30 @@ def restarted_if_it_has_not_stopped(sim: Simulation) -> object:
     return "restarted"
 
 
+def stopped_while_it_may_be_idle(sim: Simulation) -> object:
+    """An idle actor stops within the call, and one that is in a handler does not."""
+    ref = sim.spawn(Node, "node")
+    sim.run(free_tell(ref, Nap(1.0)))
+    sim.advance(0.5)
+    stopping = free_sleep(0.5).then(free_stop(ref))
+    return sim.run(stopping.map(lambda _: ref.path in sim.system.actors()))
+
+
+def told_before_or_after_a_stop(sim: Simulation) -> object:
+    """The stop comes first by default, and the tell to a closed actor is no event."""
+    ref = sim.spawn(Log, "log")
+    sim.run_all([free_stop(ref), free_tell(ref, Add(1))])
+    sim.settle()
+    return sim.actor(ref).numbers
+
+
 @pytest.mark.search
+@pytest.mark.parametrize("delivery", ["local", "network"])
 @pytest.mark.parametrize(
     "scenario",
     [
+        stopped_while_it_may_be_idle,
+        told_before_or_after_a_stop,
         told_after_a_timeout,
         looked_at_after_no_programs,
         message_for_a_sleeper_while_time_passes,
@@ -307,14 +328,17 @@ def restarted_if_it_has_not_stopped(sim: Simulation) -> object:
         looked_at_after_an_early_timer,
     ],
 )
-def test_dpor_comes_to_all_outcomes(scenario: Callable[[Simulation], object]) -> None:
+def test_dpor_comes_to_all_outcomes(
+    scenario: Callable[[Simulation], object], delivery: Literal["local", "network"]
+) -> None:
     found: dict[str, set[str]] = {"exhaustive": set(), "dpor": set()}
     for strategy, came in found.items():
 
         def noted(sim: Simulation, came: set[str] = came) -> None:
             came.add(repr(scenario(sim)))
 
-        assert explore(noted, 5_000, strategy=strategy, max_delay=5).exhausted
+        verdict = explore(noted, 5_000, strategy=strategy, max_delay=5, delivery=delivery)
+        assert is_complete(verdict, strategy)
     assert found["dpor"] == found["exhaustive"]
     assert len(found["dpor"]) > 1
 
@@ -335,7 +359,7 @@ def test_dpor_sees_who_was_not_waited_for() -> None:
             await log.ask(Add(2))
             came.add((is_done, sim.actor(slow).value))
 
-        assert explore(scenario, 1_000, strategy=strategy).exhausted
+        assert is_complete(explore(scenario, 1_000, strategy=strategy), strategy)
     assert found["dpor"] == found["exhaustive"]
     assert len(found["dpor"]) > 2
 
@@ -350,7 +374,7 @@ def test_faults_that_the_scenario_causes_are_not_called_exhausted() -> None:
         sim.settle(within=1.0)
 
     verdict = explore(scenario, strategy="dpor")
-    assert (verdict.ok, verdict.exhausted) == (True, False)
+    assert (verdict.ok, verdict.all_conflicts_tried) == (True, False)
 
 
 def test_an_answer_that_is_a_plain_value_makes_no_calls_conflict() -> None:
@@ -360,7 +384,7 @@ def test_an_answer_that_is_a_plain_value_makes_no_calls_conflict() -> None:
             sim.run_all([free_call(read) for _ in range(3)])
 
         verdict = explore(scenario, strategy="dpor")
-        assert verdict.exhausted
+        assert verdict.all_conflicts_tried
         return verdict.runs
 
     assert runs(7) == 1
@@ -378,7 +402,7 @@ def test_a_heartbeat_is_no_livelock_and_nothing_that_can_be_exhausted(strategy: 
 
     verdict = explore(scenario, 300, strategy=strategy, max_delay=math.inf)
     assert verdict.ok
-    assert not verdict.exhausted
+    assert not is_complete(verdict, strategy)
     assert verdict.steps < 150 * verdict.runs
 
 
@@ -391,7 +415,7 @@ def test_dpor_ends_by_itself_where_it_cannot_exhaust() -> None:
         sim.run(free_ask(sim.spawn(Log, "log"), Add(1)))
 
     verdict = explore(scenario, 2_000, strategy="dpor", max_delay=math.inf)
-    assert (verdict.ok, verdict.exhausted) == (True, False)
+    assert (verdict.ok, verdict.all_conflicts_tried) == (True, False)
     assert verdict.runs < 2_000
 
 
@@ -439,7 +463,7 @@ def test_timers_in_a_row_that_end_are_exhausted() -> None:
         came.add(tuple(sim.actor(ref).numbers))
 
     came: set[tuple[int, ...]] = set()
-    assert explore(scenario, strategy="dpor", max_delay=math.inf).exhausted
+    assert explore(scenario, strategy="dpor", max_delay=math.inf).all_conflicts_tried
     assert came == {(1, 2), (2, 1)}
 
 
@@ -453,10 +477,10 @@ def test_a_run_that_is_too_long_to_be_watched_is_not_said_to_be_all(
         ref = sim.spawn(Log, "log")
         sim.run(traverse(range(10), lambda n: free_ask(ref, Add(n)), concurrency=1))
 
-    assert explore(scenario, strategy="dpor").exhausted
+    assert explore(scenario, strategy="dpor").all_conflicts_tried
     monkeypatch.setattr(dpor, "WATCHED", 15)
     verdict = explore(scenario, strategy="dpor")
-    assert (verdict.ok, verdict.exhausted) == (True, False)
+    assert (verdict.ok, verdict.all_conflicts_tried) == (True, False)
 
 
 def calls_for_a_step(length: int) -> int:
@@ -508,7 +532,7 @@ def test_dpor_sees_who_subscribes_when_and_what_is_published_first(group: str | 
         sim.settle()
         seen.add(tuple(heard))
 
-    assert explore(scenario, strategy="dpor", max_delay=0).exhausted
+    assert explore(scenario, strategy="dpor", max_delay=0).all_conflicts_tried
     assert seen == {(), (1,), (2,), (1, 2), (2, 1)}
 
 
@@ -544,6 +568,6 @@ def test_what_actors_share_makes_a_difference_and_is_named() -> None:
 
     verdict = explore(scenario, strategy="dpor")
     assert verdict.ok
-    assert not verdict.exhausted
+    assert not verdict.all_conflicts_tried
     assert "other orders may matter too, because /one, /two share a Table" in str(verdict)
     assert seen == {5, 7}

@@ -11,7 +11,7 @@ import pytest
 from auditing import auditing
 from common import Get
 from effort import SEED, scaled
-from simulation.comparing import Comparison
+from simulation.comparing import Comparison, is_complete
 from simulation.generated import MAX_DELAY, Add, Double, Nap, Node, generated, one_by_one
 from simulation.philosophers import philosophers
 
@@ -112,15 +112,17 @@ def tolerant(sim: Simulation) -> None:
 @pytest.mark.parametrize("strategy", ["exhaustive", "dpor"])
 def test_what_enumerates_says_when_it_has_seen_all(strategy: str) -> None:
     verdict = explore(tolerant, 1000, strategy=strategy)
-    assert verdict.exhausted
-    assert not explore(tolerant, verdict.runs - 1, strategy=strategy).exhausted
+    assert is_complete(verdict, strategy)
+    assert not is_complete(explore(tolerant, verdict.runs - 1, strategy=strategy), strategy)
 
 
 @pytest.mark.search
 def test_the_verdict_of_dpor_names_its_assumption() -> None:
     text = str(explore(tolerant, 300, strategy="dpor"))
-    assert "all schedules tried if actors share no state: no failure" in text
-    assert "all schedules tried" not in str(explore(tolerant, 2, strategy="dpor"))
+    assert "all schedules" not in text
+    assert "tried: each order of the steps that use the same actor" in text
+    assert "not tried: orders that matter only for a variable" in text
+    assert "tried: each order" not in str(explore(tolerant, 2, strategy="dpor"))
 
 
 @pytest.mark.search
@@ -193,7 +195,7 @@ def test_dpor_lets_a_timer_overtake_a_message_that_came_while_a_task_was_ready()
 def test_dpor_sees_that_idle_workers_of_a_pool_are_not_the_same() -> None:
     """The exhaustive search takes 10,296 runs for these nine."""
     outcomes: set[str] = set()
-    assert explore(generated(7015, outcomes), strategy="dpor", max_delay=MAX_DELAY).exhausted
+    assert explore(generated(7015, outcomes), strategy="dpor", max_delay=MAX_DELAY).all_conflicts_tried
     assert len(outcomes) == 9
 
 
@@ -210,7 +212,7 @@ def test_dpor_seldom_begins_a_run_that_shows_nothing_new(seed: int) -> None:
 
     with auditing(0):
         verdict = explore(scenario, 2_000, strategy="dpor", max_delay=math.inf)
-    assert verdict.exhausted
+    assert verdict.all_conflicts_tried
     assert verdict.runs - ended < 0.05 * verdict.runs
 
 
@@ -291,7 +293,8 @@ def test_dpor_misses_nothing_where_timeouts_race(
             left = [getattr(actor, "value", None) for actor in actors]
             came.add(repr((ended, left)))
 
-        assert explore(scenario, 2000, strategy=strategy, max_delay=MAX_DELAY).exhausted
+        verdict = explore(scenario, 2000, strategy=strategy, max_delay=MAX_DELAY)
+        assert is_complete(verdict, strategy)
     assert found["dpor"] == found["exhaustive"]
 
 
@@ -299,7 +302,7 @@ def test_dpor_misses_nothing_where_timeouts_race(
 def test_dpor_exhausts_the_dining_philosophers() -> None:
     ate: list[bool] = []
     verdict = explore(philosophers(4, ate), 2000, strategy="dpor")
-    assert verdict.exhausted
+    assert verdict.all_conflicts_tried
     assert ate.count(False) == 1
     assert verdict.runs < 300
 
@@ -317,7 +320,7 @@ def independent(look: Callable[[Simulation, Any, Any], None]) -> int:
         sim.run_all([free_ask(a, Put(1)), free_ask(b, Put(1))])
 
     verdict = explore(scenario, 2000, strategy="dpor")
-    assert verdict.exhausted
+    assert verdict.all_conflicts_tried
     return verdict.runs
 
 
@@ -360,7 +363,7 @@ def test_a_look_at_an_actor_before_all_is_quiet_depends_on_it() -> None:
         sim.run(free_tell(a, Put(1)).then(free_sleep(0)))
         seen.add(sim.actor(a).value)
 
-    assert explore(scenario, 100, strategy="dpor").exhausted
+    assert explore(scenario, 100, strategy="dpor").all_conflicts_tried
     assert seen == {0, 1}
 
 

@@ -74,16 +74,21 @@ def test_what_is_written_can_be_read() -> None:
             RecordedFault("heal", "", "time", 5 * 10**9, detail="/a /b"),
         ),
     )
-    for delivery in ("fifo", "causal", "unordered"):
+    for delivery in ("local", "network"):
         recording = Recording(
             "shop", 2**70, Conditions(delivery, order="asyncio", max_delay=0.1), script, 0xABCD
         )
         assert decode(recording.encode(), "shop") == recording
 
 
-def test_a_stored_token_that_says_that_its_run_failed_is_read() -> None:
-    stored = "ef5:CWQBMUyiAAAHAABE6g"
-    assert decode(stored, "shop") == Recording("shop", 7, Conditions("causal", order="asyncio"))
+def test_a_stored_token_is_read() -> None:
+    stored = "ef6:A2QBMUyiAAAHAACmRQ"
+    assert decode(stored, "shop") == Recording("shop", 7, Conditions("network", order="asyncio"))
+
+
+def test_a_token_from_before_turns_were_events_is_refused() -> None:
+    with pytest.raises(BadToken, match="'ef5:' belongs to an older version of effactor"):
+        decode("ef5:CWQBMUyiAAAHAABE6g", "shop")
 
 
 @pytest.mark.campaign
@@ -330,16 +335,16 @@ class Slow(Actor[Any]):
 
 MADE_ELSEWHERE = {
     "def": (
-        "ef5:AGQBMMjY2WAGAwACADhgABUA5pUQABUA_gECAJUQABUADmSThuABSQABAGSThuABSZUWSaABDQC7Sw",
+        "ef6:AGQBMMjY2WAGAwACADhgABUA5pUQABUA_gECAJUQABUADmSThuABSQABAGSThuABSZUWSaABDQC7Sw",
         "04556a81769d563b",
     ),
     "program": (
-        "ef5:AGQBMMjYiMEYAwABAJUQABUADpUQABUA_gABAJUQABUA_pUT5KABDQACADhgABUA5pUT5KABowBNQw",
-        "6e6632217a7400c1",
+        "ef6:AGQBMMjYiMEYAwABAJUQABUADpUQABUA_gABAJUQABUA_pUT5KABDQABADhgABUA5pUT5KABDQBsug",
+        "856b15a6b211104a",
     ),
     "async def": (
-        "ef5:AGQBMMjYQwIGAwACADhgABUA5pUQABUA_gEBAJUQABUADpUQABUA_gABA5UWSaABo2SThuACigAA7A",
-        "815b1484a678786a",
+        "ef6:AGQBMMjYAVQAAwECADhgABUA5pUWSaABowABAJUQABUADpUWSaABowEBBpUWSaABDWSThuAEDABPOA",
+        "e75aa925fe76d81a",
     ),
 }
 """Made by CPython 3.11. What changes them makes kept tokens worthless: that needs a new format."""

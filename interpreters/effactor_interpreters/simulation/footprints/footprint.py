@@ -125,6 +125,7 @@ class RunStep:
         obstacles: What may have stood in its way: its target, if that was busy; timers with
             earlier deadlines; or the programs that the scenario waits for.
         line: What it has waited in, behind the earlier steps of that line; empty for nothing.
+            Its footprint writes that line.
         is_timer: Whether it is a timer that fires.
         ready_tasks: The wake-ups and turns among `enabled`, which hold timers back.
         ahead: How many timers had to fire before it although something else could happen: each
@@ -145,7 +146,7 @@ class RunStep:
     needs_idle: bool = False
     was_idle: bool = False
     is_chosen: bool = True
-    line: Key = ()
+    line: Object = ()
     is_timer: bool = False
     ready_tasks: tuple[Object, ...] = ()
     ahead: int = 0

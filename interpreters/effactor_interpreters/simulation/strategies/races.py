@@ -140,7 +140,10 @@ class HappensBefore:
         Yields:
             The races, the latest first.
         """
-        candidates = self.conflicting(later.footprint) & _up_to(length) & ~self._cause(later)
+        # Only another order of sending lets it pass those of its line, and the sends race for that.
+        ahead_in_line = self._closed(self._writers.get(later.line, 0) & _up_to(length))
+        fixed = self._cause(later) | ahead_in_line
+        candidates = self.conflicting(later.footprint) & _up_to(length) & ~fixed
         while candidates:
             index = candidates.bit_length() - 1
             candidates ^= 1 << index

@@ -122,6 +122,8 @@ class MessageDelivery:
         is_remote = self._is_remote(source, cell)
         if is_remote:
             self._under_way.sends_from_afar(source, cell)
+        if self._footprints is not None:
+            self._footprints.sent(cell, message, is_local=self._is_local(source, cell))
         has_inbox = isinstance(cell, ConfiguredCell) and cell.settings.inbox is not None
         if cell.is_elsewhere:  # the way to another process has steps of its own
             cell.accept(item_of(message, reply))
@@ -155,8 +157,6 @@ class MessageDelivery:
         self._under_way.send(event)
         if len(event.line) > 1 and shares_commits(event.cell):
             self._record.left_out[_SHARED_COMMITS] = None
-        if self._footprints is not None and event.channel[0] == LOCAL:
-            self._footprints.write(inbox_of(event.cell))  # who sends first, arrives first
 
     def _is_remote(self, source: str, cell: Cell) -> bool:
         """Tell whether the sender is in another process: in a replica, or on a host."""
@@ -173,8 +173,6 @@ class MessageDelivery:
 
     def stops_at_once(self, cell: Cell, mode: HowToStop) -> bool:
         """Let an idle actor stop within the call, unless something is under way to it."""
-        if self._footprints is not None:
-            self._footprints.read(process(cell.ref.path))
         if self._record.has_ended or cell.system.is_private or self._under_way.is_any_for(cell):
             return False
         source = self._participants.sender()
@@ -225,8 +223,6 @@ class MessageDelivery:
         self._counters.events += 1
         if cell.queue is not None and cell.queue.waiting and shares_commits(cell):
             self._record.left_out[_SHARED_COMMITS] = None
-        if self._footprints is not None:
-            self._footprints.sent(cell, message, is_local=self._is_local(source, cell))
         cell.accept(item_of(message, reply))
 
     def _place(self, source: str) -> EventPlace:
@@ -256,8 +252,11 @@ class MessageDelivery:
         """Send an item that has waited behind the messages in the cell's inbox."""
         message, reply = unpack_item(item)
         source = reply.asker if type(reply) is Returning else cell.ref.path
-        if not self._record.has_ended:
-            self._send(MessageArrival(self._place(source), source, cell, message, reply))
+        if self._record.has_ended:
+            return
+        if self._footprints is not None:
+            self._footprints.sent(cell, message, is_local=self._is_local(source, cell))
+        self._send(MessageArrival(self._place(source), source, cell, message, reply))
 
     def arrives(self, event: MessageArrival) -> None:
         """Learn that the event of a message is about to happen."""
