@@ -42,6 +42,7 @@ HOUR: Final = 3600
 
 @dataclass(frozen=True)
 class Add(Message[int]):
+    counter: str
     amount: int
 
 
@@ -55,7 +56,7 @@ class Counter(Actor[Add]):
 
 def drawn(random: Random, name: str, depth: int) -> AnyProgram:
     """Draw a program over the counter of this name. Each branch gets a counter of its own."""
-    add = Add(random.randrange(5))
+    add = Add(name, random.randrange(5))
     counter = virtual(Counter, name)
     if not depth:
         asking = free_ask(counter, add, timeout=random.choice([None, HOUR]))
@@ -83,7 +84,7 @@ def drawn(random: Random, name: str, depth: int) -> AnyProgram:
 
 def program_of(seed: int) -> Program[str]:
     whole = drawn(Random(seed), "c", 3).attempt()
-    last_look = free_ask(virtual(Counter, "c"), Add(0))
+    last_look = free_ask(virtual(Counter, "c"), Add("c", 0))
     return (
         whole.bind(lambda result: last_look.map(lambda total: f"{result} {total}"))
         .attempt()
@@ -94,17 +95,20 @@ def program_of(seed: int) -> Program[str]:
 class Totals(dict[str, int]):
     """The counters, for the interpreters that run no actors."""
 
+    def add(self, message: Add) -> int:
+        self[message.counter] = self.get(message.counter, 0) + message.amount
+        return self[message.counter]
+
     def answer(self, operation: object) -> int | None:
         if not isinstance(operation, Ask | Tell):
             return None
-        path = operation.ref.path
-        self[path] = self.get(path, 0) + operation.message.amount
-        return self[path] if isinstance(operation, Ask) else None
+        total = self.add(operation.message)
+        return total if isinstance(operation, Ask) else None
 
 
 def in_a_dry_run(program: Program[str]) -> str:
     totals = Totals()
-    outcome = dry_run(program, answers={Ask: totals.answer, Tell: totals.answer}).outcome
+    outcome = dry_run(program, answers={Add: totals.add, Tell: totals.answer}).outcome
     assert outcome is not None
     return answer_of(outcome)
 
