@@ -43,6 +43,7 @@ class DiagramStep:
         time: Seconds since the start of the run.
         record: The number of its record in the trace; 0 if it has none.
         shape: What identifies it in another run, in which its values may differ.
+        branch: Which branch of its source has sent it, such as `branch 2`; empty for none.
         resource: The actor or variable that it uses; empty if it cannot conflict with others.
         places: Where its variable is in memory, because those of two objects may have one name.
         is_failure: Whether its reply is a failure.
@@ -57,6 +58,7 @@ class DiagramStep:
     time: float = 0.0
     record: int = 0
     shape: str = ""
+    branch: str = ""
     resource: str = ""
     places: frozenset[Hashable] = frozenset()
     line: SourceLine | None = None
@@ -80,6 +82,7 @@ class StepKey(NamedTuple):
     source: str
     target: str
     shape: str
+    branch: str
     occurrence: int
 
 
@@ -92,7 +95,8 @@ def keyed(steps: Iterable[DiagramStep]) -> KeyedSteps:
     counts: Counter[StepKey] = Counter()
     found: KeyedSteps = {}
     for step in steps:
-        key = StepKey(step.kind, step.source, step.target, step.shape or step.label.head, 0)
+        shape = step.shape or step.label.head
+        key = StepKey(step.kind, step.source, step.target, shape, step.branch, 0)
         counts[key] += 1
         found[key._replace(occurrence=counts[key])] = step
     return found

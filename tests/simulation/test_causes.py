@@ -93,7 +93,7 @@ def test_the_restart_that_follows_the_error_is_no_difference() -> None:
 
     failure = failure_of(scenario)
     assert "restarts after ValueError" in failure.explain()
-    assert failure.passing[0].startswith("if stop#1 begins before counter receives Put(-1)")
+    assert failure.passing[0].startswith("if stop#1 stops counter before counter receives Put(-1)")
 
 
 @pytest.mark.search

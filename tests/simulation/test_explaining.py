@@ -20,6 +20,7 @@ from effactor import (
     free_sleep,
     free_stop,
     free_tell,
+    gather,
     handler,
     program,
 )
@@ -188,11 +189,9 @@ def test_the_slice_of_a_deadlock_is_that_of_who_waits() -> None:
 @pytest.mark.search
 def test_the_nearest_passing_run_is_told(lost: Failure) -> None:
     first, later = lost.passing
-    assert re.fullmatch(
-        r"if add_one#1 receives the reply 0 from counter before add_one#\d begins", first
-    )
+    assert first == "if counter receives Put(1) from add_one#1 before Get() from add_one#3"
     assert re.fullmatch(r"then counter replies 1 to add_one#\d, not 0", later)
-    assert "passes:  if add_one#1 receives " in lost.explain()
+    assert "passes:  if counter receives " in lost.explain()
 
 
 def test_a_failure_in_the_default_order_is_held_against_a_run_that_deviates() -> None:
@@ -203,7 +202,34 @@ def test_a_failure_in_the_default_order_is_held_against_a_run_that_deviates() ->
 
     failure = failure_of(scenario)
     assert failure.deviations == ()
-    assert failure.passing[0].startswith("if ask#2 begins before counter receives Put(1)")
+    assert failure.passing[0] == "if counter receives Put(2) from ask#2 before Put(1) from ask#1"
+
+
+def test_a_race_of_two_branches_names_them() -> None:
+    def scenario(sim: Simulation) -> None:
+        counter = sim.spawn(Counter, "counter")
+        first = free_ask(counter, Get()).then(free_ask(counter, Put(1)))
+        sim.run(gather([first, free_ask(counter, Put(2))]))
+        assert sim.actor(counter).n == 1
+
+    failure = failure_of(scenario)
+    assert failure.race == (
+        "Put(1) from branch 1 of gather#1 came before Put(2) from branch 2 of gather#1"
+    )
+    assert failure.deviations == (
+        "counter received Get() from gather#1 before branch 2 of gather#1 ran",
+    )
+
+
+def test_a_race_of_messages_is_drawn_without_the_tasks_that_only_wait_for_it() -> None:
+    async def scenario(sim: Simulation) -> None:
+        counter = await sim.system.spawn(Counter, "counter")
+        await asyncio.gather(*(sim.system.run_free(add_one(counter)) for _ in range(2)))
+        assert await counter.ask(Get()) == 2
+
+    drawn = "\n".join(rows(failure_of(scenario)))
+    assert drawn.count("Put(1)") == 2
+    assert "continues" not in drawn
 
 
 def test_without_a_passing_run_nothing_is_said_of_one() -> None:
@@ -406,7 +432,7 @@ def test_whoever_races_has_a_column_and_the_others_are_counted() -> None:
         sim.settle()
         assert sim.actor(target).n == 2
 
-    failure = failure_of(scenario)
+    failure = failure_of(scenario, delivery="network")
     drawn = rows(failure)
     assert drawn[0] == "go#1 hop8 hop7 hop1 hop0 target"
     assert "-Put(1)-" in drawn[-2]
@@ -468,16 +494,16 @@ def test_what_a_crashed_actor_was_doing_is_part_of_it() -> None:
 
 @pytest.mark.search
 @pytest.mark.parametrize(
-    ("strategy", "events"),
-    [("portfolio", ["begin", "stop", "begin"]), ("dpor", ["begin", "begin", "stop", "tell"])],
+    ("delivery", "events"),
+    [("local", ["begin", "stop", "begin"]), ("network", ["begin", "begin", "stop", "tell"])],
 )
-def test_a_message_to_a_stopped_actor_is_drawn(strategy: str, events: list[str]) -> None:
+def test_a_message_to_a_stopped_actor_is_drawn(delivery: str, events: list[str]) -> None:
     def scenario(sim: Simulation) -> None:
         counter = sim.spawn(Counter, "counter")
         sim.no_dead_letters()
         sim.run_all([free_tell(counter, Put(1)), free_stop(counter)])
 
-    failure = failure_of(scenario, strategy=strategy)
+    failure = failure_of(scenario, strategy="dpor", delivery=delivery)
     assert [r.kind for r in failure.trace] == events
     assert "Put(1) unhandled" in rows(failure)[-2]
     assert "Put(1) unhandled" in failure.diagram()

@@ -121,7 +121,7 @@ def story_of(page: str) -> list[str]:
     [
         (
             "actors",
-            "'count' from buy#1 came between 'count' and 'take' from buy#2",
+            "'count' from buy#2 came between 'count' and 'take' from buy#1",
             ['"count".*gets 1$', "gets 1 where .* gets 0", '"take".*left 1 → 0', "left 0 → -1"],
         ),
         (
@@ -156,10 +156,10 @@ def story_of(page: str) -> list[str]:
         (
             "circle of asks",
             (
-                "bob waits for the reply to Visit from ann, and ann waits for the reply to Visit "
-                "from bob"
+                "ann waits for the reply to Visit from bob, and bob waits for the reply to Visit "
+                "from ann"
             ),
-            [r"Visit\(/bob\)", r"Visit\(/ann\)", "bob await message", "ann await message"],
+            [r"Visit\(/ann\)", r"Visit\(/bob\)", "ann await message", "bob await message"],
         ),
         (
             "late reply",

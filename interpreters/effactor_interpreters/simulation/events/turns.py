@@ -17,19 +17,22 @@ Rejected: direct calls in the simulator, as a choice. A fault could not come bet
 
 from __future__ import annotations
 
+import re
 from collections import deque
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 from typing_extensions import override
 
 from effactor_interpreters.simulation.events.events import SimulatedEvent, short
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
+    from collections.abc import Callable, Iterable, Iterator
 
     from effactor_interpreters.fibers.fiber import Fiber
     from effactor_interpreters.runtime.state.system import System
+
+_BRANCH: Final = re.compile(r"(\d+) of \d+")  # the label that a group gives each of its fibers
 
 
 @dataclass(slots=True, eq=False, repr=False)
@@ -56,9 +59,19 @@ class Turn(SimulatedEvent):
 
     @override
     def describe(self) -> str:
-        labels = () if self.fiber is None else self.fiber.within[-2:]  # as in `gather 2 of 3`
-        place = f" in {' '.join(labels)}" if labels else ""
-        return f"{short(self.target)} continued{place}"
+        branch = "" if self.fiber is None else branch_in(self.fiber.within)
+        who = short(self.target)
+        return f"{branch} of {who} ran" if branch else f"{who} continued"
+
+
+def branch_in(labels: Iterable[object]) -> str:
+    """Name the branch that a fiber's labels, or the key of its effect, stand for; empty for none.
+
+    `branch 2.1` is the first branch of a `gather`, `race` or the like within the second of another.
+    """
+    found = filter(None, (_BRANCH.fullmatch(str(label)) for label in labels))
+    numbers = ".".join(each[1] for each in found)
+    return numbers and f"branch {numbers}"
 
 
 class Turns:

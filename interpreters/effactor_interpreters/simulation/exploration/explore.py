@@ -494,7 +494,11 @@ def _failure(request: SearchRequest, found: SearchOutcome) -> Failure | None:
         story = compare_runs(failure, again).story
     except (SearchInterrupted, Exception):  # as of a server: it must not hide the failure
         return failure
-    return failure if story is None else replace(failure, race=story.sentence())
+    if story is None:
+        return failure
+    is_of_messages = all(step.kind in {"ask", "tell"} for step in story.steps)
+    details = replace(failure.details, is_race_of_messages=is_of_messages)
+    return replace(failure, race=story.sentence(), details=details)
 
 
 def verdict_of(request: SearchRequest, found: SearchOutcome) -> Verdict:

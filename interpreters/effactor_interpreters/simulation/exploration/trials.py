@@ -179,8 +179,7 @@ class Trials:
         watched = partial(self._as_it_was, failing, draw)
         rerun = partial(watched, self.scenario)
 
-        def neighbor(deviations: dict[int, int], script: Script) -> Run[Any]:
-            chooser = FollowingChoices(deviations, strict=False)
+        def neighbor(chooser: Chooser, script: Script) -> Run[Any]:
             if failing.recorded.repeats:
                 return self._steered(draw, chooser, script)
             return rerun(chooser)

@@ -51,6 +51,8 @@ def first(record: TraceRecord, other: TraceRecord) -> str:
     if (record.kind, record.source, record.target) == (other.kind, other.source, other.target):
         this, that = map(str if record.kind == "io" else brief, (record.subject, other.subject))
         return f"{_happening(record)}, not {'the other one' if this == that else that}"
+    if {record.kind, other.kind} <= {"ask", "tell"} and record.target == other.target:
+        return f"{_happening(record)} before {brief(other.subject)} from {short(other.source)}"
     return f"{_happening(record)} before {_happening(other)}"
 
 
@@ -71,6 +73,8 @@ def _happening(record: TraceRecord) -> str:
             return f"{target} receives the failure {subject} from {source}"
         case "started":
             return f"{target} is notified that {source} has started"
+        case "stop":
+            return f"{source} stops {target}"
         case "unstashed":
             return f"{target} unstashes {subject}"
         case "io":
@@ -286,8 +290,10 @@ def _marks(failure: FailureFacts) -> dict[int, str]:
 def _slice(failure: FailureFacts) -> tuple[TraceRecord, ...]:
     kept = frozenset(failure.relevant)
     records = [r for r in failure.trace if not kept or r.step in kept]
-    if any(name.startswith(DURABLE_RUN) for name in failure.clients.values()):
-        # The tasks of the engine wake each other so often that they would hide the steps.
+    is_durable = any(name.startswith(DURABLE_RUN) for name in failure.clients.values())
+    if is_durable or failure.details.is_race_of_messages:
+        # The tasks of the engine wake each other so often that they would hide the steps. And tasks
+        # that only wait for programs would take the columns of those who race.
         marks = _marks(failure)
         return tuple(r for r in records if r.kind != "wake" or r.step in marks)
     return tuple(records)

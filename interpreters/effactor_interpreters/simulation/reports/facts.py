@@ -36,12 +36,14 @@ class FailureDetails:
         statements: The two statements that `conflict` names, in their order; empty for none.
         has_cancellation: Whether a deviation is a cancellation of `cancel_anywhere`.
         has_late_event: Whether a deviation has made an event late.
+        is_race_of_messages: Whether the steps that `race` names are all messages to an actor.
     """
 
     variable: str = ""
     statements: tuple[RacingStatement, ...] = ()
     has_cancellation: bool = False
     has_late_event: bool = False
+    is_race_of_messages: bool = False
 
 
 @dataclass(frozen=True, slots=True)

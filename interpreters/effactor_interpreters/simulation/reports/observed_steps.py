@@ -201,6 +201,7 @@ class _StepMaker:
         if step is None:
             return
         step.line = entry.line
+        step.branch = entry.branch
         step.changes = list(entry.changes)
         if record.kind == "call":
             self._calls[record.source] = step

@@ -40,6 +40,7 @@ from effactor.traces._snapshot import (
 from effactor.traces._steps import SourceLine
 from effactor_interpreters.fibers.source_lines import is_users, line_of
 from effactor_interpreters.simulation.events.events import Firing, MessageArrival, TakingFromInbox
+from effactor_interpreters.simulation.events.turns import branch_in
 from effactor_interpreters.simulation.reports.accesses import Accesses, MemoryPlace, places
 from effactor_interpreters.simulation.servers.requests import DatabaseRequest
 from effactor_interpreters.simulation.stepping.simulated_world import current_world
@@ -97,6 +98,7 @@ class ObservedEntry:
         names: The names for people, which differ between the processes of a crash sweep.
         value: Its subject at that time.
         line: Where the user's code has caused it.
+        branch: Which branch of its sender has sent its message; empty for none.
         changes: What has changed in the actor that has handled it.
         uses: What has happened between it and the next entry.
     """
@@ -104,6 +106,7 @@ class ObservedEntry:
     names: dict[str, str] | None = None
     value: ValueSnapshot | None = None
     line: SourceLine | None = None
+    branch: str = ""
     changes: list[ValueChange] = field(default_factory=list[ValueChange])
     uses: list[VariableUse | LockUse] = field(default_factory=list[VariableUse | LockUse])
 
@@ -227,6 +230,8 @@ class StepObserver(Accesses):
             built = given["subject"].function if given["kind"] == "call" else subject
             _, line = self._built.get(id(built), (None, None))
         self._latest = ObservedEntry(world.participants.clients.names, self._copy(subject), line)
+        if isinstance(event, MessageArrival):
+            self._latest.branch = branch_in(event.key)
         self.entries[len(world.record.entries) + 1] = self._latest
         if given["kind"] in _CAUSES_CHANGES:
             self._end_turn()

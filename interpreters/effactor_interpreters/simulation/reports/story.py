@@ -106,12 +106,14 @@ class _Likelihood(NamedTuple):
     """The signs that a swap is the cause of a failure. Swaps are ranked by them, in this order.
 
     Attributes:
+        has_two_sources: Its steps are not those of two branches of one program.
         is_conflict: It is on the variable that `conflict_of` has confirmed by further runs.
         is_checked: It is on a variable that the failing line looks at.
         is_relevant: The failure depends on both steps.
         changes_outcome: One of them has another reply or effect in the passing run.
     """
 
+    has_two_sources: bool
     is_conflict: bool
     is_checked: bool
     is_relevant: bool
@@ -135,6 +137,7 @@ def _swap(failure: FailureFacts, failing: KeyedSteps, passing: KeyedSteps) -> St
         first = failing[pair[0]]
         is_variable = first.record == _NO_RECORD
         return _Likelihood(
+            has_two_sources=pair[0].source != pair[1].source,
             is_conflict=is_variable and first.resource == failure.details.variable,
             is_checked=is_variable and name_in(first.resource) in checked,
             is_relevant=all(failing[key].record in relevant for key in pair),
@@ -144,18 +147,25 @@ def _swap(failure: FailureFacts, failing: KeyedSteps, passing: KeyedSteps) -> St
     early, late = (failing[key] for key in max(swaps, key=likelihood))
     steps = [step for step in failing.values() if step.shares_resource(early)]
     at = steps.index(early)
+
+    def sender(step: DiagramStep) -> list[SentencePart]:
+        """Name who has sent a step. Branches are told apart only if they race with each other."""
+        if early.source == late.source and step.branch:
+            return [f" from {step.branch} of ", Participant(step.source)]
+        return [" from ", Participant(step.source)]
+
     # The usual race is a check and an act of one sender, with the step of another between them. So
     # the check is shown too, and what the other wrote next.
-    before = _last(step for step in steps[:at] if step.source == late.source)
+    before = _last(step for step in steps[:at] if sender(step) == sender(late))
     writes = (step for step in steps[at + 1 :] if step.changes or step.kind == "write")
-    after = next((step for step in writes if step.source == early.source), None)
+    after = next((step for step in writes if sender(step) == sender(early)), None)
     chosen = _in_order([before, early, late, after], steps)
-    parts: list[SentencePart] = [_mention(early, chosen), " from ", Participant(early.source)]
+    parts: list[SentencePart] = [_mention(early, chosen), *sender(early)]
     if before is None:
         parts.append(" came before ")
     else:
         parts += [" came between ", _mention(before, chosen), " and "]
-    return Story([*parts, _mention(late, chosen), " from ", Participant(late.source)], chosen)
+    return Story([*parts, _mention(late, chosen), *sender(late)], chosen)
 
 
 def _outcome(step: DiagramStep) -> object:
@@ -170,7 +180,8 @@ def _swaps(failing: KeyedSteps, passing: KeyedSteps) -> Iterator[tuple[StepKey, 
     start = next((index for index, (a, b) in enumerate(pairs) if a != b), len(failing))
     shared = [key for key in list(failing)[start:] if key in order and failing[key].resource]
     for early, late in combinations(shared[:_COMPARED], 2):
-        if order[early] < order[late] or early.source == late.source:
+        is_one_sender = early.source == late.source and early.branch == late.branch
+        if order[early] < order[late] or is_one_sender:
             continue
         if early.kind == late.kind == "read":
             continue

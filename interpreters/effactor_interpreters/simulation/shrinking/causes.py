@@ -11,6 +11,8 @@ from __future__ import annotations
 
 from collections import Counter
 from dataclasses import replace
+from functools import partial
+from itertools import chain, islice
 from time import perf_counter
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
@@ -27,6 +29,8 @@ from effactor_interpreters.simulation.choices.script import Chooser, FollowingCh
 from effactor_interpreters.simulation.events.events import (
     SCENARIO,
     Beginning,
+    Key,
+    Return,
     SimulatedEvent,
     short,
 )
@@ -37,7 +41,7 @@ from effactor_interpreters.simulation.scenario.run import has_passed, repeatable
 from effactor_interpreters.simulation.world.record import current_record
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Iterator, Sequence
+    from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 
     from effactor.traces._trace import Trace
     from effactor_interpreters.simulation.scenario.run import Run
@@ -53,12 +57,15 @@ class _FootprintsWithRecords(Footprints):
     Attributes:
         starts: Index of the first record of each step that is an event.
         looked_at: Actors that were looked at since the latest step began.
+        last_reply: Index of the step whose reply has woken the scenario for the latest step; or -1.
     """
 
     def __init__(self) -> None:
         super().__init__()
         self.starts: dict[int, int] = {}
         self.looked_at: list[str] = []
+        self.last_reply: int = -1
+        self._replies: set[int] = set()  # the steps in which a reply has arrived
 
     @override
     def begin(self, event: SimulatedEvent, options: Sequence[SimulatedEvent]) -> None:
@@ -68,6 +75,10 @@ class _FootprintsWithRecords(Footprints):
         self.looked_at.clear()
         super().begin(event, options)
         self.starts[len(self.steps) - 1] = start
+        if type(event) is Return:
+            self._replies.add(len(self.steps) - 1)
+        cause = self.steps[-1].cause
+        self.last_reply = cause if event.source == SCENARIO and cause in self._replies else -1
         if isinstance(event, Beginning) or event.source == SCENARIO:
             # The scenario acts in its own order: all steps before would count as causes.
             self.steps[-1].cause = -1
@@ -117,14 +128,14 @@ def relevant(
         found.add(index)
         todo.add(steps[index].cause)
         todo.update(latest[index])
-    # From steps to records: a step has all records up to the first of the next step.
-    begins = sorted(watching.starts.values())
-    ends = dict(zip(begins, [*begins[1:], len(everything)], strict=True))
+    # From steps to records: a step has all records up to the first of the next step. A turn in the
+    # default order has none.
+    begins = list(watching.starts.values())
+    ends = dict(zip(watching.starts, [*begins[1:], len(everything)], strict=True))
     # What precedes the first step is the set-up of the scenario.
     kept = set(range(begins[0]))
     for index in found:
-        start = watching.starts[index]
-        kept.update(range(start, ends[start]))
+        kept.update(range(watching.starts[index], ends[index]))
     return tuple(number for number in everything if number - 1 in kept)
 
 
@@ -142,7 +153,7 @@ def _roots(failing: Run[Any], watching: _FootprintsWithRecords) -> Iterable[int]
     last: list[int] = []
     if not about:
         # The scenario knows nothing but the results of the runs that have ended.
-        last.append(max(watching.starts))
+        last += [max(watching.starts), watching.last_reply]
         about = {each for step in steps if not step.is_chosen for each in step.obstacles}
     chosen = [(i, step.footprint.writes) for i, step in enumerate(steps) if step.is_chosen]
     return [*last, *(max((i for i, w in chosen if each in w), default=-1) for each in about)]
@@ -178,6 +189,8 @@ def _latest_before(watching: _FootprintsWithRecords) -> list[list[int]]:
 _RERUNS: Final = 40
 """So many neighbors are tried, to find one that passes."""
 _WIDTH: Final = 200  # of a line, in characters
+_SCHEDULING: Final = frozenset(("begin", "wake"))
+_MESSAGES: Final = frozenset(("ask", "tell", "stop"))
 
 
 class Contrast(NamedTuple):
@@ -197,57 +210,87 @@ NO_CONTRAST: Final = Contrast((), "")
 
 def contrast(
     failing: Run[Any],
-    rerun: Callable[[dict[int, int], Script], Run[Any]],
+    rerun: Callable[[Chooser, Script], Run[Any]],
     *,
     deadline: float | None = None,
 ) -> Contrast:
     """Say in words what would have to be different for the run to pass.
 
     Args:
-        rerun: Runs the scenario with given deviations, index by position; and with the faults of a
-            script, if the failing run repeats one.
+        rerun: Runs the scenario with a chooser; and with the faults of a script, if the failing run
+            repeats one.
 
     Returns:
-        The nearest passing run: it has one deviation or fault less; or one more, if the failing
-        run has none. `NO_CONTRAST` if no such run passes, and for a livelock: each of its
-        neighbors may be as long.
+        The nearest passing run: it has one deviation or fault less; or, if the failing run has
+        none, it has one more, or one event is postponed in it. `NO_CONTRAST` if no such run passes,
+        and for a livelock: each of its neighbors may be as long.
     """
     if isinstance(failing.error, Livelock):
         return NO_CONTRAST
-    for number, (deviations, script) in enumerate(_neighbours(failing)):
-        if number >= _RERUNS or (deadline is not None and perf_counter() >= deadline):
+    for chooser, script in chain(islice(_neighbors(failing), _RERUNS), _postponing(failing)):
+        if deadline is not None and perf_counter() >= deadline:
             break
-        run = rerun(deviations, script)
+        run = rerun(chooser, script)
         if has_passed(run):
             return Contrast(tuple(_told(failing, run)), run.token)
     return NO_CONTRAST
 
 
-def _neighbours(failing: Run[Any]) -> Iterator[tuple[dict[int, int], Script]]:
+def _neighbors(failing: Run[Any]) -> Iterator[tuple[Chooser, Script]]:
+    following = partial(FollowingChoices, strict=False)
     taken = failing.recorded.tape_deviations
     script = failing.recorded.script.without_plan()
     # Faults that no script repeats are deviations of the tape.
     faults = script.faults if failing.recorded.repeats else ()
     for fault in reversed(faults):
-        yield taken, replace(script, faults=tuple(each for each in faults if each is not fault))
+        others = tuple(each for each in faults if each is not fault)
+        yield following(taken), replace(script, faults=others)
     if not taken and not faults:
         for position, width in reversed(list(enumerate(failing.recorded.widths))):
             for index in range(1, width):
-                yield {position: index}, script
+                yield following({position: index}), script
     for position in sorted(taken, reverse=True):
-        yield {p: index for p, index in taken.items() if p != position}, script
+        yield following({p: index for p, index in taken.items() if p != position}), script
+
+
+def _postponing(failing: Run[Any]) -> Iterator[tuple[Chooser, Script]]:
+    """List runs in which one event of the default order comes as late as it can.
+
+    One deviation lets only one step overtake a program that begins, which may be too little.
+    """
+    script = failing.recorded.script.without_plan()
+    if not failing.recorded.tape_deviations and not script.faults:
+        # The latest first: its run has the most in common with the failing one.
+        for position in reversed(range(min(len(failing.recorded.widths), _RERUNS))):
+            yield _Postponing(position), script
+
+
+class _Postponing:
+    """Chooses the default order, but the default at one position only when nothing else is left."""
+
+    def __init__(self, position: int) -> None:
+        self._position = position
+        self._postponed: Key | None = None
+
+    def __call__(self, position: int, options: Sequence[SimulatedEvent]) -> int:
+        if position == self._position:
+            self._postponed = options[0].key
+        return 1 if len(options) > 1 and options[0].key == self._postponed else 0
 
 
 def _told(failing: Run[Any], passing: Run[Any]) -> Iterator[str]:
     gone = Counter(_went_wrong(failing)) - Counter(_went_wrong(passing))
     if gone:
         yield f"without {' and '.join(gone)}"
-    pairs = zip(repeatable_trace(failing), repeatable_trace(passing), strict=False)
-    index = next((index for index, pair in enumerate(pairs) if not _same(*pair)), None)
-    if index is None:
+    difference = _first_difference(failing, passing, lambda _: True)
+    if difference is None:
         return
-    here = failing.trace.records[index]
-    there = passing.trace.records[index]
+    here, there = difference
+    if not _SCHEDULING.isdisjoint((here.kind, there.kind)):
+        # Who runs first, sends first. Then the messages say more than their senders.
+        messages = _first_difference(failing, passing, lambda record: record.kind in _MESSAGES)
+        if messages is not None and _compete(*messages, failing.clients):
+            here, there = messages
     if here.kind not in {"crash", "fault"}:
         yield one_line(f"if {first(there, here)}", _WIDTH)
     # The first reply that differs, of those that both runs have.
@@ -257,6 +300,26 @@ def _told(failing: Run[Any], passing: Run[Any]) -> Iterator[str]:
             then = f"then {short(record.source)} replies {_unlike(other, record)}"
             yield f"{then} to {short(record.target)}, not {_unlike(record, other)}"
             return
+
+
+def _first_difference(
+    failing: Run[Any], passing: Run[Any], counts: Callable[[TraceRecord], bool]
+) -> tuple[TraceRecord, TraceRecord] | None:
+    """Find the first records that differ, among those that count; the failing run's first."""
+    ours = filter(counts, repeatable_trace(failing))
+    theirs = filter(counts, repeatable_trace(passing))
+    for here, there in zip(ours, theirs, strict=False):
+        if not _same(here, there):
+            # With servers, the repeatable records have no values.
+            return failing.trace.records[here.step - 1], passing.trace.records[there.step - 1]
+    return None
+
+
+def _compete(one: TraceRecord, other: TraceRecord, names: Mapping[str, str]) -> bool:
+    """Tell whether two messages go to one actor, and a reader can tell them apart."""
+    senders = {names.get(each.source, each.source) for each in (one, other)}
+    are_distinct = len(senders) > 1 or brief(one.subject) != brief(other.subject)
+    return one.target == other.target and are_distinct
 
 
 def _unlike(record: TraceRecord, other: TraceRecord) -> str:
