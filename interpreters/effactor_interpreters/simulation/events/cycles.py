@@ -2,7 +2,8 @@
 
 Live, it is the one that begins to wait last. If `a` asks `b`, and `b` asks `a`, that is `b`. But if
 `b` has run on the stack of `a`, then `a` begins to wait only after `b` has. So each actor whose ask
-is being handled, in an unbroken chain up to the last one, may be the one that fails.
+is being handled, in an unbroken chain up to the last one, may be the one that fails. An ask
+that has waited while time passed is not handled on its asker's stack, so the chain ends there.
 """
 
 from __future__ import annotations
@@ -53,7 +54,7 @@ class Victim:
 
 
 def victims_of(
-    asker: Cell, target: Cell, deadlock: Deadlock, is_handled: Callable[[object], bool]
+    asker: Cell, target: Cell, deadlock: Deadlock, has_just_begun: Callable[[object], bool]
 ) -> list[Victim]:
     """List who may fail if *asker* closes a circle by waiting for *target*; the asker first."""
     circle = Circle([asker])
@@ -69,7 +70,7 @@ def victims_of(
         link = cast("Link", cell.link())
         if type(link) is Asked:  # from an actor to the last of its handlers, which is no ask
             continue
-        if not is_handled(link):
+        if not has_just_begun(link):
             break
         waiting = deadlock.waiting[number:] + deadlock.waiting[:number]
         victims.append(Victim(circle, cell, link.target, Deadlock(waiting, full=deadlock.full)))

@@ -80,9 +80,10 @@ class Crashes:
             ask for ask in self._handling if ask.cell is not cell or id(ask.reply) not in again
         ]
 
-    def is_handled(self, reply: object) -> bool:
-        """Tell whether the handler has begun of the ask whose sender has this reply object."""
-        return any(getattr(ask.reply, "asked", None) is reply for ask in self._handling)
+    def is_handled(self, reply: object, *, asked_at: int) -> bool:
+        """Tell whether the ask with this reply object was sent then, and its handler has begun."""
+        recent = (ask for ask in self._handling if getattr(ask.reply, "asked_at", None) == asked_at)
+        return any(getattr(ask.reply, "asked", None) is reply for ask in recent)
 
     def is_starting(self, cell: Cell) -> bool:
         """Tell whether somebody waits for an actor's start, often the scenario, and would fail."""

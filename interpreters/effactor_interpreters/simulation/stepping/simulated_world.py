@@ -22,6 +22,7 @@ import re
 import sys
 import threading
 from concurrent.futures import Executor, Future
+from functools import partial
 from typing import TYPE_CHECKING, Any, Final, cast
 
 from effactor._fields import brief
@@ -214,6 +215,7 @@ class SimulatedWorld:
             self.under_way,
         )
         self.delivery: MessageDelivery = MessageDelivery(
+            self.virtual_clock,
             self.clocks,
             self.counters,
             self.participants,
@@ -594,7 +596,8 @@ class SimulatedWorld:
 
     def breaks_circle_later(self, asker: Cell, target: Cell, deadlock: Deadlock) -> bool:
         """Offer the failure of each actor that may fail live, if there are several."""
-        victims = victims_of(asker, target, deadlock, self.crashes.is_handled)
+        has_just_begun = partial(self.crashes.is_handled, asked_at=self.virtual_clock.nanoseconds)
+        victims = victims_of(asker, target, deadlock, has_just_begun)
         if len(victims) == 1:
             return False
         for each in victims:

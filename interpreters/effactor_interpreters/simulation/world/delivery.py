@@ -52,6 +52,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.simulation.events.in_flight import EventsInFlight
     from effactor_interpreters.simulation.footprints.recorder import Footprints
     from effactor_interpreters.simulation.world.actor_clocks import Clocks
+    from effactor_interpreters.simulation.world.clock import VirtualClock
     from effactor_interpreters.simulation.world.counters import Counters
     from effactor_interpreters.simulation.world.findings import Unheard
     from effactor_interpreters.simulation.world.participants import Participants
@@ -72,6 +73,7 @@ class MessageDelivery:
 
     def __init__(
         self,
+        clock: VirtualClock,
         clocks: Clocks,
         counters: Counters,
         participants: Participants,
@@ -82,6 +84,7 @@ class MessageDelivery:
     ) -> None:
         self.turns_away: Callable[[Cell, object, object], bool] | None = None
         self.is_held: Callable[[SimulatedEvent], bool] = lambda _: False
+        self._clock = clock
         self._clocks = clocks
         self._counters = counters
         self._participants = participants
@@ -115,6 +118,7 @@ class MessageDelivery:
             reply = Returning(
                 self._route, reply, cell.ref.path, source, _notice_of(message), system
             )
+            reply.asked_at = self._clock.nanoseconds
         if type(message) is MessageEnvelope:
             message.source = source
             if self._clocks.wrong:
