@@ -464,7 +464,7 @@ def test_a_saved_state_is_one_that_the_actor_had_between_two_messages() -> None:
             sim.sometimes(state["left"] == 7 + 16, "loaded before the last")
             sim.sometimes(state["left"] == 7, "loaded after the last")
 
-    verdict = explore(scenario, scaled(300), seed=SEED, max_delay=math.inf)
+    verdict = explore(scenario, scaled(300), seed=SEED, max_delay=math.inf, delivery="network")
     assert verdict.ok, verdict
 
 
@@ -488,7 +488,7 @@ def test_a_snapshot_by_another_may_fall_between_any_two_messages() -> None:
             sim.sometimes(state["left"] == total, f"after {total}")
         await adding
 
-    verdict = explore(scenario, schedules=300, seed=1, max_delay=math.inf)
+    verdict = explore(scenario, schedules=300, seed=1, max_delay=math.inf, delivery="network")
     assert verdict.ok, verdict
     assert verdict.hits["after 0"]
     assert verdict.hits["after 1"]

@@ -164,8 +164,8 @@ def test_the_conditions_of_explore_have_the_same_names(shell: Shell) -> None:
         assert "shrunk to 1 fault" in result.out
     for options, said in (
         (
-            ["--delivery", "unordered"],
-            "seed 0, order any, max_delay 1 s, delivery unordered, no faults",
+            ["--delivery", "network"],
+            "seed 0, order any, max_delay 1 s, delivery network, no faults",
         ),
         (["--faults", "network:HARMLESS"], "faults: crash never (only /nobody), pause "),
     ):

@@ -486,5 +486,5 @@ CASES: Final[list[Case]] = [
         {"faults": Faults(None, drop=True), "max_delay": 5},
     ),
     ("unlimited duplicates", adding(""), adding("k"), {"faults": Faults(None, duplicate=True)}),
-    ("unordered", setting(0, 0), setting(1, 2), {"delivery": "unordered"}),
+    ("unlimited reorders", setting(0, 0), setting(1, 2), {"faults": Faults(None, reorder=True)}),
 ]

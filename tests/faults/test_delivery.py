@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from effactor import Actor, ActorRef, Do, free_ask, free_tell, handler, program
-from effactor.interpreters import explore, replay, simulate
+from effactor.interpreters import Faults, explore, replay, simulate
 
 if TYPE_CHECKING:
     from effactor.interpreters import Simulation
@@ -42,13 +42,13 @@ def pair(log: ActorRef[str]) -> Do[None]:
     yield from free_tell(log, "b")
 
 
-def orders(delivery: Any, scenario: Any) -> set[str]:
+def orders(scenario: Any, **conditions: Any) -> set[str]:
     seen: set[str] = set()
 
     def once(sim: Simulation) -> None:
         seen.add(scenario(sim))
 
-    assert explore(once, 5000, strategy="exhaustive", delivery=delivery).exhausted
+    assert explore(once, 5000, strategy="exhaustive", **conditions).exhausted
     return seen
 
 
@@ -76,22 +76,23 @@ def one_after_another(sim: Simulation) -> str:
 
 
 @pytest.mark.parametrize(
-    ("delivery", "relayed", "sent", "told"),
+    ("conditions", "relayed", "sent", "told"),
     [
-        ("fifo", {"aB", "Ba"}, {"ab"}, {"ab", "ba"}),
-        ("causal", {"aB"}, {"ab"}, {"ab"}),
-        ("unordered", {"aB", "Ba"}, {"ab", "ba"}, {"ab", "ba"}),
+        ({}, {"aB"}, {"ab"}, {"ab"}),
+        ({"delivery": "network"}, {"aB", "Ba"}, {"ab"}, {"ab", "ba"}),
+        ({"faults": Faults(reorder=True)}, {"aB", "Ba"}, {"ab", "ba"}, {"ab", "ba"}),
     ],
+    ids=["local", "network", "reorder"],
 )
 def test_each_order_permits_what_it_says_and_nothing_else(
-    delivery: Any, relayed: set[str], sent: set[str], told: set[str]
+    conditions: dict[str, Any], relayed: set[str], sent: set[str], told: set[str]
 ) -> None:
-    assert orders(delivery, over_relay) == relayed
-    assert orders(delivery, of_one_sender) == sent
-    assert orders(delivery, one_after_another) == told
+    assert orders(over_relay, **conditions) == relayed
+    assert orders(of_one_sender, **conditions) == sent
+    assert orders(one_after_another, **conditions) == told
 
 
-def test_asks_pass_causally_what_they_bring_about() -> None:
+def test_only_in_a_network_a_message_overtakes_what_an_earlier_ask_has_sent() -> None:
     def scenario(sim: Simulation) -> str:
         log = sim.spawn(Log, "log")
         relay = sim.spawn(lambda: Relay(log), "relay")
@@ -105,18 +106,18 @@ def test_asks_pass_causally_what_they_bring_about() -> None:
         sim.settle()
         return str(sim.actor(log).seen)
 
-    assert orders("fifo", scenario) == {"Ab", "bA"}
-    assert orders("causal", scenario) == {"Ab"}
+    assert orders(scenario, delivery="network") == {"Ab", "bA"}
+    assert orders(scenario, delivery="local") == {"Ab"}
 
 
 @pytest.mark.search
 def test_a_token_remembers_the_order_of_delivery() -> None:
     def wrong(sim: Simulation) -> None:
-        assert of_one_sender(sim) == "ab"
+        assert over_relay(sim) == "aB"
 
-    failure = explore(wrong, delivery="unordered").failure
+    failure = explore(wrong, delivery="network").failure
     assert failure is not None
     assert repr(replay(wrong, failure.token).error) == repr(failure.error)
     for seed in range(10):
-        run = simulate(of_one_sender, seed=seed, delivery="unordered")
-        assert replay(of_one_sender, run.token).digest == run.digest
+        run = simulate(over_relay, seed=seed, delivery="network")
+        assert replay(over_relay, run.token).digest == run.digest

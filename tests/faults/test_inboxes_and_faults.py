@@ -102,10 +102,10 @@ def test_a_planned_fault_happens_to_a_message_in_an_inbox(
         ({"faults": Faults(None, duplicate=True)}, {"ab", "aba", "abb", "abab"}),
         ({"faults": Faults(reorder=True)}, {"ab", "ba"}),
         ({"faults": Faults(delay=True)}, {"ab"}),
-        ({"delivery": "unordered"}, {"ab", "ba"}),
+        ({"delivery": "network"}, {"ab"}),
         ({}, {"ab"}),
     ],
-    ids=["drop", "drops", "duplicate", "duplicates", "reorder", "delay", "unordered", "calm"],
+    ids=["drop", "drops", "duplicate", "duplicates", "reorder", "delay", "network", "calm"],
 )
 def test_a_budget_comes_to_all_that_may_happen_in_an_inbox_and_nothing_else(
     mailbox: Any, conditions: dict[str, Any], found: set[str]

@@ -25,7 +25,7 @@ def tells(sim: Simulation) -> None:
     [
         ({}, "order any, max_delay 1 s, no faults"),
         ({"max_delay": 0}, "order any, max_delay 0 s, no faults"),
-        ({"delivery": "unordered"}, "order any, max_delay 1 s, delivery unordered, no faults"),
+        ({"delivery": "network"}, "order any, max_delay 1 s, delivery network, no faults"),
         ({"faults": Faults(None, drop=True)}, "order any, max_delay 1 s, any number of faults"),
         ({"faults": Faults(crash=True)}, "order any, max_delay 1 s, at most 1 fault"),
         (

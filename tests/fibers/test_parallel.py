@@ -195,7 +195,7 @@ def test_with_a_limit_of_one_each_begins_when_the_one_before_has_ended(world: Wo
 def test_the_function_of_traverse_is_called_when_the_items_turn_has_come(world: World) -> None:
     def make(n: int) -> Program[Any]:
         log.append(f"made {n}")
-        return after(1, n)
+        return after(n, n)
 
     run(world, traverse([1, 2, 3], make, 2))
     assert log == ["made 1", "made 2", "1", "made 3", "2", "3"]

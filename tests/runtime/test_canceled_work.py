@@ -198,9 +198,10 @@ def test_w04_a_cancelled_error_out_of_a_handler_is_a_failure_like_any_other(
         assert isinstance(outcome.failure(), HandlerFailed)
         with pytest.raises(HandlerFailed, match="CancelledError"):
             await worker.ask(CancelOwnTask())
+        reply = await worker.ask(Work(0))
         # It was supervised: the actor has restarted and lives.
-        assert log == ["w stopped", "w stopped"]
-        return worker.is_alive, await worker.ask(Work(0))
+        assert log.count("w stopped") == 2
+        return worker.is_alive, reply
 
     assert world.run(body) == (True, 0)
 

@@ -24,6 +24,10 @@ class Visit(Message[str]):
     path: tuple[str, ...]
 
 
+class ToldOfCircle(Exception):
+    """Replaces a `Deadlock`, which would fail the run if the asker had left by then."""
+
+
 class Stop(Actor[Visit]):
     """Asks the next on the path, then the one after, as long as there is one."""
 
@@ -32,7 +36,10 @@ class Stop(Actor[Visit]):
         if message.path:
             first, *rest = message.path
             ref = await self.context.system.get_actor(f"/{first}")
-            await ref.ask(Visit(tuple(rest)))
+            try:
+                await ref.ask(Visit(tuple(rest)))
+            except Deadlock as error:
+                raise ToldOfCircle(str(error)) from None
         return "home"
 
 
@@ -45,7 +52,10 @@ class FreeStop(Actor[Visit]):
         if message.path:
             first, *rest = message.path
             ref: ActorRef[Visit] = ActorRef.at(f"/{first}")
-            yield from free_ask(ref, Visit(tuple(rest)))
+            try:
+                yield from free_ask(ref, Visit(tuple(rest)))
+            except Deadlock as error:
+                raise ToldOfCircle(str(error)) from None
         return "home"
 
 
@@ -60,6 +70,7 @@ def test_every_run_ends_in_every_order(trips: list[tuple[str, ...]], free: bool)
     """Either a trip comes home, or it is told of the circle it is on; nobody hangs."""
 
     def scenario(sim: Simulation) -> None:
+        sim.allow(ToldOfCircle)
         for name in NAMES:
             sim.spawn(FreeStop if free else Stop, name)
         outcomes = sim.run_all(

@@ -379,7 +379,8 @@ def test_it_is_a_value() -> None:
     assert ask != free_ask(Slow, Work(1), timeout=2)
     assert hash(ask) == hash(free_ask(Quick, Work(1), timeout=2))
     assert pickle.loads(pickle.dumps(ask)) == ask
-    (request,) = step(ask).requests
+    request, timeout = step(ask).requests
+    assert timeout.describe() == "sleep 2 s"
     assert request.describe() == "ask a new Quick Work(n=1, seconds=0, error=None)"
 
 
@@ -404,7 +405,7 @@ def test_the_simulator_records_its_life() -> None:
     told = [
         record.kind for record in run.trace.records if "/Quick#1" in {record.source, record.target}
     ]
-    assert told == ["spawn", "ask", "reply", "stop", "reply"]
+    assert told == ["spawn", "ask", "reply", "stop"]
 
 
 # ---------------------------------------------------------------- explored
@@ -444,5 +445,5 @@ def test_dpor_finds_all_that_two_at_once_may_do() -> None:
 
     verdict = explore(scenario, strategy="dpor", schedules=5000)
     assert verdict.ok, verdict
-    assert verdict.exhausted
+    assert verdict.all_conflicts_tried
     assert seen == {2, 3, 5}

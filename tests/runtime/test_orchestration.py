@@ -595,6 +595,7 @@ def test_an_interrupted_orchestration_leaves_no_child_and_no_ask_without_a_reply
         helper = await system.spawn(Quick, "helper")
         reply = boss.ask_nowait(Go(how))
         again = boss.ask_nowait(Go(how), timeout=5)
+        await asyncio.sleep(0)  # the boss may begin
         await boss.stop("now")
         for future in (reply, again):
             try:

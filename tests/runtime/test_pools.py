@@ -149,9 +149,9 @@ async def test_a_pool_is_spawned_in_every_way(system: ActorSystem) -> None:
     described = pool(lambda: Worker(Log()), 2)
     free: ActorRef[Any] = await system.run_free(free_spawn(described, "free"))
     again: ActorRef[Any] = await system.spawn(described, "again")
-    assert await parent.ask(Job()) == "/parent/kids/1"
-    assert await free.ask(Job()) == "/free/1"
-    assert await again.ask(Job()) == "/again/1"
+    assert await parent.ask(Job()) in paths("/parent/kids", 2)
+    assert await free.ask(Job()) in paths("/free", 2)
+    assert await again.ask(Job()) in paths("/again", 2)
 
 
 def test_a_failure_fails_that_message_only(world: World) -> None:
@@ -219,7 +219,7 @@ def test_the_strategy_given_decides_about_workers(world: World, directive: Direc
         ref = await system.spawn(described, "pool")
         assert isinstance(await outcome(ref.ask(Job(0.0, "fail"))), ValueError)
         await asyncio.sleep(1.0)
-        return {await ref.ask(Job()) for _ in range(4)}
+        return set(await asyncio.gather(*(ref.ask(Job(1.0)) for _ in range(4))))
 
     result = world.run(body)
     assert len(result) == (2 if directive is Directive.RESUME else 1)
@@ -347,10 +347,8 @@ def test_a_worker_that_fails_to_start_fails_the_spawn_and_leaves_nothing(world: 
     error, good = world.run(body)
     assert isinstance(error, ValueError)
     assert good == "/pool/1"
-    assert [e for e in log.events if e.startswith("stopped")] == [
-        "stopped /pool/2",
-        "stopped /pool/1",
-    ]
+    stopped = sorted(e for e in log.events if e.startswith("stopped"))
+    assert stopped == ["stopped /pool/1", "stopped /pool/2"]
 
 
 def test_a_worker_that_cannot_be_made_fails_the_spawn(world: World) -> None:

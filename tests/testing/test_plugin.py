@@ -548,6 +548,7 @@ from races import Set
 @pytest.mark.explore({conditions})
 def test_is_told(sim):
     counter = sim.spawn(Counter, "counter")
+    sim.run(free_tell(counter, Set(2)))
     sim.run(free_tell(counter, Set(1)))
     sim.settle()
     assert sim.actor(counter).n == 1
@@ -557,10 +558,7 @@ def test_is_told(sim):
             "faults=Faults(drop=True)",
             "*contains the fault drop, which the test does not allow any more",
         ),
-        (
-            "delivery='unordered', faults=Faults(None, drop=True)",
-            "*was recorded with delivery='unordered', but the test now*",
-        ),
+        ("delivery='network'", "*was recorded with delivery='network', but the test now*"),
     ):
         session(test.replace("{conditions}", conditions)).assert_outcomes(failed=1)
         assert len(kept(pytester)) == 1
