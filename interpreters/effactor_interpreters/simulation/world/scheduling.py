@@ -214,7 +214,6 @@ class EventScheduler:
         """Call a function in a later step, after the earlier turns of the same owner."""
         if self._footprints is not None:
             self._footprints.write(process(path))  # the order of its turns may matter
-            self._footprints.read(CLOCK)  # no time passes before it
         order = (-self._counters.origin, self._counters.number())
         key = self._counters.numbered((path, "turn", *(() if fiber is None else fiber.within)))
         turn = Turn(order, key, path, path, None, run, owner, system, fiber)
