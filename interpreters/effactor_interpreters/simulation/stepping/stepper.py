@@ -111,6 +111,7 @@ class Stepper:
         self._max_refuels = max_refuels
         self._refuels = 0
         self._is_any_order = conditions.order == "any"
+        self._may_be_late = conditions.max_delay > 0
 
     def step(self, *, timers: bool = True) -> bool:
         """Let one event happen.
@@ -208,7 +209,7 @@ class Stepper:
         elif (
             type(event) is WakeUp
             and len(options) > 1
-            and (event is not options[0] or self._is_switch(event))
+            and (event is not options[0] or self._is_switch(event, options))
         ):
             # Not recorded: one without an alternative, after its own timer, or in asyncio's order.
             verb = "begins" if event.begins else None
@@ -278,7 +279,9 @@ class Stepper:
             if callers_turn is not None:
                 self._turns.set_free(callers_turn)
 
-    def _is_switch(self, event: WakeUp) -> bool:
+    def _is_switch(self, event: WakeUp, options: list[SimulatedEvent]) -> bool:
+        if not self._may_be_late and all(type(other) is Firing for other in options[1:]):
+            return False  # that it comes before a timer of the same instant tells a reader nothing
         entries = self._record.entries
         is_other = not entries or entries[-1].source != event.source
         return is_other and self._is_any_order
