@@ -403,7 +403,10 @@ WRONG: list[tuple[Any, str]] = [
     (lambda: api.Faults(crash=True, heal="/a"), "heal must be a list of refs or paths"),
     (lambda: api.Faults(crash=True, lasting=-1), "lasting must be a finite number of seconds > 0"),
     (lambda: api.explore(moving(Teller), faults=3), r"explore: faults must be Faults\(...\)"),
-    (lambda: api.simulate(moving(Teller), delivery="lifo"), 'delivery must be "local" or "network"'),
+    (
+        lambda: api.simulate(moving(Teller), delivery="lifo"),
+        'delivery must be "local" or "network"',
+    ),
     (
         lambda: api.explore(moving(Teller), strategy="dpor", faults=api.Faults(crash=True)),
         'strategy "dpor" does not support random faults',
