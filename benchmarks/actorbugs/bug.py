@@ -43,6 +43,8 @@ class Bug:
         fixed: The twin, which passes in every order, and survives the faults.
         max_delay: See `explore`: its default, unless the bug needs more. With 0 a timeout means
             that something has failed, and the twin relies on that.
+        delivery: See `explore`: "network" where the actors stand for machines, and the messages of
+            one sender have to overtake those of another.
     """
 
     name: str
@@ -54,16 +56,17 @@ class Bug:
     scenario: Scenario
     fixed: Scenario
     max_delay: float = 1.0
+    delivery: Literal["local", "network"] = "local"
 
     @property
     def conditions(self) -> dict[str, Any]:
         """Under which conditions it shows, as `explore` and `simulate` take them."""
-        return {"faults": self.faults, "max_delay": self.max_delay}
+        return {"faults": self.faults, "max_delay": self.max_delay, "delivery": self.delivery}
 
     @property
     def twin_conditions(self) -> dict[str, Any]:
         """Under which conditions the twin passes: any delay, unless it relies on timeouts."""
-        return {"faults": self.faults, "max_delay": math.inf if self.max_delay else 0}
+        return self.conditions | {"max_delay": math.inf if self.max_delay else 0}
 
     @property
     def kinds(self) -> tuple[str, ...]:

@@ -340,5 +340,6 @@ BUGS = (
         2,
         one_wave,
         one_wave_fixed,
+        delivery="network",
     ),
 )

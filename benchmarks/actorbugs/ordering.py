@@ -524,6 +524,7 @@ BUGS = (
         1,
         causal_triangle,
         causal_triangle_fixed,
+        delivery="network",
     ),
     Bug(
         "long_way_round",
@@ -534,6 +535,7 @@ BUGS = (
         1,
         long_way_round,
         long_way_round_fixed,
+        delivery="network",
     ),
     Bug(
         "stale_set",
@@ -554,6 +556,7 @@ BUGS = (
         1,
         cancel_overtakes,
         cancel_overtakes_fixed,
+        delivery="network",
     ),
     Bug(
         "espresso_machine",
@@ -564,6 +567,7 @@ BUGS = (
         3,
         espresso_machine,
         espresso_machine_fixed,
+        delivery="network",
     ),
     Bug(
         "journal_by_position",
@@ -584,5 +588,6 @@ BUGS = (
         1,
         told_while_stopping,
         told_while_stopping_fixed,
+        delivery="network",
     ),
 )

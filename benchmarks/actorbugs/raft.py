@@ -321,6 +321,7 @@ BUGS = (
         1,
         older_term,
         older_term_fixed,
+        delivery="network",
     ),
     Bug(
         "figure_8",
@@ -331,6 +332,7 @@ BUGS = (
         3,
         figure_8,
         figure_8_fixed,
+        delivery="network",
     ),
     Bug(
         "stale_read",
@@ -341,5 +343,6 @@ BUGS = (
         1,
         stale_read,
         stale_read_fixed,
+        delivery="network",
     ),
 )

@@ -51,9 +51,11 @@ def record(runs: int) -> list[Recorded]:
         bug = BUGS[number // 2 % len(BUGS)]
         failure = None
         if number % 2:
-            failure = explore(bug.scenario, 1000, number, max_delay=bug.max_delay).failure
+            failure = explore(
+                bug.scenario, 1000, number, max_delay=bug.max_delay, delivery=bug.delivery
+            ).failure
         if failure is None:
-            run = simulate(bug.scenario, number, max_delay=math.inf)
+            run = simulate(bug.scenario, number, max_delay=math.inf, delivery=bug.delivery)
         else:
             run = replay(bug.scenario, failure.token)
         recorded.append(Recorded(bug.name, run.token, run.digest, not run.ok))

@@ -12,6 +12,7 @@ from collections.abc import Sequence
 from concurrent.futures import ProcessPoolExecutor
 from dataclasses import dataclass
 from functools import partial
+from typing import Literal
 
 from benchmarks.actorbugs.arguments import count, named, programs
 from benchmarks.actorbugs.bug import Bug, Scenario
@@ -54,6 +55,7 @@ def shrunk(
     strategy: str,
     *,
     max_delay: float,
+    delivery: Literal["local", "network"] = "local",
 ) -> Shrunk:
     """Let a strategy find failures of a program, and see how far they are shrunk.
 
@@ -65,12 +67,13 @@ def shrunk(
         limit: Schedules to try with each.
         strategy: Name of the strategy.
         max_delay: See `explore`.
+        delivery: See `explore`.
 
     Returns:
         What became of them.
     """
     found = [
-        explore(scenario, limit, seed, strategy, max_delay=max_delay).failure
+        explore(scenario, limit, seed, strategy, max_delay=max_delay, delivery=delivery).failure
         for seed in range(seeds)
     ]
     failures = [failure for failure in found if failure is not None]
@@ -136,7 +139,16 @@ def main(arguments: list[str] | None = None) -> int:
 
 def _of(name: str, *, seeds: int, limit: int, strategy: str) -> Shrunk:
     bug: Bug = next(bug for bug in BUGS if bug.name == name)
-    return shrunk(name, bug.scenario, bug.depth, seeds, limit, strategy, max_delay=bug.max_delay)
+    return shrunk(
+        name,
+        bug.scenario,
+        bug.depth,
+        seeds,
+        limit,
+        strategy,
+        max_delay=bug.max_delay,
+        delivery=bug.delivery,
+    )
 
 
 if __name__ == "__main__":

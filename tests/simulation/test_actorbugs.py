@@ -66,14 +66,14 @@ def test_the_twin_passes(bug: Bug) -> None:
 @pytest.mark.search
 @each_of(bug for bug in BUGS if bug.max_delay > 1)
 def test_a_bug_that_has_a_larger_max_delay_needs_it(bug: Bug) -> None:
-    verdict = explore(bug.scenario, scaled(10), faults=bug.faults)
+    verdict = explore(bug.scenario, scaled(10), faults=bug.faults, delivery=bug.delivery)
     assert verdict.ok, str(verdict)
 
 
 @pytest.mark.search
 @each_of(bug for bug in BUGS if bug.faults)
 def test_a_bug_that_has_faults_needs_them(bug: Bug) -> None:
-    verdict = explore(bug.scenario, scaled(60), max_delay=bug.twin_conditions["max_delay"])
+    verdict = explore(bug.scenario, scaled(60), **bug.twin_conditions | {"faults": None})
     assert verdict.ok, str(verdict)
 
 
@@ -82,7 +82,7 @@ def test_a_bug_that_has_faults_needs_them(bug: Bug) -> None:
 def test_no_handler_fails_in_the_twin_unnoticed(bug: Bug) -> None:
     # Supervision would restart the actor, and a twin that does nothing would pass.
     for seed in seeds(1):
-        run = simulate(bug.fixed, seed, max_delay=bug.twin_conditions["max_delay"])
+        run = simulate(bug.fixed, seed, **bug.twin_conditions | {"faults": None})
         failed = [record.subject for record in run.trace.records if record.kind == "failure"]
         assert [error for error in failed if not isinstance(error, ActorStopped | Outdated)] == []
 
@@ -114,7 +114,7 @@ def test_the_runner_prints_both_tables(capsys: pytest.CaptureFixture[str]) -> No
     rows = {line.split(" | ")[0]: line for line in lines if line.startswith("| ")}
     assert "| atomicity violation | none | 1 | 1 |" in rows["| lost_update"]
     # The same for every seed, as it enumerates.
-    assert "| 4.0 / 4 / 4 |" in rows["| lost_update"]
+    assert "| 3.0 / 3 / 3 |" in rows["| lost_update"]
     assert "| lost state | restart | 1 | 1 |" in rows["| write_behind"]
     assert rows["| deviations"].startswith("| deviations | 2 of 2 | 0 |")
 
@@ -132,10 +132,10 @@ def test_a_strategy_that_knows_no_faults_has_a_dash(capsys: pytest.CaptureFixtur
 
 @pytest.mark.search
 def test_the_runner_says_what_is_missed(capsys: pytest.CaptureFixture[str]) -> None:
-    arguments = ["--seeds", "2", "--limit", "3", "--only", "lost_update"]
+    arguments = ["--seeds", "2", "--limit", "2", "--only", "lost_update"]
     assert main([*arguments, "--strategies", "deviations"]) == 1
     text = capsys.readouterr().out
-    assert "| ≥ 3.0 / 3 / 3, 2 missed |" in text
+    assert "| ≥ 2.0 / 2 / 2, 2 missed |" in text
     assert "| deviations | 0 of 1 | 2 |" in text
 
 

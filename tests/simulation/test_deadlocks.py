@@ -186,15 +186,15 @@ def test_who_waits_for_room_in_mailboxes_is_told_of_these() -> None:
 class Peer(Actor[Go]):
     """Asks the other; what becomes of that, it may tell itself."""
 
-    def __init__(self, *, forgives: bool) -> None:
+    def __init__(self, other: Callable[[], ActorRef[Go]], *, forgives: bool) -> None:
         super().__init__()
         self.forgives = forgives
-        self.other: ActorRef[Go] = ActorRef.at("/nobody")
+        self.other = other
 
     @handler
     async def go(self, message: Go) -> int:
         try:
-            return await self.other.ask(message)
+            return await self.other().ask(message)
         except (AskFailed, Deadlock):
             if self.forgives:
                 return 0
@@ -202,8 +202,8 @@ class Peer(Actor[Go]):
 
 
 def peers(sim: Simulation, *, forgives: bool = False) -> list[ActorRef[Go]]:
-    a, b = (sim.spawn(lambda: Peer(forgives=forgives), name) for name in "ab")
-    sim.actor(a).other, sim.actor(b).other = b, a
+    a: ActorRef[Go] = sim.spawn(lambda: Peer(lambda: b, forgives=forgives), "a")
+    b: ActorRef[Go] = sim.spawn(lambda: Peer(lambda: a, forgives=forgives), "b")
     return [a, b]
 
 
@@ -222,7 +222,21 @@ def test_who_is_told_of_a_deadlock_may_deal_with_it() -> None:
         sim.run_all([free_tell(peer, Go()) for peer in peers(sim, forgives=True)])
 
     def heard(sim: Simulation) -> None:
+        me: ActorRef[Go] = sim.spawn(lambda: Peer(lambda: me, forgives=False), "me")
+        assert "waits for" in repr(sim.run(free_ask(me, Go()).exit()))
+
+    assert explore(forgiven, strategy="exhaustive").exhausted  # they do not fail in turn for ever
+    assert explore(heard, strategy="exhaustive").ok
+
+
+@pytest.mark.search
+def test_who_hears_of_a_circle_of_two_may_leave_the_other_to_fail_unheard() -> None:
+    """Live, `a` gets the `Deadlock`, and `b` fails when nobody waits for it any more."""
+
+    def scenario(sim: Simulation) -> None:
         assert "waits for" in repr(sim.run(free_ask(peers(sim)[0], Go()).exit()))
 
-    assert explore(forgiven, strategy="exhaustive").ok
-    assert explore(heard, strategy="exhaustive").ok
+    failure = explore(scenario, strategy="exhaustive").failure
+    assert failure is not None
+    assert isinstance(failure.error, Deadlock)
+    assert len(failure.deviations) == 1

@@ -29,7 +29,6 @@ from effactor import (
     handler,
     program,
     pure,
-    race,
     traverse,
 )
 from effactor.errors import AskTimeout
@@ -184,7 +183,7 @@ def late_reply_that_a_timeout_takes_back(sim: Simulation) -> object:
     """The reply reads the clock, which is known although a timeout made it impossible."""
     a, b = (sim.spawn(Node, name) for name in "ab")
     one = one_by_one(free_ask(a, Double()), free_ask(b, Nap(2.0)))
-    return sim.run_all([one, one_by_one(race(free_ask(b, Double()), free_sleep(2.0)), free_now())])
+    return sim.run_all([one, one_by_one(free_ask(b, Double(), timeout=2.0), free_now())])
 
 
 def looked_at_after_an_early_timer(sim: Simulation) -> object:

@@ -164,7 +164,10 @@ def test_exhaustive_runs_every_order_and_each_sender_stays_in_order() -> None:
     def scenario(sim: Simulation) -> None:
         seen.add(two_tells(sim))
 
-    verdict = explore(scenario, 5000, strategy="exhaustive")
+    assert explore(scenario, 5000, strategy="exhaustive").exhausted
+    # Within a process, each program has sent both before the other begins.
+    assert seen == {("a1", "a2", "b1", "b2"), ("b1", "b2", "a1", "a2")}
+    verdict = explore(scenario, 5000, strategy="exhaustive", delivery="network")
     assert verdict.ok
     assert verdict.exhausted
     # The interleavings of a1 a2 with b1 b2: 4 choose 2.
@@ -863,7 +866,7 @@ def test_a_verdict_says_its_numbers() -> None:
         "  search: strategy portfolio, seed 0, order any, max_delay 1 s, no faults"
     )
     text = str(explore(two_tells, 5000))
-    assert text.startswith("191 runs of 20 schedules, all schedules tried: no failure\n")
+    assert text.startswith("51 runs of 6 schedules, all schedules tried: no failure\n")
     text = str(explore(two_tells, 5, strategy="deviations"))
     assert text.startswith("5 schedules: no failure\n  tried: all schedules with at most ")
 

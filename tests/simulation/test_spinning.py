@@ -189,7 +189,7 @@ def test_handlers_that_overlap_race_where_one_sleeps_for_no_time() -> None:
             sim.run_all([free_ask(ref, Get()) for _ in range(2)])
             seen.add(sim.actor(ref).n)
 
-        assert explore(scenario, 5000, strategy=strategy).runs < 5000
+        assert explore(scenario, 5000, strategy=strategy, delivery="network").runs < 5000
         return seen
 
     assert outcomes("dpor") == outcomes("exhaustive") == {1, 2}
@@ -264,7 +264,7 @@ def test_partial_order_reduction_comes_to_all_outcomes_of_code_that_spins() -> N
             await total.tell(Set(10))
             seen.add(await total.ask(Get()))
 
-        assert explore(scenario, 5000, strategy=strategy).runs < 5000
+        assert explore(scenario, 5000, strategy=strategy, delivery="network").runs < 5000
         return seen
 
     found = outcomes("dpor")

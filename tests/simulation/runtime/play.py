@@ -66,7 +66,7 @@ class Play:
     def __init__(self, sim: Simulation, seed: int) -> None:
         self.sim = sim
         inside: dict[str, Any] = vars(sim)  # it looks where scenarios do not
-        self.system: Any = inside["system"]
+        self.system: Any = sim.system
         self.world: Any = inside["_world"]
         self.random = Random(f"workload {seed}")
         self.ledger = Ledger(self.world.clock)

@@ -3,7 +3,8 @@
 Live, it is the one that begins to wait last. If `a` asks `b`, and `b` asks `a`, that is `b`. But if
 `b` has run on the stack of `a`, then `a` begins to wait only after `b` has. So each actor whose ask
 is being handled, in an unbroken chain up to the last one, may be the one that fails. An ask
-that has waited while time passed is not handled on its asker's stack, so the chain ends there.
+that has waited while time passed is not handled on its asker's stack, so the chain ends there. Nor
+is one that has waited in an earlier circle: else two actors could take turns at failing for ever.
 """
 
 from __future__ import annotations
@@ -23,9 +24,14 @@ if TYPE_CHECKING:
 
 @dataclass(eq=False)
 class Circle:
-    """Actors that each wait for the next. The first has closed the circle."""
+    """Actors that each wait for the next. The first has closed the circle.
+
+    Attributes:
+        outlasted: The asks that have outlasted a circle of this run. It adds its own.
+    """
 
     members: list[Cell]
+    outlasted: list[object]
     is_broken: bool = False
 
 
@@ -50,14 +56,19 @@ class Victim:
     def set_exception(self, error: Deadlock) -> None:
         """Fail the ask."""
         self.circle.is_broken = True
+        self.circle.outlasted += [cell.link() for cell in self.circle.members]
         fail_with_deadlock(cast("Reply", self.cell.link()), error)
 
 
 def victims_of(
-    asker: Cell, target: Cell, deadlock: Deadlock, has_just_begun: Callable[[object], bool]
+    asker: Cell,
+    target: Cell,
+    deadlock: Deadlock,
+    has_just_begun: Callable[[object], bool],
+    outlasted: list[object],
 ) -> list[Victim]:
     """List who may fail if *asker* closes a circle by waiting for *target*; the asker first."""
-    circle = Circle([asker])
+    circle = Circle([asker], outlasted)
     victims = [Victim(circle, asker, target, deadlock)]
     cell: Party = target
     while cell is not asker:
@@ -70,7 +81,7 @@ def victims_of(
         link = cast("Link", cell.link())
         if type(link) is Asked:  # from an actor to the last of its handlers, which is no ask
             continue
-        if not has_just_begun(link):
+        if not has_just_begun(link) or link in outlasted:
             break
         waiting = deadlock.waiting[number:] + deadlock.waiting[:number]
         victims.append(Victim(circle, cell, link.target, Deadlock(waiting, full=deadlock.full)))

@@ -57,7 +57,7 @@ from effactor_interpreters.simulation.faults.events import FaultHistory, FaultSt
 from effactor_interpreters.simulation.faults.injection import FaultInjector
 from effactor_interpreters.simulation.faults.offers import FaultOffers
 from effactor_interpreters.simulation.faults.replicas import Replicas
-from effactor_interpreters.simulation.footprints.footprint import process
+from effactor_interpreters.simulation.footprints.footprint import CLOCK, process
 from effactor_interpreters.simulation.footprints.tracked_collections import (
     TrackedCells,
     TrackedDeadLetters,
@@ -175,6 +175,7 @@ class SimulatedWorld:
     def __init__(self, tape: Tape, seed: int, conditions: Conditions, max_refuels: int) -> None:
         self.tape = tape
         self.footprints: Footprints | None = tape.footprints
+        self._outlasted_circles: list[object] = []  # asks; see `Circle`
         self.seed = seed
         self.conditions: Conditions = conditions
         self.names: SystemNames = SystemNames()
@@ -597,7 +598,9 @@ class SimulatedWorld:
     def breaks_circle_later(self, asker: Cell, target: Cell, deadlock: Deadlock) -> bool:
         """Offer the failure of each actor that may fail live, if there are several."""
         has_just_begun = partial(self.crashes.is_handled, asked_at=self.virtual_clock.nanoseconds)
-        victims = victims_of(asker, target, deadlock, has_just_begun)
+        if self.footprints is not None:
+            self.footprints.read(CLOCK)
+        victims = victims_of(asker, target, deadlock, has_just_begun, self._outlasted_circles)
         if len(victims) == 1:
             return False
         for each in victims:
