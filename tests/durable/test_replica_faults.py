@@ -317,9 +317,11 @@ async def test_a_pause_within_the_lease_only_delays_the_run(sim: Simulation) -> 
 
 
 @on_both_servers
-def test_a_replica_that_wakes_too_late_finishes_its_step_but_stores_and_begins_nothing(
+def test_a_replica_that_wakes_too_late_may_finish_its_step_but_stores_and_begins_nothing(
     where: str,
 ) -> None:
+    on_waking: set[str] = set()
+
     async def scenario(sim: Simulation) -> None:
         steps = Steps()
         async with two_replicas(steps.main, where=where) as pair:
@@ -332,16 +334,18 @@ def test_a_replica_that_wakes_too_late_finishes_its_step_but_stores_and_begins_n
             await asyncio.sleep(0.4)
             assert await events_of(pair.second) == journal
             await pair.first.result("r")
+        on_waking.add(steps.seen.pop(2))
         assert steps.seen == [
             "0 one begins",
             "31 one begins",
-            "32 one ends",
             "33 one ends",
             "33 two begins",
             "35 two ends",
         ]
 
     in_three_orders(scenario)
+    # The timers of the step and of the lease are both overdue then.
+    assert on_waking - {"32 one is interrupted"} == {"32 one ends"}
 
 
 @pytest.mark.search
@@ -553,11 +557,12 @@ def test_only_the_fence_keeps_a_late_charge_from_landing_after_its_refund(
 
     if not has_fence:
         monkeypatch.setattr(Replica, "check", check_nothing)
-    ended = simulate(scenario, jitter=0)
+    failure = explore(scenario, 10, max_delay=0, jitter=0).failure
     if has_fence:
-        assert ended.error is None
+        assert failure is None
     else:
-        assert "['refund', 'charge']" in str(ended.error)
+        assert failure is not None
+        assert "['refund', 'charge']" in str(failure.error)
 
 
 @on_both_servers

@@ -55,9 +55,11 @@ def test_a_task_that_fails_is_reported_and_ends_nothing_else(
 ) -> None:
     async def body() -> Any:
         app = App("fails")
+        has_begun = asyncio.Event()
 
         @app.task()
         async def bad() -> None:
+            has_begun.set()
             raise ValueError("no account")
 
         @app.agent(name="echo")
@@ -66,6 +68,7 @@ def test_a_task_that_fails_is_reported_and_ends_nothing_else(
                 yield value
 
         async with app:
+            await has_begun.wait()
             return await echo.ask(1)
 
     assert asyncio.run(body()) == 1

@@ -548,21 +548,26 @@ from races import Set
 @pytest.mark.explore({conditions})
 def test_is_told(sim):
     counter = sim.spawn(Counter, "counter")
-    sim.run(free_tell(counter, Set(2)))
-    sim.run(free_tell(counter, Set(1)))
+    for n in {values}:
+        sim.run(free_tell(counter, Set(n)))
     sim.settle()
     assert sim.actor(counter).n == 1
 """
-    for conditions, had in (
+    for conditions, values, had in (
         (
             "faults=Faults(drop=True)",
+            "[1]",
             "*contains the fault drop, which the test does not allow any more",
         ),
-        ("delivery='network'", "*was recorded with delivery='network', but the test now*"),
+        (
+            "delivery='network'",
+            "[2, 1]",
+            "*was recorded with delivery='network', but the test now*",
+        ),
     ):
-        session(test.replace("{conditions}", conditions)).assert_outcomes(failed=1)
+        session(test.format(conditions=conditions, values=values)).assert_outcomes(failed=1)
         assert len(kept(pytester)) == 1
-        result = session(test.replace("{conditions}", ""), "--effactor-forget-fixed")
+        result = session(test.format(conditions="", values=values), "--effactor-forget-fixed")
         result.assert_outcomes(passed=1)
         result.stdout.fnmatch_lines([had])
         assert kept(pytester) == []
