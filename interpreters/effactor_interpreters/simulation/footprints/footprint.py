@@ -127,6 +127,9 @@ class RunStep:
         line: What it has waited in, behind the earlier steps of that line; empty for nothing.
             Its footprint writes that line.
         is_timer: Whether it is a timer that fires.
+        passes_time: Whether it is one whose deadline is still to come.
+        is_turn: Whether it is a turn of the run queue, before which no time passes.
+        is_another_worker: Whether a pool's message goes to another worker than by default.
         ready_tasks: The wake-ups and turns among `enabled`, which hold timers back.
         ahead: How many timers had to fire before it although something else could happen: each
             set because of the one before.
@@ -148,6 +151,9 @@ class RunStep:
     is_chosen: bool = True
     line: Object = ()
     is_timer: bool = False
+    passes_time: bool = False
+    is_turn: bool = False
+    is_another_worker: bool = False
     ready_tasks: tuple[Object, ...] = ()
     ahead: int = 0
 

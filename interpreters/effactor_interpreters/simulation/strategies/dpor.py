@@ -307,7 +307,8 @@ class PartialOrderReduction(Strategy):
             for node in self._nodes[max(0, before - 1) : before]:
                 if step.key in node.asleep:
                     step.footprint = step.footprint.joined(node.asleep[step.key])
-            self._want(order.races(step, before))
+            if not step.is_another_worker:  # the default worker has the same races
+                self._want(order.races(step, before))
             if step.cause < before - 1:
                 self._want(order.races_with(step, before - 1, len(order)))
         if self._is_cut and self._fruitless >= FRUITLESS:

@@ -187,7 +187,8 @@ class HappensBefore:
         earlier = self._steps[index]
         if later.key in earlier.enabled:
             return True
-        if later.since > earlier.segment or (later.line and later.line == earlier.line):
+        is_behind = bool(later.line) and later.line == earlier.line
+        if later.since > earlier.segment or is_behind or (later.passes_time and earlier.is_turn):
             return False
         if later.cause >= index:
             # It came about later. Then nothing is in its way but a target that was busy.
