@@ -205,9 +205,9 @@ def _reduction() -> list[Row]:
     cpu = time.process_time()
     verdict = explore(philosophers, 5000, strategy="dpor")
     seconds = time.process_time() - cpu
-    if not verdict.exhausted:
+    if not verdict.all_conflicts_tried:
         raise AssertionError(verdict)
-    what = "five philosophers, exhausted by dpor"
+    what = "five philosophers, all conflicts tried by dpor"
     return [Row(TOPIC, what, verdict.runs, "runs", f"{seconds:.2f} s", 2000, at_least=False)]
 
 

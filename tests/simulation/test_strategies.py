@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 import time
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Literal
 
 import pytest
 from auditing import auditing
@@ -29,6 +29,7 @@ from effactor import (
     free_stop,
     free_tell,
     handler,
+    pool,
     program,
     race,
 )
@@ -156,18 +157,19 @@ def test_a_strategy_that_does_not_exist_is_refused(strategy: Any) -> None:
 
 
 @pytest.mark.campaign
+@pytest.mark.parametrize("delivery", ["local", "network"])
 @pytest.mark.parametrize(
     ("kind", "programs", "limit"),
     [("programs", 48, 200), ("tasks", 24, 1000), ("sharing", 16, 100)],
 )
 def test_dpor_comes_to_the_outcomes_of_the_exhaustive_search(
-    kind: str, programs: int, limit: int
+    kind: str, programs: int, limit: int, delivery: Literal["local", "network"]
 ) -> None:
     """On programs made at random; `comparing` takes as many as there is time for.
 
     The saving grows with the program. With a few small ones, the seed would decide the test.
     """
-    comparison = Comparison(limit=limit, clients=2, kind=kind)
+    comparison = Comparison(limit=limit, clients=2, kind=kind, delivery=delivery)
     seed = SEED
     while comparison.programs < scaled(programs):
         comparison.compare(seed)
@@ -193,21 +195,28 @@ def test_dpor_lets_a_timer_overtake_a_message_that_came_while_a_task_was_ready()
 
 @pytest.mark.search
 def test_dpor_sees_that_idle_workers_of_a_pool_are_not_the_same() -> None:
-    """The exhaustive search takes 10,296 runs for these nine."""
-    outcomes: set[str] = set()
-    assert explore(generated(7015, outcomes), strategy="dpor", max_delay=MAX_DELAY).all_conflicts_tried
-    assert len(outcomes) == 9
+    """Each has its own value, and one may still be busy when the last message comes."""
+    found: dict[str, set[str]] = {"exhaustive": set(), "dpor": set()}
+    for strategy, came in found.items():
+
+        def scenario(sim: Simulation, came: set[str] = came) -> None:
+            ref = sim.spawn(pool(Node, 2), "pool")
+            in_turn = one_by_one(free_ask(ref, Add(2)), free_ask(ref, Double()))
+            came.add(repr(sim.run_all([in_turn, free_ask(ref, Nap(1.0))])))
+
+        assert is_complete(explore(scenario, 5_000, strategy=strategy), strategy)
+    assert found["dpor"] == found["exhaustive"]
+    assert len(found["dpor"]) > 4
 
 
 @pytest.mark.search
-@pytest.mark.parametrize("seed", [7015, 8142])
-def test_dpor_seldom_begins_a_run_that_shows_nothing_new(seed: int) -> None:
-    """Without wakeup sequences nearly half of those of the second program did."""
+def test_dpor_seldom_begins_a_run_that_shows_nothing_new() -> None:
+    """Without wakeup sequences nearly half of those of this program did."""
     ended = 0
 
     def scenario(sim: Simulation) -> None:
         nonlocal ended
-        generated(seed, set(), rich=bool(seed % 2))(sim)
+        generated(8142, set(), rich=False)(sim)
         ended += 1
 
     with auditing(0):

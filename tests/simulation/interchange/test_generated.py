@@ -10,7 +10,7 @@ import pytest
 from effort import seeds
 from simulation.interchange.families import FAMILIES, scenario_of, shrunk
 from simulation.interchange.oracle import TICKS, assert_simulated, live_history
-from simulation.interchange.steps import END, Ask, Both, Scenario, Sleep, Tell, Work
+from simulation.interchange.steps import END, Ask, Both, Scenario, Sleep, Stop, Tell, Work
 
 from effactor.interpreters import simulate
 from effactor_interpreters.simulation.choices.conditions import Conditions
@@ -67,6 +67,26 @@ def test_each_live_history_is_that_of_a_simulated_order(
     for seed in seeds(count):
         # Each of the conditions gets other scenarios.
         check_with_shrinking(check, scenario_of(family, f"{conditions} {count} {seed}"))
+
+
+_STOPS_ITS_ASKER: Final = Ask("a", Work((Stop("b", "now"),)))
+ONCE_MISSED: Final = {
+    "a handler stops its own actor and asks": Scenario(
+        (Work((Ask("a", Work((Stop("a", "now"), Ask("b")), "async")),)),)
+    ),
+    "a handler stops the actor that asks it in a branch": Scenario(
+        (Work((Tell("b", Work((Both("race", (_STOPS_ITS_ASKER,), ()),), "async")),)),)
+    ),
+    "restarts 111": scenario_of("restarts", "111"),
+    "shutdowns 186": scenario_of("shutdowns", "186"),
+    "streams 153": scenario_of("streams", "153"),
+    "virtual actors 172": scenario_of("virtual actors", "172"),
+}
+
+
+@pytest.mark.parametrize("name", ONCE_MISSED)
+def test_so_is_that_of_a_rare_scenario(name: str) -> None:
+    assert_live_histories_are_simulated(CONDITIONS["any"], ONCE_MISSED[name])
 
 
 def assert_messages_stay_in_order(scenario: Scenario, seed: int = 0) -> None:

@@ -84,8 +84,6 @@ def _describe_cycle(asker: Party, target: Party, message: object) -> Deadlock | 
         link = cell.link()
         if link is None or len(waiting) > len(cell.system.cells):
             return None
-        if cell.system.world.is_reply_under_way(link):
-            return None
         if not isinstance(cell, Outsider):  # which handles no messages
             cell.system.world.record_state_read(cell)
         waiting.append(_sentence(cell, link.target, link.message))

@@ -36,7 +36,12 @@ class TaskDriver(Driver):
 
     @override
     def cancel(self, msg: object = None) -> None:
-        """Cancel the operation that the handler waits for, if the turn has started."""
+        """Cancel the operation that the handler waits for; the task counts that."""
+        self.interrupt(msg)
+
+    @override
+    def interrupt(self, msg: object = None) -> None:
+        """Cancel the task, if the turn has started."""
         # A task that is cancelled before its start never starts. Then the messages in the
         # mailbox would never be handled.
         if self.task is not None and self.begun:

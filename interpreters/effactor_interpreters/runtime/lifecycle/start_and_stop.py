@@ -310,7 +310,7 @@ def request_stop(cell: Cell, request: StopRequest) -> None:
         end_back_off(cell)
     elif request.mode == "now" and _may_be_interrupted(cell):
         extras.killed = extras.killed or f"was stopped ({request.reason})"
-        cell.cancel()
+        cell.system.world.cancel_handler(cell)
 
 
 def _may_be_interrupted(cell: Cell) -> bool:

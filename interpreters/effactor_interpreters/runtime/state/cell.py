@@ -242,7 +242,8 @@ class Cell(FiberOwner, TurnTaker["System"]):
         driver = self.driver
         if driver is None or self.state != SUSPENDED or not isinstance(driver.waiting, Wait):
             return None
-        return None if self.guarded else driver.waiting.link()
+        link = None if self.guarded else driver.waiting.link()
+        return None if link is None or self.system.world.is_reply_under_way(link) else link
 
     # ------------------------------------------------------------ what `ActorCell` implements
 

@@ -173,6 +173,9 @@ class World(Protocol):
         """Tell whether the world will fail an actor of this circle; else the asker fails now."""
         ...
 
+    def cancel_handler(self, cell: Cell) -> None:
+        """Cancel what the handler of a killed actor waits for, or else its next wait."""
+
     def stops_at_once(self, cell: Cell, mode: HowToStop) -> bool:
         """Tell whether an idle actor stops within the call, although the world is not `instant`."""
         ...

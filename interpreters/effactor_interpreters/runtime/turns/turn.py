@@ -138,6 +138,10 @@ class Driver:
     def cancel(self, msg: object = None) -> None:
         """Cancel what the handler waits for, or else its next wait."""
         self.cancellations += 1
+        self.interrupt(msg)
+
+    def interrupt(self, msg: object = None) -> None:
+        """Let a cancellation reach the handler that has been counted already."""
         if self.waiting is None or not self.waiting.cancel(msg=msg):
             self.must_cancel = True
 
@@ -283,8 +287,8 @@ class TurnTaker(Generic[S]):
             return answer
         # The driver stays with its handler, but is off the stack, so its depth is free again.
         pool.append(system.new_driver())
-        if self.killed is not None:  # before it had a driver that could be canceled
-            driver.must_cancel = True
+        if self.killed is not None and not driver.cancellations:
+            driver.must_cancel = True  # it was killed before it had a driver to cancel
         self._suspend(driver, waited)
         return WAITS
 

@@ -191,6 +191,15 @@ class WakeUps:
         """Learn of a reply, which live may have come within the call."""
         self._has_reply = True
 
+    def item_arrives(self, consumer: str, number: int) -> None:
+        """Learn of an item of a stream, which was sent with the event of this number.
+
+        Live, that has woken its consumer at once, before all that have become ready since.
+        """
+        if not self.is_any_before(number):
+            self._running = consumer
+        self._has_reply = True
+
     def is_any_before(self, number: int) -> bool:
         """Tell whether anybody is ready since before the event of that number, and not paused."""
         first = next((event for event in self.ready if event.target not in self._paused), None)

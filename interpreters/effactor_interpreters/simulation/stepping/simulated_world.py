@@ -22,7 +22,6 @@ import re
 import sys
 import threading
 from concurrent.futures import Executor, Future
-from functools import partial
 from typing import TYPE_CHECKING, Any, Final, cast
 
 from effactor._fields import brief
@@ -30,6 +29,7 @@ from effactor._quoting import quoted
 from effactor.faults._fault import Kind
 from effactor.traces._record import TraceRecord
 from effactor_interpreters.fibers.exception_notes import reported
+from effactor_interpreters.fibers.frames import innermost_waits
 from effactor_interpreters.fibers.outcomes import FATAL
 from effactor_interpreters.fibers.synchronous import SECOND
 from effactor_interpreters.redis.clients import RedisClients
@@ -39,6 +39,7 @@ from effactor_interpreters.runtime.lifecycle.abandon import abandon
 from effactor_interpreters.runtime.state.cell import Cell
 from effactor_interpreters.runtime.state.dead_letters import UNHANDLED
 from effactor_interpreters.runtime.state.envelope import MessageEnvelope
+from effactor_interpreters.runtime.state.replies import ProgramWait
 from effactor_interpreters.runtime.state.system_names import SystemNames
 from effactor_interpreters.runtime.topics.system_topics import topics_of
 from effactor_interpreters.simulation.events.cycles import victims_of
@@ -595,12 +596,41 @@ class SimulatedWorld:
         """Tell whether the event of its outcome has yet to happen."""
         return self.under_way.has_outcome_for(reply)
 
-    def breaks_circle_later(self, asker: Cell, target: Cell, deadlock: Deadlock) -> bool:
-        """Offer the failure of each actor that may fail live, if there are several."""
-        has_just_begun = partial(self.crashes.is_handled, asked_at=self.virtual_clock.nanoseconds)
+    def cancel_handler(self, cell: Cell) -> None:
+        """Cancel it at once, unless it may be on the stack live.
+
+        There the cancellation waits for its next wait, and an ask of an idle actor is none. So it
+        is a turn here, which asks and replies may overtake.
+        """
+        driver = cell.driver
+        if driver is None or not self._may_be_on_stack(cell, driver.waiting):
+            cell.cancel()
+            return
+        driver.cancellations += 1
+
+        def interrupt() -> None:
+            if cell.driver is driver and cell.killed is not None:  # else that handler has ended
+                driver.interrupt()
+
+        self.scheduler.give_turn(interrupt, interrupt, cell.ref.path, cell.system)
+
+    def _may_be_on_stack(self, cell: Cell, wait: object) -> bool:
+        """Tell whether the code that runs is a cell's handler, or may be called by its ask."""
+        current = self.participants.current_task()
+        if current is cell:
+            return True
+        waits = innermost_waits([wait.fiber], sys.maxsize) if type(wait) is ProgramWait else [wait]
+        return isinstance(current, Cell) and any(map(self._has_just_begun, waits))
+
+    def _has_just_begun(self, reply: object) -> bool:
+        """Tell whether the ask of a reply object may be handled on its asker's stack, live."""
         if self.footprints is not None:
             self.footprints.read(CLOCK)
-        victims = victims_of(asker, target, deadlock, has_just_begun, self._outlasted_circles)
+        return self.crashes.is_handled(reply, asked_at=self.virtual_clock.nanoseconds)
+
+    def breaks_circle_later(self, asker: Cell, target: Cell, deadlock: Deadlock) -> bool:
+        """Offer the failure of each actor that may fail live, if there are several."""
+        victims = victims_of(asker, target, deadlock, self._has_just_begun, self._outlasted_circles)
         if len(victims) == 1:
             return False
         for each in victims:

@@ -260,15 +260,18 @@ class Stepper:
 
     def _reply(self, event: Return) -> None:
         """Give a reply to its asker, which continues at once: live, it may not have waited."""
-        if not event.is_notice or event.outcome == "started":
+        is_item = type(event.reply) is Callback and not event.is_notice
+        if is_item:
+            self._wake_ups.item_arrives(event.target, event.order[1])
+        elif not event.is_notice or event.outcome == "started":
             self._wake_ups.reply_arrives()
         latest_event = self._counters.events
         event.happen()
         turn = self._turns.made_for(event.target, latest_event)
         if turn is None:
             return
-        if type(event.reply) is Callback:
-            # An item of a stream. Live, its consumer may find it there, or take it and get its turn
+        if is_item:
+            # Live, the consumer of a stream may find the item there, or take it and get its turn
             # much later; and the producer continues as soon as it is taken.
             self._turns.set_free(turn)
             return

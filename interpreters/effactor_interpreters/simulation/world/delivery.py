@@ -22,6 +22,7 @@ from effactor_interpreters.runtime.handling.dispatchers import handled_in_thread
 from effactor_interpreters.runtime.handling.shared_commits import shares_commits
 from effactor_interpreters.runtime.state.envelope import MessageEnvelope, item_of, unpack_item
 from effactor_interpreters.runtime.state.loop_checks import elsewhere
+from effactor_interpreters.runtime.state.replies import FiberWait, Wait
 from effactor_interpreters.runtime.state.system_messages import (
     START,
     DeathNotice,
@@ -285,6 +286,8 @@ class MessageDelivery:
         )
 
     def _send_reply(self, reply: Returning, outcome: str, subject: object) -> None:
+        if isinstance(reply.asked, Wait | FiberWait) and reply.asked.target is not None:
+            reply.asked.target.system.settled += 1  # for the search for deadlocks, it is settled
         self.send_back(
             reply.source,
             reply.asker,
