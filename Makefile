@@ -5,8 +5,6 @@ PYTHON ?= python3
 VENV := .venv
 # Passed on to pytest: make test PYTEST_ARGS="-k ask -x"
 PYTEST_ARGS ?=
-# Not `?=`: a variable of the environment must not make the gate smaller.
-PART :=
 
 UV_VERSION := 0.13.15
 UV := .venv/bin/uv
@@ -40,10 +38,11 @@ test: venv ## the tests that need no server and no long search, and the README's
 	$(PYTEST) tests README.md docs/examples $(UNMARKED) $(PYTEST_ARGS)
 
 # PART=sql runs one part of them, and installs only the servers of that part.
-SERVERS = $(if $(PART),$(shell $(PYTHON) tests/support/parts.py $(PART)),servers)
+PART :=
+SERVERS = $(if $(PART),$(shell $(PYTHON) tests/support/parts.py '$(PART)'),servers)
 test-marked: setup $(SERVERS) ## the other tests of the gate: searches, servers, processes and the guides
 	$(PYTEST) $(WAITING) tests docs -m "(search or process) and not campaign" \
-		$(addprefix --part=,$(PART)) $(PYTEST_ARGS)
+		$(if $(PART),--part='$(PART)') $(PYTEST_ARGS)
 
 CORE := tests/fibers tests/live tests/simulation tests/testing tests/hosts/test_suite.py \
 	tests/faults tests/programs/test_*.py tests/actors/test_cancellation.py \

@@ -4,6 +4,9 @@ mutmut writes all mutants into a temporary copy of the project. The tests run on
 them call which function. Then each mutant gets a forked process, which runs the tests of its
 function until one fails.
 
+Tests share fixtures and caches, so such a selection may pass or fail for the wrong reason. A kill
+counts only if the same selection passes without the mutant. Else all tests decide, in their order.
+
 Limits: only the bodies of functions are mutated, so no constant of a module, and no SQL in one. A
 property that has a setter is left out. A call in a process that a test starts is not counted.
 
@@ -21,6 +24,7 @@ import os
 import shutil
 import sys
 from collections import Counter, defaultdict
+from concurrent.futures import ProcessPoolExecutor
 from contextlib import chdir, redirect_stderr, redirect_stdout
 from enum import Enum
 from io import StringIO
@@ -275,12 +279,22 @@ class Trials:
             pytest.exit(f"{test} fails or hangs when it is repeated; fix it, or name other tests")
         with redirect_stdout(sys.__stdout__), progress_bar() as progress:
             for mutant in progress.track(self._mutants):
-                outcome = self._run_forked(mutant.key, self._tests_of(mutant, session.items))
+                outcome = self._outcome_of(mutant, session.items)
                 self.counts[outcome] += 1
                 if outcome is not Outcome.KILLED:
                     heading = f"{self._module}:{mutant.line}: {mutant.function}: {outcome.value}"
                     print(f"{heading}\n{mutant.diff}\n", flush=True)
         return True
+
+    def _outcome_of(self, mutant: Mutant, all_tests: list[pytest.Item]) -> Outcome:
+        likely = self._tests_of(mutant, all_tests)
+        if not likely:
+            return Outcome.NOT_COVERED
+        if self._run_forked(mutant.key, likely) is Outcome.KILLED:
+            until_killer = likely[: likely.index(self._last_killer) + 1]
+            if self._run_forked("", until_killer) is Outcome.SURVIVED:
+                return Outcome.KILLED
+        return self._run_forked(mutant.key, all_tests)
 
     def _tests_of(self, mutant: Mutant, tests: list[pytest.Item]) -> list[pytest.Item]:
         """Select the tests that call the function, in the order that is likely to kill soonest."""
@@ -299,8 +313,6 @@ class Trials:
 
     def _run_forked(self, key: str, tests: list[pytest.Item]) -> Outcome:
         """Run tests in a process of their own, with the mutant of this *key*."""
-        if not tests:
-            return Outcome.NOT_COVERED
         results, sender = multiprocessing.Pipe(duplex=False)
         fork = multiprocessing.get_context("fork")
         child = fork.Process(target=run_with_mutant, args=(key, tests, sender))
@@ -378,10 +390,18 @@ def run_pytest(arguments: list[str], plugin: object) -> PytestRun:
     return PytestRun(exit_code, output.getvalue())
 
 
+def run_baseline(tests: list[str]) -> tuple[PytestRun, Baseline]:
+    """Run the tests without a mutant, in this process."""
+    baseline = Baseline()
+    return run_pytest(["--tb=short", *tests], baseline), baseline
+
+
 def measure_baseline(module: Path, tests: list[str]) -> Baseline:
     """Run the tests without a mutant, and exit unless they pass and use the module."""
-    baseline = Baseline()
-    run = run_pytest(["--tb=short", *tests], baseline)
+    # In a fork, or each mutant would find the results of the module's cached functions there.
+    fork = multiprocessing.get_context("fork")
+    with ProcessPoolExecutor(1, fork) as pool:
+        run, baseline = pool.submit(run_baseline, tests).result()
     named = f'TESTS="{" ".join(tests)}"'
     if run.exit_code == pytest.ExitCode.NO_TESTS_COLLECTED:
         sys.exit(f"{named} selects no test; name files with tests that are not marked `campaign`")

@@ -235,13 +235,14 @@ def test_an_update_makes_a_stuck_run_running_and_stores_its_progress(
     assert tables.row_like("runs", expected) == expected
 
 
-@pytest.mark.parametrize(("is_harmless", "crashes"), [(True, 0), (False, 2)])
-def test_only_a_harmless_run_loses_its_crashes(
-    tables: DirectTables, is_harmless: bool, crashes: int
+@pytest.mark.parametrize("column", ["crashes", "strikes"])
+@pytest.mark.parametrize(("is_harmless", "count"), [(True, 0), (False, 2)])
+def test_only_a_harmless_run_loses_its_crashes_and_strikes(
+    tables: DirectTables, is_harmless: bool, count: int, column: str
 ) -> None:
-    tables.update("runs", crashes=2)
+    tables.update("runs", **{column: 2})
     tables.write(journal.append(UPDATE, NOW, is_harmless=is_harmless))
-    assert tables.value("runs", "crashes") == crashes
+    assert tables.value("runs", column) == count
 
 
 @pytest.mark.parametrize("write", [append, journal.store_last_events, again])

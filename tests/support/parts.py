@@ -68,4 +68,6 @@ def part_of(path: str, *, is_on_temporal: bool) -> str:
 
 
 if __name__ == "__main__":
+    if sys.argv[1] not in PARTS:
+        sys.exit(f"PART={sys.argv[1]} has no marked tests; name one of {', '.join(PARTS)}")
     print(*PARTS[sys.argv[1]].servers)  # noqa: T201

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import re
 import shlex
+import shutil
 import subprocess
 import sys
 from collections import Counter
@@ -23,9 +24,9 @@ ENVIRONMENT: Final = {
 }
 
 
-def run(*command: str) -> subprocess.CompletedProcess[str]:
+def run(*command: str | Path, **variables: str) -> subprocess.CompletedProcess[str]:
     return subprocess.run(
-        command, cwd=ROOT, env=ENVIRONMENT, capture_output=True, text=True, check=False
+        command, cwd=ROOT, env=ENVIRONMENT | variables, capture_output=True, text=True, check=False
     )
 
 
@@ -60,12 +61,77 @@ def test_each_test_of_the_gate_is_in_exactly_one_part() -> None:
     assert [test for test in unmarked if test.startswith("tests/durable_agents/")] == []
 
 
-@pytest.mark.parametrize("arguments", [["sq"], [""], ["sql", "docs"], ["sql temporal"]])
+@pytest.mark.parametrize("arguments", [["sq"], [""], ["sql", "docs"], ["sql|temporal"]])
 def test_the_gate_refuses_an_unknown_part_and_names_all_parts(arguments: list[str]) -> None:
     done = run(".ci/run", *arguments)
     assert done.returncode == 2
     [names] = re.findall(r"name one of (.*);", done.stderr)
     assert sorted(names.split(", ")) == ALL_PARTS
+
+
+STUB: Final = """#!/bin/sh
+echo "$*" >> "$CALLS"
+case "$1" in --version) echo "Python 3.11.0" ;; "$FAILING") exit 1 ;; esac
+"""
+
+TARGETS_OF_PARTS: Final = {
+    "check": ["setup", "check", "test"],
+    "docs": ["setup", "docs", "test-marked PART=docs", "demo"],
+    "versions": ["venv", "test-python", "test-dist"],
+    **{part: ["setup", f"test-marked PART={part}"] for part in PARTS if part != "docs"},
+    "": [
+        "setup",
+        "servers",
+        "check",
+        "test",
+        "test-marked PART=",
+        "demo",
+        "test-dist",
+        "test-python",
+    ],
+}
+
+
+class StubbedGate:
+    """A copy of the gate, whose `make` only notes its target."""
+
+    def __init__(self, folder: Path) -> None:
+        self._folder = folder
+        (folder / ".ci").mkdir()
+        shutil.copy(ROOT / ".ci/run", folder / ".ci")
+        (folder / ".venv/bin").mkdir(parents=True)
+        for name in ("make", "python", "uv"):
+            (folder / ".venv/bin" / name).write_text(STUB, encoding="utf-8")
+            (folder / ".venv/bin" / name).chmod(0o700)
+
+    def status(self, part: str, failing: str = "") -> int:
+        path = f"{self._folder / '.venv/bin'}:{os.environ['PATH']}"
+        variables = {"PATH": path, "CALLS": str(self._folder / "calls"), "FAILING": failing}
+        return run(self._folder / ".ci/run", *part.split(), **variables).returncode
+
+    def targets(self) -> list[str]:
+        calls = (self._folder / "calls").read_text(encoding="utf-8")
+        return re.findall(r"^(?!venv --|--version)\S+(?: PART=\S*)?", calls, re.MULTILINE)
+
+
+@pytest.mark.parametrize("part", TARGETS_OF_PARTS)
+def test_a_part_makes_its_targets_and_no_others(part: str, tmp_path: Path) -> None:
+    gate = StubbedGate(tmp_path)
+    assert gate.status(part) == 0
+    assert sorted(gate.targets()) == sorted(TARGETS_OF_PARTS[part])
+
+
+@pytest.mark.parametrize("part", ["check", "docs", "versions", "sql", ""])
+def test_a_part_fails_if_any_of_its_targets_does(part: str, tmp_path: Path) -> None:
+    gate = StubbedGate(tmp_path)
+    for target in TARGETS_OF_PARTS[part]:
+        assert gate.status(part, failing=target.split()[0]) == 1, target
+
+
+def test_a_part_installs_its_own_servers_and_no_others() -> None:
+    commands = run("make", "--dry-run", "test-marked", "PART=docs").stdout
+    packages = re.findall(r"debian-package (\S+)", commands)
+    assert packages == ["chromium", "postgresql", "redis-server"]
 
 
 def test_the_workflow_for_github_runs_each_part() -> None:
