@@ -98,6 +98,6 @@ class Asker:
         if blocked is None:
             return None
         deadlock = deadlocks.find_cycle(blocked, cell, about)
-        if deadlock is None or not isinstance(blocked, Cell):
-            return deadlock
-        return None if cell.system.world.breaks_circle_later(blocked, cell, deadlock) else deadlock
+        if deadlock is None or cell.system.world.breaks_circle_later(blocked, cell, deadlock):
+            return None
+        return deadlock

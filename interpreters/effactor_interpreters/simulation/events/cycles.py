@@ -70,12 +70,12 @@ def victims_of(
     """List who may fail if *asker* closes a circle by waiting for *target*; the asker first."""
     circle = Circle([asker], outlasted)
     victims = [Victim(circle, asker, target, deadlock)]
-    cell: Party = target
-    while cell is not asker:
-        if not isinstance(cell, Cell):  # a task that takes the items of a stream
+    party = cast("Party", target)
+    while party is not asker:
+        if not isinstance(party, Cell):  # a task that takes the items of a stream
             return victims
-        circle.members.append(cell)
-        cell = cast("Link", cell.link()).target
+        circle.members.append(party)
+        party = cast("Party", cast("Link", party.link()).target)
     for number in range(len(circle.members) - 1, 0, -1):
         cell = circle.members[number]
         link = cast("Link", cell.link())

@@ -196,7 +196,7 @@ class EventScheduler:
         if self._record.has_ended:
             return
         fiber = item if isinstance(item, Fiber) else None
-        owner = item if fiber is None else fiber.owner
+        owner: Any = item if fiber is None else fiber.owner
         path: str = owner.ref.path
         turn = self.give_turn(item.run_turn, owner, path, owner.system, fiber)
         if self.is_out_of_fuel:  # it has run for so long that all others come first
