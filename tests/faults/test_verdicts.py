@@ -26,7 +26,10 @@ def tells(sim: Simulation) -> None:
         ({}, "order any, max_delay 1 s, no faults"),
         ({"max_delay": 0}, "order any, max_delay 0 s, no faults"),
         ({"delivery": "network"}, "order any, max_delay 1 s, delivery network, no faults"),
-        ({"faults": Faults(None, drop=True)}, "order any, max_delay 1 s, any number of faults"),
+        (
+            {"faults": Faults(None, drop=True)},
+            "order any, max_delay 1 s, delivery network, any number of faults",
+        ),
         ({"faults": Faults(crash=True)}, "order any, max_delay 1 s, at most 1 fault"),
         (
             {"faults": Faults(2, crash=True, recoverable=eventually_heals, heal=["/account"])},
@@ -34,7 +37,7 @@ def tells(sim: Simulation) -> None:
         ),
         (
             {"faults": Faults(drop=True, plan=crash("/account", before_event=1))},
-            "order any, max_delay 1 s, at most 1 fault, 1 planned fault",
+            "order any, max_delay 1 s, delivery network, at most 1 fault, 1 planned fault",
         ),
     ],
 )
@@ -103,6 +106,6 @@ def test_a_failure_says_what_unusual_conditions_it_was_found_under() -> None:
     failure = explore(telling(again=False), faults=Faults(None, drop=True), max_delay=0).failure
     assert failure is not None
     assert (
-        "(strategy portfolio, seed 0, max_delay 0 s, any number of faults); shrunk to 1 fault:"
+        "seed 0, max_delay 0 s, delivery network, any number of faults); shrunk to 1 fault:"
         in failure.explain()
     )

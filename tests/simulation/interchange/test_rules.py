@@ -16,11 +16,13 @@ from lives import Book, Note, as_main, process
 from effactor import (
     Actor,
     ActorRef,
+    ActorStopped,
     ActorSystem,
     Deadlock,
     Directive,
     MemoryMailbox,
     OneForOneStrategy,
+    SendOptions,
     free_ask,
     free_call,
     free_sleep,
@@ -29,6 +31,7 @@ from effactor import (
     pure,
     virtual,
 )
+from effactor.actors import CancellationToken
 from effactor.errors import Livelock
 from effactor.interpreters import Durable, Faults, Simulation, explore, explore_races, simulate
 from effactor_interpreters.runtime.turns.run_queue import MANY_TOLD
@@ -277,6 +280,21 @@ def test_a_stop_does_not_cross_a_partition(mode: Any) -> None:
     assert results(scenario) == {(True, False)}
 
 
+def test_an_urgent_stop_does_not_take_what_a_partition_holds_up() -> None:
+    async def scenario(sim: Simulation) -> object:
+        near, far = [await sim.system.spawn(Notes, name) for name in ("near", "far")]
+        sim.partition([far], [near])
+        asking = await near.ask(lambda: [far.ask_nowait("held up")])
+        await far.stop("now")
+        await asyncio.sleep(1)
+        before = asking[0].done()
+        sim.heal()
+        [refusal] = await asyncio.gather(*asking, return_exceptions=True)
+        return before, type(refusal)
+
+    assert results(scenario) == {(False, ActorStopped)}
+
+
 def test_a_paused_actor_has_no_turn() -> None:
     async def scenario(sim: Simulation) -> object:
         notes = await sim.system.spawn(Notes)
@@ -495,6 +513,53 @@ def test_a_verdict_says_that_a_long_series_of_tells_was_not_interrupted(tells: i
             await notes.tell(None)
 
     assert explore(scenario, 2, strategy="exhaustive").exhausted == (tells < MANY_TOLD)
+
+
+@pytest.mark.parametrize("canceler", ["handler", "inner handler", "asker", "later", "other task"])
+@pytest.mark.parametrize("by_token", [False, True])
+def test_a_verdict_says_that_a_reply_may_overtake_a_cancellation(
+    canceler: str, *, by_token: bool
+) -> None:
+    async def scenario(sim: Simulation) -> None:
+        outer, inner = [await sim.system.spawn(Notes) for _ in range(2)]
+        token = CancellationToken()
+
+        def cancel() -> None:
+            _ = token.cancel() if by_token else asking.cancel()
+
+        async def handle() -> None:
+            if canceler == "inner handler":
+                await inner.ask(cancel)
+            if canceler == "later":
+                await asyncio.sleep(1)
+            if canceler in {"handler", "later"}:
+                cancel()
+
+        async def ask() -> None:
+            if canceler == "asker":
+                cancel()
+            await outer.ask(handle, options=SendOptions(cancellation=token))
+
+        asking = asyncio.ensure_future(ask())
+        if canceler == "other task":
+            await asyncio.sleep(0)
+            cancel()
+        await asyncio.gather(asking, return_exceptions=True)
+
+    verdict = explore(scenario, strategy="exhaustive", max_delay=0)
+    may_overtake = "handler" in canceler or (canceler == "asker" and not by_token)
+    assert ("not tried: that an idle actor replies before" in str(verdict)) == may_overtake
+    assert verdict.exhausted != may_overtake
+
+
+def test_messages_under_way_count_as_waiting() -> None:
+    async def scenario(sim: Simulation) -> object:
+        notes = await sim.system.spawn(Notes, "notes")
+        for number in range(2):
+            await notes.tell(number)
+        return sim.system.waiting_messages()["/notes"]
+
+    assert results(scenario) == {2}
 
 
 async def test_a_tell_to_a_busy_actor_lets_no_other_task_run() -> None:

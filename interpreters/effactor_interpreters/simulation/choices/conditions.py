@@ -92,8 +92,7 @@ class Conditions:
         """
         said = [f"order {self.order}", f"max_delay {self.max_delay:g} s".replace("inf s", "inf")]
         said += [] if self.jitter == JITTER else [f"jitter {self.jitter:g}"]
-        if self.delivery == "network" and _OF_NETWORKS.isdisjoint(self.kinds):
-            said.append("delivery network")
+        said += ["delivery network"] if self.delivery == "network" else []
         said += self.servers.in_words()
         if self.faults is not None:
             said.append(self.faults.in_words())

@@ -246,7 +246,7 @@ class EventsInFlight:
 
     def is_any_for(self, cell: Cell) -> bool:
         """Tell whether a message or an item of the runtime is under way to an actor."""
-        return any(event.cell is cell for event in self._messages())
+        return any(self._messages_to(cell))
 
     def has_outcome_for(self, reply: object) -> bool:
         """Tell whether something is under way that settles a reply object."""
@@ -254,8 +254,19 @@ class EventsInFlight:
 
     def count_to(self, cell: Cell) -> int:
         """Count the messages under way to an actor, without those of the runtime."""
-        to_cell = (event for event in self._messages() if event.cell is cell)
-        return sum(not isinstance(event.subject, SystemMessage) for event in to_cell)
+        return sum(not isinstance(each.subject, SystemMessage) for each in self._messages_to(cell))
+
+    def _channels_to(self, cell: Cell) -> list[Channel]:
+        if self._is_network or self._remote:
+            return [channel for channel in self._lines if channel[1] is cell]
+        # Without a search, because a shutdown asks this for each actor.
+        both: list[Channel] = [(LOCAL, cell, False), (LOCAL, cell, True)]
+        return [channel for channel in both if channel in self._lines]
+
+    def _messages_to(self, cell: Cell) -> Iterator[MessageArrival]:
+        lines: list[Iterable[MessageArrival]] = [self._unstashed.get(cell, ())]
+        lines += [self._lines[channel] for channel in self._channels_to(cell)]
+        return (event for line in lines for event in line if not event.is_cancelled())
 
     def _messages(self) -> Iterator[MessageArrival]:
         lines: list[Iterable[MessageArrival]] = [*self._unstashed.values(), *self._lines.values()]
@@ -280,9 +291,8 @@ class EventsInFlight:
     ) -> list[MessageArrival]:
         """Remove the users' messages to an actor, up to the first of each line that is held up."""
         taken: list[MessageArrival] = [*self._unstashed.pop(cell, ())]
-        for channel, line in list(self._lines.items()):
-            if line[0].cell is not cell:
-                continue
+        for channel in self._channels_to(cell):
+            line = self._lines[channel]
             free = list(takewhile(lambda event: not is_held(event), line))
             taken += [event for event in free if not isinstance(event.subject, SystemMessage)]
             line[: len(free)] = [each for each in free if isinstance(each.subject, SystemMessage)]

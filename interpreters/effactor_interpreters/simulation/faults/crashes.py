@@ -17,6 +17,7 @@ from effactor_interpreters.runtime.state.system_messages import START
 from effactor_interpreters.runtime.turns.turn import STOPPED
 from effactor_interpreters.simulation.events.events import (
     MessageArrival,
+    Returning,
     Unstashed,
 )
 from effactor_interpreters.simulation.footprints.footprint import process
@@ -80,10 +81,10 @@ class Crashes:
             ask for ask in self._handling if ask.cell is not cell or id(ask.reply) not in again
         ]
 
-    def is_handled(self, reply: object, *, asked_at: int) -> bool:
-        """Tell whether the ask with this reply object was sent then, and its handler has begun."""
-        recent = (ask for ask in self._handling if getattr(ask.reply, "asked_at", None) == asked_at)
-        return any(getattr(ask.reply, "asked", None) is reply for ask in recent)
+    def begun(self, *, asked_at: int) -> list[Returning]:
+        """List the reply objects of the asks that were sent then, and whose handlers have begun."""
+        replies = (ask.reply for ask in self._handling if type(ask.reply) is Returning)
+        return [reply for reply in replies if reply.asked_at == asked_at]
 
     def is_starting(self, cell: Cell) -> bool:
         """Tell whether somebody waits for an actor's start, often the scenario, and would fail."""

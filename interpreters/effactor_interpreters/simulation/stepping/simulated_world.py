@@ -24,6 +24,8 @@ import threading
 from concurrent.futures import Executor, Future
 from typing import TYPE_CHECKING, Any, Final, cast
 
+from typing_extensions import override
+
 from effactor._fields import brief
 from effactor._quoting import quoted
 from effactor.faults._fault import Kind
@@ -96,7 +98,7 @@ from effactor_interpreters.simulation.stepping.wait_graph import cause_in
 from effactor_interpreters.simulation.world.actor_clocks import Clocks, current_clocks
 from effactor_interpreters.simulation.world.clock import VirtualClock
 from effactor_interpreters.simulation.world.counters import Counters
-from effactor_interpreters.simulation.world.delivery import MessageDelivery
+from effactor_interpreters.simulation.world.delivery import CANCELED_CALL, MessageDelivery
 from effactor_interpreters.simulation.world.findings import Unheard
 from effactor_interpreters.simulation.world.participants import (
     Participants,
@@ -129,6 +131,19 @@ if TYPE_CHECKING:
 
 _CORES: Final = 2
 """Any number will do that is the same on each machine."""
+
+
+class _ReplyFuture(SimulatedFuture[Any]):
+    """The future of a reply that a task awaits."""
+
+    cell: Cell
+
+    @override
+    def cancel(self, msg: object = None) -> bool:
+        if not super().cancel(msg):
+            return False
+        self.cell.system.world.asker_left(self.cell)
+        return True
 
 
 class SimulatedWorld:
@@ -572,8 +587,10 @@ class SimulatedWorld:
         self.delivery.wake(cell)
 
     def new_reply_future(self, cell: Cell) -> asyncio.Future[Any]:
-        """Make a simulated future."""
-        return SimulatedFuture(loop=self._loop)
+        """Make a simulated future that notices its cancellation."""
+        future = _ReplyFuture(loop=self._loop)
+        future.cell = cell
+        return future
 
     def route_reply(
         self, reply: object, source: Cell, what: str, envelope: MessageEnvelope | None = None
@@ -582,7 +599,14 @@ class SimulatedWorld:
         return self.delivery.route_reply(reply, source, what, envelope)
 
     def asker_left(self, cell: Cell) -> None:
-        """Do nothing: the sender has stopped waiting for the message."""
+        """Notice if a handler has canceled an ask that, live, may have been a direct call."""
+        actor = cell.system.actor_or_run()
+        if not isinstance(actor, Cell):
+            return
+        for ask in self.crashes.begun(asked_at=self.virtual_clock.nanoseconds):
+            has_left = ask.is_over and not ask.sent
+            if has_left and ask.source == cell.ref.path and ask.asker != actor.ref.path:
+                self.record.left_out[CANCELED_CALL] = None
 
     def count_under_way(self, cell: Cell) -> int:
         """Count the messages to *cell* whose arrival has not happened yet."""
@@ -626,7 +650,8 @@ class SimulatedWorld:
         """Tell whether the ask of a reply object may be handled on its asker's stack, live."""
         if self.footprints is not None:
             self.footprints.read(CLOCK)
-        return self.crashes.is_handled(reply, asked_at=self.virtual_clock.nanoseconds)
+        begun = self.crashes.begun(asked_at=self.virtual_clock.nanoseconds)
+        return any(each.asked is reply for each in begun)
 
     def breaks_circle_later(self, asker: Cell, target: Cell, deadlock: Deadlock) -> bool:
         """Offer the failure of each actor that may fail live, if there are several."""

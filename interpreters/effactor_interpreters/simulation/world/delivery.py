@@ -60,6 +60,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.simulation.world.record import RunRecord
 
 _SHARED_COMMITS: Final = "one commit for several messages that wait for a persistent actor"
+CANCELED_CALL: Final = "that an idle actor replies before a cancellation reaches its asker"
 _LONG_SERIES: Final = f"that other tasks run within a series of {MANY_TOLD} or more tells"
 
 
@@ -120,6 +121,8 @@ class MessageDelivery:
                 self._route, reply, cell.ref.path, source, _notice_of(message), system
             )
             reply.asked_at = self._clock.nanoseconds
+            if getattr(self._participants.current_task(), "_must_cancel", False):
+                self._record.left_out[CANCELED_CALL] = None
         if type(message) is MessageEnvelope:
             message.source = source
             if self._clocks.wrong:
