@@ -16,7 +16,6 @@ from lives import Book, Note, as_main, process
 from effactor import (
     Actor,
     ActorRef,
-    ActorStopped,
     ActorSystem,
     Deadlock,
     Directive,
@@ -284,15 +283,14 @@ def test_an_urgent_stop_does_not_take_what_a_partition_holds_up() -> None:
     async def scenario(sim: Simulation) -> object:
         near, far = [await sim.system.spawn(Notes, name) for name in ("near", "far")]
         sim.partition([far], [near])
-        asking = await near.ask(lambda: [far.ask_nowait("held up")])
+        await near.ask(lambda: far.tell_nowait("held up"))
         await far.stop("now")
-        await asyncio.sleep(1)
-        before = asking[0].done()
+        before = len(sim.system.dead_letters)
         sim.heal()
-        [refusal] = await asyncio.gather(*asking, return_exceptions=True)
-        return before, type(refusal)
+        await asyncio.sleep(1)
+        return before, len(sim.system.dead_letters)
 
-    assert results(scenario) == {(False, ActorStopped)}
+    assert results(scenario) == {(0, 1)}
 
 
 def test_a_paused_actor_has_no_turn() -> None:
