@@ -54,7 +54,7 @@ PARTS: Final = {
     ),
     "hosts": Part(folders=("tests/hosts",), servers=()),
     "docs": Part(
-        folders=("docs", "tests/docs", "tests/pages"),
+        folders=("docs", "tests/docs", "tests/pages", "tests/support"),
         servers=("chromium", "postgres", "redis-server"),
     ),
     "simulation": Part(folders=(".",), servers=("postgres", "pgbouncer", "redis-server")),
