@@ -119,7 +119,7 @@ campaign: ## all parts; the aim for each is ten minutes
 campaign-simulation: setup servers ## programs, actors, agents and the simulator
 	$(call campaign,simulation,1)
 
-campaign-sql: setup servers ## durable runs and stores on SQLite and Postgres
+campaign-sql: setup servers ## durable runs, stores and races on SQLite and Postgres
 	$(call campaign,sql,2)
 
 campaign-temporal: setup servers ## durable runs on Temporal

@@ -77,7 +77,11 @@ ENGINES = [
 once_on_temporal = pytest.mark.parametrize("backend", ENGINES, indirect=True)
 
 
-@pytest.fixture(params=[*ENGINES, pytest.param("uncached", marks=pytest.mark.process)])
+# Its id names the server, which puts it into that part of the gate.
+UNCACHED = pytest.param("uncached", marks=pytest.mark.process, id="temporal-uncached")
+
+
+@pytest.fixture(params=[*ENGINES, UNCACHED])
 def backend(request: pytest.FixtureRequest) -> Backend:
     if request.param == "sqlite":
         return Backend("sqlite", url="")

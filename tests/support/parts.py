@@ -37,7 +37,7 @@ PARTS: Final = {
         servers=("temporal", "postgres"),
     ),
     "sql": Part(
-        folders=(*_OF_DURABLE_RUNS, "tests/cli", "tests/storage"),
+        folders=(*_OF_DURABLE_RUNS, "tests/cli", "tests/databases", "tests/races", "tests/storage"),
         servers=("postgres", "pgbouncer", "redis-server"),
     ),
     "streams": Part(

@@ -77,6 +77,9 @@ ONCE_MISSED: Final = {
     "a handler stops the actor that asks it in a branch": Scenario(
         (Work((Tell("b", Work((Both("race", (_STOPS_ITS_ASKER,), ()),), "async")),)),)
     ),
+    "a handler sleeps for as long as its ask may take": Scenario(
+        (Work((Ask("a", Work((Sleep(1),), "async"), timeout=1),)),)
+    ),
     "restarts 111": scenario_of("restarts", "111"),
     "shutdowns 186": scenario_of("shutdowns", "186"),
     "streams 153": scenario_of("streams", "153"),
@@ -84,9 +87,10 @@ ONCE_MISSED: Final = {
 }
 
 
+@pytest.mark.parametrize("order", ["any", "asyncio"])
 @pytest.mark.parametrize("name", ONCE_MISSED)
-def test_so_is_that_of_a_rare_scenario(name: str) -> None:
-    assert_live_histories_are_simulated(CONDITIONS["any"], ONCE_MISSED[name])
+def test_so_is_that_of_a_rare_scenario(name: str, order: str) -> None:
+    assert_live_histories_are_simulated(CONDITIONS[order], ONCE_MISSED[name])
 
 
 def assert_messages_stay_in_order(scenario: Scenario, seed: int = 0) -> None:
