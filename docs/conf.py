@@ -105,7 +105,7 @@ _bare = [
 _private = [
     *("Node", "FunctionValue", "Handle", "Iterated", "Messages", "ResultLikeProgram"),
     *("DeferredRules", "QueueRules", "SemaphoreRules", "Strategies", "Table", "_Stepper"),
-    *("Pulled", "_Record", "_TypeAndKey", "Props", "System", "TaskMessage"),
+    *("Branch", "Pulled", "_Record", "_TypeAndKey", "Props", "System", "TaskMessage"),
     *("AppSystem", "Definition", "EventConsumer", "OwnDefinition", "Running", "TestedAgent"),
     *("TopicLike", "SubscriptionLike", "FlowLike", "Placement"),
     *("CoordinationHandle", "HandledMessage", "HandlerEntry", "ProgramNode"),

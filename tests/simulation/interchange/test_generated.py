@@ -80,10 +80,17 @@ ONCE_MISSED: Final = {
     "a handler sleeps for as long as its ask may take": Scenario(
         (Work((Ask("a", Work((Sleep(1),), "async"), timeout=1),)),)
     ),
-    "restarts 111": scenario_of("restarts", "111"),
-    "shutdowns 186": scenario_of("shutdowns", "186"),
-    "streams 153": scenario_of("streams", "153"),
-    "virtual actors 172": scenario_of("virtual actors", "172"),
+} | {
+    f"{family} {seed}": scenario_of(family, str(seed))
+    for family, seeds_of_family in {
+        "mailboxes": (2002, 2014, 2132),  # a canceled ask leaves its room in the mailbox
+        "restarts": (111,),
+        "shutdowns": (186,),
+        "stops": (2113,),  # a tell to a stopped actor
+        "streams": (153, 2016),
+        "virtual actors": (172,),
+    }.items()
+    for seed in seeds_of_family
 }
 
 

@@ -560,6 +560,19 @@ def test_messages_under_way_count_as_waiting() -> None:
     assert results(scenario) == {2}
 
 
+async def test_only_a_long_series_of_tells_to_a_stopped_actor_lets_other_tasks_run() -> None:
+    async with ActorSystem() as system:
+        notes = await system.spawn(Notes)
+        await notes.stop()
+        other = asyncio.ensure_future(asyncio.Event().wait())
+        other.cancel()
+        await notes.tell(0)
+        assert not other.done()
+        for number in range(MANY_TOLD):
+            await notes.tell(number)
+        assert other.done()
+
+
 async def test_a_tell_to_a_busy_actor_lets_no_other_task_run() -> None:
     async with ActorSystem() as system:
         notes = await system.spawn(Notes)

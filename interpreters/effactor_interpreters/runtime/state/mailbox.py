@@ -863,7 +863,7 @@ def asker_left(cell: Cell) -> None:
     """Count an ask whose sender has left. If there are enough of them, remove those that wait.
 
     Such an ask is skipped when its turn comes. But while the actor is stuck, the asks would pile up
-    and keep their messages in memory. So the live world reports each sender that leaves.
+    and keep their messages in memory. So the world reports each sender that leaves.
     """
     cell = cell.front
     configuration = cell.configuration

@@ -144,7 +144,8 @@ class WakeUps:
         self._paused = paused
         self._left_out = left_out
         self._exact = exact
-        self._running = ""  # the path that has resumed last, unless a timer or packet came since
+        # The path that has resumed last, unless a timer or packet came since; see `item_arrives`.
+        self._running: set[str] = set()
         self._has_reply = False  # whether a reply has arrived since
         self._last_turns: dict[str, _Turn] = {}  # by path
         self._since = 0  # the last event that was under way when somebody began to busy-wait
@@ -177,13 +178,13 @@ class WakeUps:
                         self._since = event.order[1]
                         self._counts |= not same
             self._last_turns[event.source] = _Turn(place, self.moves, turns)
-        elif self._has_reply and event.source == self._running:
+        elif self._has_reply and event.source in self._running:
             self.direct = event
         queue.append(event)
 
     def loop_runs(self, path: str = "") -> None:
         """Learn that a task or callback of a path resumes; without a path, a timer or a packet."""
-        self._running = path
+        self._running = {path}
         self._has_reply = False
         self.direct = None
 
@@ -197,7 +198,7 @@ class WakeUps:
         Live, that has woken its consumer at once, before all that have become ready since.
         """
         if not self.is_any_before(number):
-            self._running = consumer
+            self._running.add(consumer)
         self._has_reply = True
 
     def is_any_before(self, number: int) -> bool:

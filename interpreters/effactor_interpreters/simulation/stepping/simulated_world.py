@@ -41,6 +41,7 @@ from effactor_interpreters.runtime.lifecycle.abandon import abandon
 from effactor_interpreters.runtime.state.cell import Cell
 from effactor_interpreters.runtime.state.dead_letters import UNHANDLED
 from effactor_interpreters.runtime.state.envelope import MessageEnvelope
+from effactor_interpreters.runtime.state.mailbox import asker_left
 from effactor_interpreters.runtime.state.replies import ProgramWait
 from effactor_interpreters.runtime.state.system_names import SystemNames
 from effactor_interpreters.runtime.topics.system_topics import topics_of
@@ -60,7 +61,7 @@ from effactor_interpreters.simulation.faults.events import FaultHistory, FaultSt
 from effactor_interpreters.simulation.faults.injection import FaultInjector
 from effactor_interpreters.simulation.faults.offers import FaultOffers
 from effactor_interpreters.simulation.faults.replicas import Replicas
-from effactor_interpreters.simulation.footprints.footprint import CLOCK, process
+from effactor_interpreters.simulation.footprints.footprint import CLOCK, inbox_of, process
 from effactor_interpreters.simulation.footprints.tracked_collections import (
     TrackedCells,
     TrackedDeadLetters,
@@ -599,6 +600,14 @@ class SimulatedWorld:
         return self.delivery.route_reply(reply, source, what, envelope)
 
     def asker_left(self, cell: Cell) -> None:
+        """Free the room of its ask in an inbox, as live."""
+        if cell.front.queue is not None and not self.record.has_ended:
+            if self.footprints is not None:
+                self.footprints.write(inbox_of(cell.front))
+            asker_left(cell)
+        self._notice_canceled_call(cell)
+
+    def _notice_canceled_call(self, cell: Cell) -> None:
         """Notice if a handler has canceled an ask that, live, may have been a direct call."""
         actor = cell.system.actor_or_run()
         if not isinstance(actor, Cell):
