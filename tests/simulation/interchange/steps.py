@@ -10,8 +10,8 @@ from __future__ import annotations
 
 import asyncio
 from dataclasses import dataclass
-from functools import partial
-from typing import TYPE_CHECKING, Any, Final, Literal
+from functools import cache, partial
+from typing import TYPE_CHECKING, Any, ClassVar, Final, Literal
 
 from typing_extensions import override
 
@@ -338,6 +338,21 @@ class Ask(Tell):
         return await ref.ask(job, timeout=self.timeout, options=options)
 
 
+class NewWorker(Worker):
+    """It notes when it is made. That decides its number, which a search else learns too late."""
+
+    note: ClassVar[Callable[[], object]]
+
+    def __init__(self) -> None:
+        type(self).note()
+
+
+@cache
+def _new_worker(_name: str) -> type[NewWorker]:
+    """Make one class for each step. The live shortcut needs a class that has had a message."""
+    return type("Worker", (NewWorker,), {})
+
+
 @dataclass(frozen=True)
 class AskNewActor(Step):
     """An ask of an ephemeral actor."""
@@ -346,7 +361,9 @@ class AskNewActor(Step):
 
     @override
     def program(self, stage: Stage, name: str) -> AnyProgram:
-        return free_ask(Worker, job_of(self.work, stage, name))
+        worker = _new_worker(name)
+        worker.note = partial(stage.note, name, "made")
+        return free_ask(worker, job_of(self.work, stage, name))
 
 
 @dataclass(frozen=True)

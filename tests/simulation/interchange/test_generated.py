@@ -83,6 +83,7 @@ ONCE_MISSED: Final = {
 } | {
     f"{family} {seed}": scenario_of(family, str(seed))
     for family, seeds_of_family in {
+        "handlers": (1021,),  # the numbers of ephemeral actors
         "mailboxes": (2002, 2014, 2132),  # a canceled ask leaves its room in the mailbox
         "restarts": (111,),
         "shutdowns": (186,),
