@@ -76,6 +76,7 @@ pytest_plugins = [
 
 # `make test` does not install what these import. In the gate, other tests fail if it is missing.
 collect_ignore = [] if find_spec("pydantic_ai") else ["tests/durable_agents"]
+collect_ignore.append("docs/_build")  # the site has copies of the examples' tests
 
 os.environ.pop("COLUMNS", None)  # it would change the width of the reports that tests compare
 

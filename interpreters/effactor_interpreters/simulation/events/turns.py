@@ -7,7 +7,8 @@ drain the run queue: each turn is an event. Only a reply continues its asker in 
 Invariants:
 
 * The turns of one actor or run happen in the order of the run queue. The exceptions are those
-  that live may be part of a direct call: see `set_free`.
+  that live may be part of a direct call (see `set_free`), and the first turns of branches from an
+  ephemeral ask on, which have a line for each group.
 * By default all turns come before any other event, as if the run queue were drained. One that was
   overtaken comes last from then on, so one deviation lets a whole chain of asks pass it.
 * Time does not pass while a turn may happen.

@@ -10,6 +10,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
+from effactor._quoting import class_of
+from effactor.actors._sending import AskEphemeral
 from effactor_interpreters.fibers.fiber import Fiber
 from effactor_interpreters.fibers.synchronous import SECOND
 from effactor_interpreters.simulation.events.events import SCENARIO, Arrival, Beginning
@@ -198,7 +200,13 @@ class EventScheduler:
         fiber = item if isinstance(item, Fiber) else None
         owner: Any = item if fiber is None else fiber.owner
         path: str = owner.ref.path
-        turn = self.give_turn(item.run_turn, owner, path, owner.system, fiber)
+        line = owner
+        if fiber is not None and fiber.parent is not None and fiber.next_program is not None:
+            # Live, a group begins an ephemeral ask, and all later branches, in turns of its own.
+            of_group = (fiber.parent,)
+            if class_of(fiber.next_program) is AskEphemeral or of_group in self._turns.lines:
+                line = of_group
+        turn = self.give_turn(item.run_turn, line, path, owner.system, fiber)
         if self.is_out_of_fuel:  # it has run for so long that all others come first
             self.is_out_of_fuel = False
             turn.late_until = self._counters.steps + LATE
