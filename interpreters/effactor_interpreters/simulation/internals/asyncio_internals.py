@@ -127,6 +127,7 @@ REQUIREMENTS: Final[tuple[Defined | Used, ...]] = (
     Defined(_TASK, "_callbacks"),
     Defined(_TASK, "_exception"),
     Defined(_TASK, "_fut_waiter"),
+    Defined(_TASK, "_must_cancel"),
     Defined(_TASK, "_log_traceback"),
     Defined(_TASK, "_log_destroy_pending"),
     Defined("asyncio.futures", "_set_result_unless_cancelled"),
@@ -338,6 +339,11 @@ def allow_destruction(task: Any) -> None:
 def awaited_by(task: Any) -> object:
     """Return the future for which a task waits; None if it is ready."""
     return task._fut_waiter
+
+
+def is_cancel_pending(task: object) -> bool:
+    """Tell whether the next wait of a task will be canceled at once; False for what is no task."""
+    return bool(getattr(task, "_must_cancel", False))
 
 
 def gathered_by(future: object) -> Iterable[object]:

@@ -41,6 +41,7 @@ from effactor_interpreters.simulation.events.events import (
     Unstashed,
 )
 from effactor_interpreters.simulation.footprints.footprint import inbox_of, process
+from effactor_interpreters.simulation.internals.asyncio_internals import is_cancel_pending
 from effactor_interpreters.simulation.world.findings import MutableMessages
 
 if TYPE_CHECKING:
@@ -121,7 +122,7 @@ class MessageDelivery:
                 self._route, reply, cell.ref.path, source, _notice_of(message), system
             )
             reply.asked_at = self._clock.nanoseconds
-            if getattr(self._participants.current_task(), "_must_cancel", False):
+            if is_cancel_pending(self._participants.current_task()):
                 self._record.left_out[CANCELED_CALL] = None
         if type(message) is MessageEnvelope:
             message.source = source
