@@ -141,7 +141,7 @@ class Driver:
         self.interrupt(msg)
 
     def interrupt(self, msg: object = None) -> None:
-        """Let a cancellation reach the handler that has been counted already."""
+        """Do the same as `cancel`, but without counting the cancellation."""
         if self.waiting is None or not self.waiting.cancel(msg=msg):
             self.must_cancel = True
 

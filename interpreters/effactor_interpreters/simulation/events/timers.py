@@ -115,8 +115,11 @@ class SimulatedTimer:
             return False
         # asyncio's order holds, unless this one has jitter and the other is a sleep too.
         if exact and (self.latest == self.when or not other.is_work):
-            # Live, an ask may set its timer only after its handler has set one.
-            return self.when < other.when if self.what.startswith("timeout") else self < other
+            # A timeout holds up no timer of the same deadline: after a direct call, an ask sets
+            # its timer only when the handler has set its own.
+            if self.what.startswith("timeout"):
+                return self.when < other.when
+            return self < other
         # The jitter counts only between two timers that both have it.
         return (self.latest if other.latest > other.when else self.when) < other.when
 

@@ -632,8 +632,8 @@ class SimulatedWorld:
     def cancel_handler(self, cell: Cell) -> None:
         """Cancel it at once, unless it may be on the stack live.
 
-        There the cancellation waits for its next wait, and an ask of an idle actor is none. So it
-        is a turn here, which asks and replies may overtake.
+        A running handler is canceled only when it next waits, and an ask of an idle actor does not
+        wait. So here the cancellation is a turn, which asks and replies may overtake.
         """
         driver = cell.driver
         if driver is None or not self._may_be_on_stack(cell, driver.waiting):
