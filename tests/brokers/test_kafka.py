@@ -20,7 +20,7 @@ from contextlib import AsyncExitStack, suppress
 from dataclasses import dataclass
 from functools import partial, wraps
 from struct import pack
-from time import monotonic, time
+from time import monotonic, sleep, time
 from traceback import format_stack
 from types import SimpleNamespace
 from typing import TYPE_CHECKING, Any, Final
@@ -335,6 +335,40 @@ async def test_kafka_refuses_the_transaction_of_a_member_that_was_away(
     await until(lambda: len(results) == 2)
     assert results == {"next": True, "away": False}
     assert [it.value() for it in await at.read(bills.name)] == [b"next"]
+
+
+@pytest.mark.parametrize("was_away", [False, True])
+@live
+async def test_a_consumer_is_closed_only_after_its_last_rebalance(
+    at: Kafka, monkeypatch: pytest.MonkeyPatch, was_away: bool
+) -> None:
+    """Otherwise librdkafka may block the whole process, in a race that cannot be forced."""
+    session: Any = ConsumerSession
+    consume = session._consume
+    held_at_close: list[int] = []
+
+    def consume_and_watch(self: Any) -> None:
+        consumer = self._consumer
+
+        def close() -> None:
+            held_at_close.append(len(consumer.assignment()))
+            consumer.close()
+
+        self._consumer = Mock(wraps=consumer, close=close)
+        consume(self)
+        while was_away and consumer.memberid():  # until it has exceeded its poll interval
+            sleep(0.05)
+
+    monkeypatch.setattr(session, "_consume", consume_and_watch)
+    await at.create(at.name)
+    at.write(order("a"))
+    broker = at.broker(config={"max.poll.interval.ms": 2000, "session.timeout.ms": 2000})
+    await at.system(broker)
+    member = broker.join(Subscription(at.orders, at.name), lambda: None)
+    await taken(member)
+    member.leave()
+    await until(lambda: held_at_close)
+    assert held_at_close == [0]
 
 
 @live

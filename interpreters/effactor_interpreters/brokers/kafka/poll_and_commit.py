@@ -43,6 +43,7 @@ _COMMIT_INTERVAL: Final = 0.1
 _IDLE_INTERVAL: Final = 0.5  # seconds between two visits to the event loop, if nothing happens
 _IDLE_DELAY: Final = 3  # seconds without work, after which the thread wakes only that often
 _PAUSE_DELAY: Final = 0.25  # a pause throws away what librdkafka has fetched, so it comes late
+_MAX_LAST_POLLS: Final = 100  # they only empty a queue, but errors may keep coming
 _MAX_POLL_INTERVAL_MS: Final = 300_000  # the default of librdkafka
 
 
@@ -86,7 +87,21 @@ class ConsumerSession:
             with suppress(Exception):
                 self._on_lost()
             with suppress(Exception):
+                self._finish_rebalances()
+            with suppress(Exception):
                 self._consumer.close()
+
+    def _finish_rebalances(self) -> None:
+        """Leave the group, and serve the callbacks that are left, so that `close` finds none.
+
+        If `close` serves a rebalance, librdkafka may wait for ever (its issue 4884). It then holds
+        the GIL, so no timeout could rescue the process.
+        """
+        self._consumer.unsubscribe()
+        for _ in range(_MAX_LAST_POLLS):
+            found, errors = poll(self._consumer, 0)
+            if not found and not errors:
+                return
 
     def _explained(self, what: str) -> AbstractContextManager[None]:
         group = self._group.name
