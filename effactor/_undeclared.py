@@ -12,9 +12,12 @@ from effactor.errors import HandlerFailed
 _MARK: Final = "__effactor_undeclared__"
 
 
-def mark_as_undeclared(error: BaseException) -> None:
-    """Note that the library has made a failure of this exception, and not the program."""
-    vars(error)[_MARK] = True
+def unwrapped(error: Exception) -> Exception:
+    """Return the exception in a `HandlerFailed`, which stays undeclared; or any other as it is."""
+    if isinstance(error, HandlerFailed) and isinstance(error.cause, Exception):
+        vars(error.cause)[_MARK] = True
+        return error.cause
+    return error
 
 
 def is_undeclared_failure(error: object) -> bool:

@@ -179,7 +179,8 @@ class PydanticAgent(AgentActor[In, Out]):
 
         has_subscriber = CURRENT.get() is not None
         streams = has_subscriber if self.streams is None else self.streams
-        capabilities: list[object] = [ToolCallKeys(self.emit_progress if has_subscriber else None)]
+        report = self.emit_progress if has_subscriber else None
+        capabilities: list[object] = [ToolCallKeys(report, begun_calls)]
         if begun_calls is not None:
             from effactor.agents._pydantic_durability import CheckpointDurability
 

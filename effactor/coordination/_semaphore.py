@@ -173,7 +173,8 @@ class WithPermits(Composite[A_co, E_co, F_co]):
         """Acquire, run, release."""
         acquire = SemaphoreAcquire(self.semaphore, self.permits)
         release = SemaphoreRelease(self.semaphore, self.permits)
-        return Bracket(acquire, Always(self.source), Always(release), interruptible=True)
+        use = Always(self.source)
+        return Bracket(acquire, use, Always(release), interruptible=True, is_permit=True)
 
 
 # Users get no separate acquire and release: only a bracket makes sure that the release follows.

@@ -25,12 +25,12 @@ from typing import Any, Final, NamedTuple, TypeAlias, TypeGuard
 import effactor.flow._flow as nodes
 import effactor.programs._parallel as parallel
 from effactor._quoting import quoted
-from effactor._undeclared import mark_as_undeclared
+from effactor._undeclared import unwrapped
 from effactor.actors._sending import AskEphemeral
 from effactor.actors._task import Task, a_result
 from effactor.coordination._queue import Queue
 from effactor.coordination._semaphore import Semaphore
-from effactor.errors import BranchesFailed, Failed, HandlerFailed
+from effactor.errors import BranchesFailed, Failed
 from effactor.flow._errors import FilterFailed, GuardFailed, LoopExhausted, NoBranch
 from effactor.flow._flow import AnyFlow, is_flow
 from effactor.flow._loop_results import Continue, Done
@@ -41,6 +41,7 @@ from effactor.programs._exits import Cancellation
 from effactor.programs._names import name_of_function
 from effactor.programs._program import (
     Fail,
+    FailWith,
     FlatMap,
     Lash,
     Map,
@@ -51,7 +52,6 @@ from effactor.programs._program import (
     Retry,
     TimedOut,
     fail,
-    from_result,
 )
 from effactor.programs._resources import bracket
 from effactor.programs._structure import FunctionValue, fields, is_program, slotted
@@ -62,6 +62,9 @@ FlowProgram: TypeAlias = Program[Any, Exception]
 
 _MAX_NODES_FOR_A_NAME: Final = 100
 """How far `_name_of` looks. Names are made often, and a flow may be thousands of nodes deep."""
+
+_UNWRAP: Final = FailWith(unwrapped)
+"""Fails with what `execute` has raised. A durable run knows that this catches nothing."""
 
 
 def program_of(flow: AnyFlow, given: object) -> FlowProgram:
@@ -114,9 +117,14 @@ def _start_all(background: Queue[FlowProgram]) -> Do[None]:
 
 @program
 def _all_done(main: FlowProgram, background: Queue[FlowProgram]) -> Do[Any, Exception]:
-    result = yield from main.attempt()
+    # Not `attempt`: to fail with its result would declare the exception of an agent.
+    try:
+        result = yield from main
+    except Exception:
+        yield from background.join()
+        raise
     yield from background.join()
-    return (yield from from_result(result))
+    return result
 
 
 class FlowContext(NamedTuple):
@@ -141,7 +149,7 @@ class FlowContext(NamedTuple):
         """Expand one node now. Use it only in functions that a running program calls."""
         match flow:
             case nodes.AgentStep():
-                asking: FlowProgram = Lash(Map(_ask(flow, given), _output), _unwrapped)
+                asking: FlowProgram = Lash(Map(_ask(flow, given), _output), _UNWRAP)
                 # All agents take their permits in one order, innermost first, so none deadlocks.
                 for semaphore in self.semaphores:
                     asking = semaphore.with_permit(asking)
@@ -252,7 +260,7 @@ class FlowContext(NamedTuple):
         # The interpreter runs branches that are bare asks faster than others. So the outputs and
         # errors are unwrapped once around all of them, and not in each branch.
         asks = tuple(map(_ask, agents, inputs))
-        return Lash(Map(combine(asks), _outputs), _unwrapped)
+        return Lash(Map(combine(asks), _outputs), _UNWRAP)
 
     def _zip_all(self, flows: Sequence[AnyFlow], given: object) -> FlowProgram:
         number = len(flows)
@@ -345,14 +353,6 @@ def _outputs(replies: object) -> object:
 
 def _output(reply: object) -> object:
     return a_result(reply).output
-
-
-def _unwrapped(error: Exception) -> FlowProgram:
-    """Fail with what `execute` raised."""
-    if isinstance(error, HandlerFailed) and isinstance(error.cause, Exception):
-        mark_as_undeclared(error.cause)
-        return Fail(error.cause)
-    return Fail(error)
 
 
 def _log_failure(name: str, error: Exception) -> FlowProgram:

@@ -25,7 +25,7 @@ from effactor.programs._retries import every
 from effactor.programs._runs import free_progress, free_run, free_start
 from effactor.programs._services import Needs, provide, service
 from effactor.programs._signals import Signal, free_signal
-from effactor.programs._step_keys import step_attempt, step_key
+from effactor.programs._step_keys import step_attempt, step_cancelled, step_key
 from effactor.programs._time_random_log import (
     Log,
     Now,
@@ -107,6 +107,7 @@ __all__ = [
     "scoped",
     "service",
     "step_attempt",
+    "step_cancelled",
     "step_key",
     "traverse",
     "zip_",

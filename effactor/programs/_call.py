@@ -7,8 +7,6 @@ replace one by the other.
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
-from contextvars import ContextVar
-from dataclasses import dataclass
 from functools import partial
 from inspect import isasyncgenfunction, iscoroutinefunction
 from typing import Any, Final, final, overload
@@ -89,6 +87,8 @@ def free_call(function: Callable[..., Any], *args: Any, **kwargs: Any) -> Progra
     The function runs on the event loop. Use `free_thread` for a `def` that blocks: one that takes
     0.1 s here is logged, once.
 
+    A timeout or an interrupt cancels an `async def`, and waits until it has ended.
+
     A function with `@safe`, `@future_safe` or another decorator of `returns` gives its container:
     a `Failure` is a result here, and not yet a failure of the program. To make it one, add
     `.bind(from_result)`, or `.bind(from_io_result)` for `@future_safe` and `@impure_safe`.
@@ -114,9 +114,10 @@ def free_thread(function: Callable[P, A], /, *args: P.args, **kwargs: P.kwargs) 
     so a deployment may replace one by the other while runs wait. The function has `step_key()` and
     a copy of the context variables.
 
-    A timeout or an interrupt ends the wait at once. A call that has not begun then never begins.
-    One that has begun runs on, because a thread cannot be cancelled, and its end is logged. Python
-    waits for it before it exits, so also give your client a timeout of its own.
+    A thread cannot be cancelled, so a timeout or an interrupt waits until the function has ended.
+    That way no refund overtakes its charge. Give your client a timeout of its own, and let a long
+    function ask `step_cancelled()`. A call that has not begun by then never begins. To abandon a
+    thread instead, write `free_call(asyncio.to_thread, function, ...)`.
 
     A system has up to 200 threads for these calls; further calls wait, which is logged once. For
     another number, write `ActorSystem(dispatchers={"free_thread": 500})`.
@@ -127,7 +128,8 @@ def free_thread(function: Callable[P, A], /, *args: P.args, **kwargs: P.kwargs) 
         kwargs: Its keyword arguments.
 
     Returns:
-        A program that returns the result of the function. An exception is a defect.
+        A program that returns the result of the function. An exception is a defect, and `sys.exit`
+        is a `RuntimeError`.
 
     Raises:
         TypeError: If the function is an `async def`.
@@ -148,22 +150,3 @@ def is_async(function: object) -> bool:
     """Tell whether a function, or the `__call__` of an object, is an `async def`."""
     candidates = (function, type(function).__call__)
     return any(iscoroutinefunction(each) or isasyncgenfunction(each) for each in candidates)
-
-
-@final
-@dataclass(slots=True, eq=False)
-class ThreadCall:
-    """What a function of `free_thread` can learn about its call.
-
-    Attributes:
-        is_abandoned: Whether the wait for it has ended, by a timeout or an interrupt. If the
-            function then raises asyncio's `CancelledError`, its end is logged only as information.
-    """
-
-    is_abandoned: bool = False
-
-
-current_thread_call: Final[ContextVar[ThreadCall | None]] = ContextVar(
-    "effactor_thread_call", default=None
-)
-"""The call of `free_thread` that this thread runs."""

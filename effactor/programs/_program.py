@@ -267,7 +267,8 @@ class Program(structure.ProgramNode, ResultLikeProgram[A_co, E_co, F_co]):
 
         Returns:
             A program that raises the failures of this one. A failure that is no exception is
-            wrapped in `Failed`.
+            wrapped in `Failed`. So is a `Timeout`, because an `except Timeout` further out means
+            another time limit.
         """
         return OrDefect(self)
 
@@ -281,6 +282,24 @@ class Program(structure.ProgramNode, ResultLikeProgram[A_co, E_co, F_co]):
             A program with the same result, which ends after the finalizer.
         """
         return Ensure(self, structure.a_program("ensure", "finalizer", finalizer))
+
+    def on_error(self, finalizer: Program[Any, Never, F2]) -> Program[A_co, E_co, F_co | F2]:
+        """Run *finalizer* after any end but a success, like `onError` in Effect.
+
+        Use it to undo what this program may have done. Wrap the charge and all later steps, outside
+        of any `retry`: a charge that is cancelled or has timed out may still have its effect.
+
+        It catches nothing. A durable run that is stuck or suspended has not ended, so the finalizer
+        runs only when the run is failed or cancelled. `terminate` skips it.
+
+        Args:
+            finalizer: Runs once after a failure, a defect or an interrupt, before outer finalizers.
+                It cannot be interrupted.
+
+        Returns:
+            A program with the same result.
+        """
+        return OnError(self, structure.a_program("on_error", "finalizer", finalizer))
 
     def on_interrupt(self, finalizer: Program[Any, Never, F2]) -> Program[A_co, E_co, F_co | F2]:
         """Run *finalizer* only if this program is interrupted.
@@ -310,7 +329,7 @@ class Program(structure.ProgramNode, ResultLikeProgram[A_co, E_co, F_co]):
 
         Returns:
             A program with the same result. After *seconds* it interrupts this program, waits until
-            its finalizers have run, and fails with `Timeout`.
+            its calls have ended and its finalizers have run, and fails with `Timeout`.
 
         Raises:
             ValueError: If it is not finite.
@@ -361,6 +380,11 @@ class Program(structure.ProgramNode, ResultLikeProgram[A_co, E_co, F_co]):
         on: type[BaseException] | tuple[type[BaseException], ...] | None = None,
     ) -> Program[A_co, E_co, F_co]:
         """Run this program again after an error, until it succeeds or *schedule* ends.
+
+        Put it around one call or ask, which may have a timeout, a permit and log lines. All its
+        attempts then have the same `step_key()`, unless the program has rejected a result, as in
+        polling. A durable run refuses a second step, a finalizer, concurrent branches and child
+        runs inside of a `retry`. `run_free` accepts them, and then gives each step a new key.
 
         Args:
             schedule: A schedule, or the maximum number of retries without a delay, as in
@@ -607,6 +631,14 @@ class Handle(Program[A_co, E_co, F_co]):
 @structure.slotted
 class Ensure(Program[A_co, E_co, F_co]):
     """Run *source*, then *finalizer*, however the source ended."""
+
+    source: AnyProgram
+    finalizer: AnyProgram
+
+
+@structure.slotted
+class OnError(Program[A_co, E_co, F_co]):
+    """Run *source*, and *finalizer* unless the source succeeds."""
 
     source: AnyProgram
     finalizer: AnyProgram

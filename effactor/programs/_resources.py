@@ -30,12 +30,15 @@ class Bracket(Program[A_co, E_co, F_co]):
 
     With *interruptible*, an interrupt may end *acquire* while it waits. After *acquire* has
     returned, *release* always runs. This requires an *acquire* of one operation.
+
+    One that *is_permit* undoes nothing that *use* has done, so a `retry` may have it.
     """
 
     acquire: AnyProgram
     use: Callable[[Any], AnyProgram]
     release: Callable[[Any], AnyProgram]
     interruptible: bool = False
+    is_permit: bool = False
 
 
 @structure.slotted

@@ -218,9 +218,10 @@ class KeyScope:
         within: The path of the innermost checkpoint that it is, or is in; empty if there is none.
         identity: The digest that it shares with its equal siblings.
         attempt: The innermost one that it is in, if any.
+        prefix: How its key begins, if not with that of its work: an earlier step has begun it.
         counts: How many inner scopes have had each identity.
         calls: The latest checkpoint or agent's run of each identity, while that is in flight;
-            for a `@transaction`, all its calls.
+            for a `@transaction`, its latest call.
     """
 
     work: KeyedWork
@@ -228,6 +229,7 @@ class KeyScope:
     within: str = ""
     identity: str = ""
     attempt: StepAttempt | None = None
+    prefix: str = ""
     counts: dict[str, int] = field(default_factory=dict[str, int])
     calls: dict[str, object] = field(default_factory=dict[str, object])
     _token: Token[KeyScope | None] | None = None
@@ -235,7 +237,7 @@ class KeyScope:
     @property
     def key(self) -> str:
         """What `step_key` returns."""
-        return f"{self.work.key}/{self.path}" if self.path else self.work.key
+        return f"{self.prefix or self.work.key}/{self.path}" if self.path else self.work.key
 
     @property
     def is_stored(self) -> bool:
@@ -253,7 +255,11 @@ class KeyScope:
         count = self.counts.get(digest, 0)
         self.counts[digest] = count + 1
         path = self.work.digest([self.path or self.work.id, digest, count])
-        return KeyScope(self.work, path, self.within, digest, self.attempt)
+        return KeyScope(self.work, path, self.within, digest, self.attempt, self.prefix)
+
+    def take_key(self, key: str) -> None:
+        """Take the key that an inner scope of an earlier step has had, before this is entered."""
+        self.prefix, _, self.path = key.rpartition("/")
 
     @contextmanager
     def entered(self) -> Generator[None]:
@@ -294,6 +300,30 @@ PROGRAM_BODY: Final = KeyScope(KeyedWork("", str, None))
 """Marks the code of a durable workflow, which is no step."""
 
 
+@final
+class RunningCall:
+    """What a function of `free_call` or `free_thread` can learn about its call.
+
+    It has no constructor, because each call makes one.
+
+    Attributes:
+        key: What `step_key` returns where no `KeyScope` is; empty until it is first needed.
+        attempt: What `step_attempt` returns there.
+        is_cancelled: Whether a timeout or an interrupt waits for its end.
+    """
+
+    key: str = ""
+    attempt: int = 1
+    is_cancelled: bool = False
+
+
+IN_HANDLER: Final = RunningCall()
+"""Marks the code of actors. It is never changed."""
+
+current_call: Final[ContextVar[RunningCall | None]] = ContextVar("effactor_call", default=None)
+"""The runtime sets it for each call and each actor. The `step_` functions below read it."""
+
+
 @asynccontextmanager
 async def new_attempt() -> AsyncGenerator[None]:
     """Enclose code that may be run again within its step, and then skips its stored checkpoints."""
@@ -303,7 +333,9 @@ async def new_attempt() -> AsyncGenerator[None]:
         return
     attempt = StepAttempt()
     counts = dict(outer.counts)
-    scope = KeyScope(outer.work, outer.path, outer.within, attempt=attempt, counts=counts)
+    scope = KeyScope(
+        outer.work, outer.path, outer.within, attempt=attempt, prefix=outer.prefix, counts=counts
+    )
     try:
         with scope.entered():
             yield
@@ -322,17 +354,18 @@ async def new_attempt() -> AsyncGenerator[None]:
 def step_key() -> str:
     """Return the idempotency key of the current step: pass it to a service that must act once.
 
-    Call it in a function of `free_call`, or in a handler. A step of a durable run keeps its key
-    until it has returned: after a crash, a `resume` or a `retry`. In a handler, the key is the id
-    of the message: that of the step which has sent it, or that of `SendOptions(id=...)`. Each
-    `checkpoint` has a key of its own. Tasks and `asyncio.to_thread` inherit the key; actors do not.
+    Call it in a function of `free_call` or `free_thread`, or in a handler. A step keeps its key in
+    all attempts of a `retry` around it, and in a durable run also after a crash and a `resume`. In
+    a handler, the key is the id of the message: that of the step which has sent it, or that of
+    `SendOptions(id=...)`. Each `checkpoint` has a key of its own. Tasks and `asyncio.to_thread`
+    inherit the key; actors and `run_in_executor` do not.
 
     Returns:
-        The key. Outside of a durable run, and for a message without an id, each call returns a new
-        random key; so call it once, and keep the result. In a simulation it comes from the seed.
+        The key. Outside of a durable run it is random; in a simulation it comes from the seed. In
+        the handler of a message without an id, each call returns another; so keep the result.
 
     Raises:
-        RuntimeError: In the body of a durable workflow, which runs again at each replay.
+        RuntimeError: Outside of a step or a handler, and in the body of a durable workflow.
     """
     scope = current_scope.get()
     if scope is PROGRAM_BODY:
@@ -340,7 +373,33 @@ def step_key() -> str:
             "step_key: the body of a durable workflow is no step, and has no key; call it in a "
             "function of free_call, or write yield from free_call(step_key) or free_uuid()"
         )
-    return os.urandom(16).hex() if scope is None else scope.key
+    if scope is not None:
+        return scope.key
+    call = current_call.get()
+    if call is None:
+        raise RuntimeError(
+            "step_key: this code runs in no step and no handler, so it has no key; inside of a "
+            "step, start threads with asyncio.to_thread(function), because run_in_executor and "
+            "Thread pass no key on; in a unit test, write simulate(free_call(function, ...))"
+        )
+    if call is IN_HANDLER:
+        return os.urandom(16).hex()
+    # `setdefault`, so that the threads of one call agree.
+    key: str = vars(call).setdefault("key", os.urandom(16).hex())
+    return key
+
+
+def step_cancelled() -> bool:
+    """Tell whether a timeout or an interrupt has cancelled the current step.
+
+    A thread cannot be cancelled, so the program waits until a function of `free_thread` has ended.
+    Let a long function ask this before each effect, and return early.
+
+    Returns:
+        Whether the result of the step is no longer needed. Outside of a step, False.
+    """
+    call = current_call.get()
+    return call is not None and call.is_cancelled
 
 
 def step_attempt() -> int:
@@ -351,7 +410,7 @@ def step_attempt() -> int:
     `f"{step_key()}/{step_attempt()}"`. That service then acts twice if an answer is lost.
 
     Returns:
-        The number. Outside of a durable run it is 1.
+        The number. Outside of a step it is 1.
 
     Raises:
         RuntimeError: In the body of a durable workflow, which runs again at each replay.
@@ -362,6 +421,7 @@ def step_attempt() -> int:
             "step_attempt: the body of a durable workflow is no step; call it in a function of "
             "free_call"
         )
-    if scope is None or scope.work.records is None:
-        return 1
-    return scope.work.records.attempt
+    if scope is not None:
+        return 1 if scope.work.records is None else scope.work.records.attempt
+    call = current_call.get()
+    return 1 if call is None else call.attempt

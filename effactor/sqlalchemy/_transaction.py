@@ -5,13 +5,16 @@ function, and its parameters without the session. No interpreter knows more than
 
 Invariants:
 
-* An attempt whose program has stopped waiting does not begin to commit.
-* Inside of another step, too, a call that has not returned leaves its key to the next equal call.
+* An attempt whose step is cancelled does not begin to commit.
+* Inside of another step, equal calls have one key, so they commit at most once. One that may be
+  meant as a second commit is refused.
 
 Rejected:
 
 * Running the function first, and inserting the record last, to save a statement. A repetition would
   run the function again, and could fail on its own earlier changes.
+* Counting the equal calls inside of a step. A result that a timeout had dropped was committed
+  again, and a repetition of the step could count differently.
 * Recording exceptions. They have rolled back, so the journal suffices, and `retry` must run again.
 """
 
@@ -26,16 +29,22 @@ import time
 from collections.abc import Awaitable, Callable, Generator
 from contextlib import contextmanager
 from dataclasses import dataclass
-from typing import Any, Concatenate, ParamSpec, Protocol, TypeVar, cast, final, overload
+from typing import Any, Concatenate, ParamSpec, Protocol, TypeVar, final, overload
 
 from sqlalchemy.ext.asyncio import AsyncSession, async_sessionmaker
 from sqlalchemy.orm import Session, sessionmaker
 from typing_extensions import override
 
 from effactor._quoting import quoted
-from effactor.programs._call import Call, ThreadCall, current_thread_call, free_thread
+from effactor.programs._call import Call, free_thread
 from effactor.programs._program import Program
-from effactor.programs._step_keys import KeyScope, current_scope
+from effactor.programs._step_keys import (
+    KeyScope,
+    RunningCall,
+    current_call,
+    current_scope,
+    step_cancelled,
+)
 from effactor.sqlalchemy._attempts import Attempt, DurableCall, Retries, current_attempt
 from effactor.sqlalchemy._records import RecordKey
 from effactor_interpreters.durable.checkpoints import StepCheckpoints
@@ -80,6 +89,10 @@ def transaction(sessions: sessionmaker[Any] | async_sessionmaker[Any]) -> Callab
 
     After a timeout or an interrupt, the transaction does not begin to commit. But it may have
     committed just before, as it may if the database stays out of reach. A `retry` finds that out.
+
+    A handler or another step of a durable run may run transactions, too. There, the function and
+    its arguments tell them apart. So a second call with equal arguments is a `RuntimeError`, unless
+    the first has raised, or a `retry` around it repeats it.
 
     Args:
         sessions: A `sessionmaker` for a `def`, which runs in a thread as with `free_thread`; or an
@@ -188,9 +201,7 @@ class _TransactionStep:
         return _load, (name,)
 
     @contextmanager
-    def _durable_call(
-        self, args: object, kwargs: object, thread_call: ThreadCall | None = None
-    ) -> Generator[DurableCall | None]:
+    def _durable_call(self, args: object, kwargs: object) -> Generator[DurableCall | None]:
         """Enclose a call, and give it its record; None outside of a durable run."""
         scope = current_scope.get()
         if scope is None or scope.work.records is None:
@@ -203,12 +214,12 @@ class _TransactionStep:
                 "run; call it in the durable workflow"
             )
         step = records.step
-        use = _KeyUse(thread_call)
+        use = _KeyUse(current_call.get() or RunningCall())
         key = scope.key
         if getattr(step.operation, "function", None) is not self:
             # A handler, or a `run_free` inside of a step, may run many under the key of that step.
             with self._counting:
-                key = _inner_key(scope, ["transaction", self.__name__, args, kwargs], use)
+                key = self._inner_key(scope, args, kwargs, use)
         origin = origin_of(step.key)
         try:
             yield DurableCall(RecordKey(as_key(key), origin.run, origin.seed), records)
@@ -216,29 +227,33 @@ class _TransactionStep:
             use.has_raised = True
             raise
 
+    def _inner_key(self, scope: KeyScope, args: object, kwargs: object, use: _KeyUse) -> str:
+        """Return the key that all equal calls in a scope have."""
+        identity = scope.work.digest(["transaction", self.__name__, args, kwargs])
+        earlier = scope.calls.get(identity)
+        if isinstance(earlier, _KeyUse) and not earlier.is_repeated_by(use):
+            raise RuntimeError(
+                f"{self.__name__}: one step of a durable run calls this @transaction twice with "
+                "equal arguments, and the second call may or may not be a repetition; make each "
+                f"call a step of the workflow, as in yield from {self.__name__}(...), or pass an "
+                "argument that tells them apart"
+            )
+        scope.calls[identity] = use
+        return f"{scope.key}/{scope.work.digest([scope.work.id, identity])}"
+
 
 @final
 @dataclass
 class _KeyUse:
     """The call that has a key inside of another step."""
 
-    thread_call: ThreadCall | None
+    call: RunningCall
     has_raised: bool = False
 
-    @property
-    def has_failed(self) -> bool:
-        """Whether its caller gets no result, although it may have committed."""
-        return self.has_raised or (self.thread_call is not None and self.thread_call.is_abandoned)
-
-
-def _inner_key(scope: KeyScope, identity: object, use: _KeyUse) -> str:
-    """Return the key of an equal call that has failed, or else a new one."""
-    uses = cast("dict[str, _KeyUse]", scope.calls.setdefault(scope.work.digest(identity), {}))
-    key = next((key for key, earlier in uses.items() if earlier.has_failed), None)
-    if key is None:
-        key = scope.inner(identity).key
-    uses[key] = use
-    return key
+    def is_repeated_by(self, later: _KeyUse) -> bool:
+        """Tell whether its caller has got no result, although it may have committed."""
+        is_same_retry = bool(self.call.key) and self.call.key == later.call.key
+        return self.has_raised or self.call.is_cancelled or is_same_retry
 
 
 def _load(name: str) -> object:
@@ -248,7 +263,7 @@ def _load(name: str) -> object:
 @final
 class _InThread(_TransactionStep):
     def __call__(self, /, *args: object, **kwargs: object) -> object:
-        with self._durable_call(args, kwargs, current_thread_call.get()) as call:
+        with self._durable_call(args, kwargs) as call:
             return self._commit(call, *args, **kwargs)
 
     def _commit(self, call: DurableCall | None, /, *args: object, **kwargs: object) -> object:
@@ -262,7 +277,7 @@ class _InThread(_TransactionStep):
                     if earlier is not None:
                         return earlier.value
                     result = attempt.finish(session, self._function(session, *args, **kwargs))
-                    self._stop_if_abandoned()
+                    self._stop_if_cancelled()
                     attempt.commit(session)
                     return result
             except Exception as error:
@@ -273,12 +288,11 @@ class _InThread(_TransactionStep):
             finally:
                 attempt.stop_guarding()
             time.sleep(pause)
-            self._stop_if_abandoned()
+            self._stop_if_cancelled()
 
     @staticmethod
-    def _stop_if_abandoned() -> None:
-        thread_call = current_thread_call.get()
-        if thread_call is not None and thread_call.is_abandoned:
+    def _stop_if_cancelled() -> None:
+        if step_cancelled():
             raise asyncio.CancelledError
 
 

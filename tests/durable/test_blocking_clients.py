@@ -16,6 +16,7 @@ from lives import Engine, as_main, life, process, simulated, ticking
 from waiting import eventually, until
 
 from effactor import Do, Program, free_call, free_signal, free_thread, program
+from effactor.coordination import Limit
 from effactor.errors import RunStuck
 from effactor.interpreters import crash_sweep
 from effactor.programs import step_attempt, step_key
@@ -88,9 +89,9 @@ async def test_a_retried_thread_keeps_its_key_and_waits_for_a_resume_after_the_l
 
 
 @with_provider
-async def test_a_resume_repeats_a_whole_attempt_whose_finalizer_has_run(engine: Engine) -> None:
+async def test_a_resume_repeats_a_whole_attempt_whose_permit_is_returned(engine: Engine) -> None:
     provider.outages = 3
-    main = as_main(free_thread(charge, 5).ensure(free_call(tidy)).retry(1, on=ConnectionError))
+    main = as_main(Limit("one", 1).with_permit(free_thread(charge, 5)).retry(1, on=ConnectionError))
     async with engine.process(main) as durable:
         with pytest.raises(RunStuck, match="its retry has ended with ConnectionError: down"):
             await durable.run(main(), id=engine.id)
@@ -99,7 +100,6 @@ async def test_a_resume_repeats_a_whole_attempt_whose_finalizer_has_run(engine: 
         await durable.resume(engine.id)
         assert await ticking(durable.result(engine.id)) == 5
     assert len(set(provider.keys)) == 1
-    assert provider.tidied == 4
 
 
 @with_provider
@@ -229,7 +229,7 @@ def send_mail() -> None:
     [
         free_call(send_mail),
         free_call(send_mail).timeout(5),
-        free_call(send_mail).ensure(free_call(tidy)).timeout(5),
+        Limit("one", 1).with_permit(free_call(send_mail)).timeout(5),
     ],
 )
 @simulated

@@ -1,11 +1,10 @@
-"""I/O in the body of a program: a durable run logs it, and a simulation fails."""
+"""I/O in the body of a program: a simulation fails, and production replaces no function."""
 
 from __future__ import annotations
 
 import importlib
 import logging
 import logging.handlers
-import multiprocessing
 import os
 import shutil
 import socket
@@ -14,19 +13,15 @@ import subprocess
 import sys
 import tempfile
 from contextlib import closing, suppress
-from http.client import HTTPConnection
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
-from unittest.mock import Mock
 from zoneinfo import ZoneInfo
 
-import httpx
 import pytest
-import sqlalchemy
 from every_engine import ENGINES
-from lives import Engine
+from waiting import TIMEOUT
 
-from effactor import Do, free_call, free_signal, free_sleep, free_thread, program, pure
+from effactor import Do, free_call, free_sleep, free_thread, program
 from effactor.errors import EscapedEffect
 from effactor.interpreters import Simulation, crash_sweep, simulate
 from effactor.streams import stream_of
@@ -42,25 +37,6 @@ actions: list[Callable[[], object]] = []
 def act() -> None:
     for action in actions:
         action()
-
-
-@program
-def in_body() -> Do[None]:
-    act()
-    yield from free_signal("go")
-
-
-@program
-def in_map() -> Do[None]:
-    yield from pure(1).map(lambda _: act())
-    yield from free_signal("go")
-
-
-@program
-def in_steps() -> Do[None]:
-    yield from free_call(act)
-    yield from free_thread(act)
-    yield from free_signal("go")
 
 
 @program
@@ -80,31 +56,6 @@ def open_database() -> None:
         connection.execute("SELECT 1")
 
 
-def start_process() -> None:
-    subprocess.run([sys.executable, "-SIc", ""], check=True)
-
-
-def spawn() -> None:
-    os.waitpid(os.posix_spawn(sys.executable, [sys.executable, "-SIc", ""], {}), 0)
-
-
-def start_worker() -> None:
-    worker = multiprocessing.get_context("spawn").Process(target=int)
-    with pytest.MonkeyPatch.context() as patch, suppress(OSError):
-        patch.setattr(worker, "_Popen", Mock(side_effect=OSError))  # a new Python takes long
-        worker.start()
-
-
-def connect_in_c(driver: Any) -> None:
-    with suppress(driver.OperationalError):
-        driver.connect(host="127.0.0.1", port=CLOSED_PORT)
-
-
-def post() -> None:
-    with httpx.Client(transport=httpx.MockTransport(lambda _: httpx.Response(204))) as client:
-        client.post("http://provider")
-
-
 def read_file() -> None:
     Path(os.devnull).read_bytes()
 
@@ -122,11 +73,6 @@ def load_time_zone() -> None:
     ZoneInfo.no_cache("UTC")
 
 
-class ConnectsWhenDeleted:
-    def __del__(self) -> None:
-        connect()
-
-
 @pytest.fixture
 def import_module(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
@@ -142,98 +88,58 @@ def import_module(
 # ------------------------------------------------------------ in production
 
 
-async def logged(
-    engine: Engine, main: Any, caplog: pytest.LogCaptureFixture, *done: Callable[[], object]
-) -> list[str]:
-    """Perform two runs in one process, and return its errors."""
-    actions[:] = done
-    async with engine.process(main) as durable:
-        for run in (engine.id, f"{engine.id}-2"):
-            await durable.start(main(), id=run)
-            await durable.signal(run, "go")
-            await durable.result(run)
-    return [each.getMessage() for each in caplog.records if each.levelno == logging.ERROR]
+SERVICE: Final = """
+import asyncio, http.client, inspect, multiprocessing, sqlite3, subprocess, sys, threading
+
+import httpx, psycopg, psycopg2, sqlalchemy.orm
 
 
-@pytest.fixture
-def engine(request: pytest.FixtureRequest) -> Engine:
-    return ENGINES[getattr(request, "param", "sqlite")](request)
+def functions():
+    found = {}
+    for name, module in list(sys.modules.items()):
+        if name != "__main__" and not name.startswith("effactor"):
+            members = vars(module).values()
+            for owner in [module, *(each for each in members if type(each) is type)]:
+                for key, value in vars(owner).items():
+                    if inspect.isroutine(value):
+                        found[owner, key] = value
+    return found
+
+
+where, store = sys.argv[1:]
+if where.startswith("temporal"):
+    import temporalio.client, temporalio.worker
+before = functions()
+
+from effactor import ActorSystem, free_call, free_thread, program
+from effactor.interpreters import Durable
+
+
+@program
+def order():
+    yield from free_call(asyncio.sleep, 0).timeout(60)
+    yield from free_thread(abs, 1).retry(1)
+
+
+async def main():
+    async with ActorSystem() as system, Durable(system, where, [order], store=store) as durable:
+        await durable.run(order(), id="order")
+        print([key for key, value in before.items() if vars(key[0]).get(key[1]) is not value])
+
+
+asyncio.run(main())
+"""
 
 
 @pytest.mark.process
-@pytest.mark.parametrize("engine", ["sqlite", "postgres", "temporal"], indirect=True)
-async def test_a_line_that_connects_is_logged_once(
-    engine: Engine, caplog: pytest.LogCaptureFixture
+@pytest.mark.parametrize("kind", ["sqlite", "postgres", "temporal"])
+def test_production_replaces_no_function_of_python_or_of_a_library(
+    kind: str, request: pytest.FixtureRequest
 ) -> None:
-    (error,) = await logged(engine, in_body, caplog, connect)
-    line = in_body.__wrapped__.__code__.co_firstlineno + 2  # type: ignore[attr-defined]  # pyright: ignore[reportFunctionMemberAccess]
-    assert error.startswith(
-        f"in_body opens a connection in the body of a durable workflow (line {line} of {__file__})"
-    )
-
-
-@pytest.mark.process
-@pytest.mark.parametrize("name", ["psycopg", "psycopg2"])
-async def test_a_driver_that_connects_in_c_is_logged(
-    engine: Engine, caplog: pytest.LogCaptureFixture, name: str
-) -> None:
-    driver = importlib.import_module(name)  # `make test` does not install it
-    (error,) = await logged(engine, in_body, caplog, lambda: connect_in_c(driver))
-    assert "in_body opens a connection" in str(error)
-
-
-@pytest.mark.process
-@pytest.mark.parametrize(
-    ("main", "action", "words"),
-    [
-        (in_body, start_process, "in_body starts a process"),
-        (in_body, spawn, "in_body starts a process"),
-        (in_body, start_worker, "in_body starts a process"),
-        (in_body, post, "in_body uses a connection"),
-        (in_body, open_database, "in_body opens a connection"),
-        (in_map, connect, "<lambda> opens a connection"),
-    ],
-)
-async def test_other_io_is_logged(
-    engine: Engine, caplog: pytest.LogCaptureFixture, main: Any, action: Any, words: str
-) -> None:
-    (error,) = await logged(engine, main, caplog, action)
-    assert error.startswith(words)
-
-
-@pytest.mark.process
-async def test_a_request_on_an_open_http_connection_is_logged(
-    engine: Engine, caplog: pytest.LogCaptureFixture
-) -> None:
-    client = HTTPConnection("provider")
-    client.sock, server = socket.socketpair()
-    with closing(client), server:
-        (error,) = await logged(engine, in_body, caplog, lambda: client.send(b"POST"))
-    assert error.startswith("in_body uses a connection")
-
-
-@pytest.mark.process
-async def test_a_pooled_connection_of_sqlalchemy_is_logged(
-    engine: Engine, caplog: pytest.LogCaptureFixture
-) -> None:
-    database = sqlalchemy.create_engine("sqlite://")
-    database.connect().close()
-    (error,) = await logged(engine, in_body, caplog, lambda: database.connect().close())
-    database.dispose()
-    assert error.startswith("in_body uses a connection")
-
-
-@pytest.mark.process
-async def test_steps_are_not_blamed(engine: Engine, caplog: pytest.LogCaptureFixture) -> None:
-    assert await logged(engine, in_steps, caplog, connect) == []
-
-
-@pytest.mark.process
-async def test_imports_logs_finalizers_and_files_are_not_blamed(
-    engine: Engine, caplog: pytest.LogCaptureFixture, import_module: Callable[[], object]
-) -> None:
-    harmless = (import_module, log_to_a_socket, ConnectsWhenDeleted, read_file)
-    assert await logged(engine, in_body, caplog, *harmless) == []
+    engine = ENGINES[kind](request)
+    store = engine.options.get("store", engine.where)
+    command = [sys.executable, "-c", SERVICE, engine.where, store]
+    assert subprocess.check_output(command, text=True, timeout=TIMEOUT) == "[]\n"
 
 
 # ------------------------------------------------------------ in tests

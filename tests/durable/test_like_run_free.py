@@ -76,7 +76,7 @@ async def test_steps_that_never_wait_win_against_their_timeout(
         return name
 
     both = free_call(block, "charge").then(free_call(block, "book"))
-    assert await on_a_file(both.timeout(seconds).retry(2), tmp_path) == "book"
+    assert await on_a_file(both.timeout(seconds), tmp_path) == "book"
     assert calls == ["charge", "book"]
 
 

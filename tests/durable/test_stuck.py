@@ -459,7 +459,7 @@ async def test_what_would_catch_an_exception_under_run_free_catches_it(engine: E
     async with engine.process(catching) as durable:
         for style, result in expected.items():
             assert await durable.run(catching(style), id=style) == result
-        with pytest.raises(ConnectionError):
+        with pytest.raises(RunStuck, match="has caught that and taken further steps"):
             await durable.run(catching("saga"), id="saga")
     assert provider.calls == [*["book", "tidy"] * 5, "refund"]
 

@@ -19,7 +19,6 @@ from lives import (
     BusyError,
     Knock,
     Note,
-    Read,
     as_main,
     engine_of,
     events_of,
@@ -50,7 +49,7 @@ from effactor import (
 )
 from effactor.agents import AgentActor
 from effactor.coordination import Limit
-from effactor.errors import Failed, RunCancelled, RunStuck
+from effactor.errors import Failed, HandlerFailed, RunCancelled, RunStuck
 from effactor.flow import Flow, agent
 from effactor.interpreters import simulate
 from effactor.programs import Again, step_attempt, step_key
@@ -151,9 +150,9 @@ def shape(provider: Provider, name: str) -> Program[Any, Any]:
 @pytest.mark.parametrize(
     ("name", "error", "calls"),
     [
-        ("finally with a step", ConnectionError, ["flaky", "tidy"]),
+        ("finally with a step", RunStuck, ["flaky", "tidy"]),
         ("declared", ConnectionError, ["flaky", "tidy"]),
-        ("compensated", KeyError, ["flaky", "tidy"]),
+        ("compensated", RunStuck, ["flaky", "tidy"]),
         ("bug after a compensation", RunStuck, ["flaky", "tidy"]),
         ("raised again at once", RunStuck, ["flaky"]),
         ("translated", RunStuck, ["flaky"]),
@@ -163,7 +162,7 @@ def shape(provider: Provider, name: str) -> Program[Any, Any]:
     ],
 )
 @simulated
-async def test_only_what_the_program_has_caught_or_declared_ends_its_run(
+async def test_only_a_declared_failure_fails_a_run(
     name: str, error: type[Exception], calls: list[str]
 ) -> None:
     provider = Provider()
@@ -220,14 +219,14 @@ async def test_or_defect_makes_a_defect_of_a_failure(system: ActorSystem) -> Non
 
 
 def test_the_usual_try_and_refine_cost_no_replay(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(Machine, "_ask_copy", None)
+    monkeypatch.setattr(Machine, "ask_copy", None)
     provider = Provider()
 
     @program
     def block() -> Do[str, Any]:
         with suppress(ConnectionError):
             yield from provider.step("flaky").timeout(5)
-        yield from provider.step("flaky").ensure(pure(None)).refine(OSError).retry(1).attempt()
+        yield from provider.step("flaky").ensure(pure(None)).refine(OSError).attempt()
         return "done"
 
     @simulated
@@ -390,15 +389,17 @@ async def test_a_raised_limit_moves_a_line_whose_first_run_is_stuck() -> None:
 
 
 @simulated
-async def test_other_timers_count_as_in_a_downtime() -> None:
+async def test_a_timeout_begins_anew_and_a_sleep_keeps_its_date() -> None:
     provider = Provider(failures=1)
-    waiting = free_signal("never").timeout(60).or_else(pure("late"))
-    main = as_main(gather([provider.step("flaky"), waiting]))
+    waiting = free_signal("never").timeout(60).or_else(free_now())
+    main = as_main(gather([provider.step("flaky"), waiting, free_sleep(90).then(free_now())]))
     async with process(main) as durable:
         await durable.start(main(), id="r")
         await asyncio.sleep(DAY)
+        resumed_at = datetime.now(UTC)
         await durable.resume("r")
-        assert await asyncio.wait_for(durable.result("r"), 1) == ["flaky", "late"]
+        _, *times = await durable.result("r")
+    assert [round((each - resumed_at).total_seconds()) for each in times] == [60, 0]
 
 
 @simulated
@@ -523,7 +524,7 @@ async def test_the_exception_of_an_agent_in_a_flow_is_held_back(name: str) -> No
     async with process(main) as durable:
         with pytest.raises(RunStuck, match="has raised ConnectionError") as raised:
             await durable.run(main(), id="r")
-        assert type(raised.value.__cause__) is ConnectionError
+        assert type(raised.value.__cause__) is (HandlerFailed if name == "zip" else ConnectionError)
         assert "tidy" not in provider.calls
         await durable.resume("r")
         await durable.result("r")
@@ -589,57 +590,13 @@ async def test_result_waits_for_another_process_and_needs_no_program() -> None:
 # ------------------------------------------------------------ one key for a call
 
 
-def retried(provider: Provider, name: str) -> Program[Any, Any]:
-    flaky = provider.flaky()
-
-    bodies: dict[str, Program[Any, Any]] = {
-        "plain": flaky.retry(3),
-        "nested": flaky.retry(1).retry(1),
-        "branch": gather([pure(1), gather([flaky.timeout(9)])]).retry(3),
-        "fork": flaky.fork().bind(lambda fiber: fiber.join()).retry(3),
-        "timeout": provider.step("flaky", 9).timeout(1).retry(3),
-    }
-    return bodies[name]
-
-
-@pytest.mark.parametrize("name", ["plain", "nested", "branch", "fork", "timeout"])
 @simulated
-async def test_a_call_keeps_its_key_at_any_depth_of_a_retry(name: str) -> None:
-    provider = Provider(failures=3)
-    await life(retried(provider, name))
-    assert provider.calls == ["flaky"] * 4
-    assert provider.keys_of("flaky") == 1
-
-
-@simulated
-async def test_a_call_that_has_returned_is_a_new_step_in_the_next_attempt() -> None:
-    provider = Provider(failures=2)
-    await life(provider.step("first").then(provider.flaky()).retry(2))
-    assert provider.keys_of("first") == 3
-    assert provider.keys_of("flaky") == 1
-
-
-@simulated
-async def test_equal_calls_of_one_attempt_and_of_two_retries_have_keys_of_their_own() -> None:
+async def test_equal_calls_of_two_retries_have_keys_of_their_own() -> None:
     provider = Provider()
     twice = gather([provider.flaky().retry(2), provider.flaky().retry(2)], mode="collect")
-    await life(twice.then(fail("again")).retry(1).attempt().then(twice))
-    assert len(provider.calls) == 18
+    await life(twice.then(twice))
+    assert len(provider.calls) == 12
     assert provider.keys_of("flaky") == 4
-
-
-@simulated
-async def test_an_ask_that_has_timed_out_changes_its_actor_once_under_a_retry() -> None:
-    book = virtual(Book, "b")
-    note = free_ask(book, Note("a", 7), timeout=5).retry(2)
-    assert await life(note.then(free_ask(book, Read()))) == ["a"]
-
-
-@simulated
-async def test_an_ask_that_has_had_a_declared_failure_is_a_new_step() -> None:
-    book = virtual(Book, "b")
-    attempt = free_ask(book, Note("a")).then(free_ask(book, Knock()))
-    assert await life(attempt.retry(1).lash(lambda error: pure(error.args))) == (2,)
 
 
 @pytest.mark.parametrize("retries", [0, 1])

@@ -20,8 +20,9 @@ from effactor import ActorSystem, Do, free_call, free_thread, gather, program, p
 from effactor.errors import Timeout
 from effactor.faults import Faults
 from effactor.interpreters import Simulation, dry_run, explore, simulate
-from effactor.programs._call import current_thread_call
+from effactor.programs import step_cancelled
 from effactor_interpreters.live import world as live_world
+from effactor_interpreters.runtime.lifecycle import shutdown
 
 REQUEST: Final = ContextVar("request", default="none")
 
@@ -104,7 +105,7 @@ def blocking_price(_sku: str) -> int:
 
 
 @pytest.mark.parametrize("fake", [slow_price, blocking_price])
-def test_a_scenario_answers_for_the_function_and_a_timeout_ends_the_wait(fake: Any) -> None:
+def test_a_scenario_answers_for_the_function_and_a_timeout_fails_its_step(fake: Any) -> None:
     def scenario(sim: Simulation) -> None:
         sim.answer(price, fake)
         assert sim.run(free_thread(price, "tea")) == 7
@@ -154,12 +155,13 @@ class Gate:
             raise error
 
 
-async def abandon(system: ActorSystem, call: Any, gate: Gate) -> None:
-    """Start a call, and stop waiting for it when it has begun."""
+async def cancel(system: ActorSystem, call: Any, gate: Gate) -> asyncio.Future[Any]:
+    """Start a call, and cancel it when it has begun."""
     waiting = asyncio.ensure_future(system.run_free(call))
     await until(lambda: gate.entered)
     waiting.cancel()
-    await asyncio.wait([waiting])
+    await asyncio.sleep(0)
+    return waiting
 
 
 async def test_the_function_has_the_context_variables() -> None:
@@ -202,35 +204,52 @@ async def test_a_call_that_times_out_in_line_never_begins(caplog: pytest.LogCapt
         (asyncio.CancelledError(), logging.INFO, "Gate.enter has stopped after"),
     ],
 )
-async def test_a_thread_delays_no_shutdown_and_its_late_end_is_logged(
-    error: BaseException | None, level: int, words: str, caplog: pytest.LogCaptureFixture
+async def test_a_shutdown_keeps_its_deadline_and_the_late_end_of_a_thread_is_logged(
+    error: BaseException | None,
+    level: int,
+    words: str,
+    caplog: pytest.LogCaptureFixture,
+    monkeypatch: pytest.MonkeyPatch,
 ) -> None:
+    monkeypatch.setattr(shutdown, "GRACE", 0.01)
     caplog.set_level(logging.INFO)
     gate = Gate()
+    cleanups: list[str] = []
+    call = free_thread(gate.enter, "a", error).ensure(free_call(cleanups.append, "refund"))
     async with ActorSystem() as system:
-        await abandon(system, free_thread(gate.enter, "a", error), gate)
+        waiting = await cancel(system, call, gate)
+        await system.shutdown(timeout=0.01)
+    await asyncio.wait([waiting])
+    assert "without the rest of its cleanup" in caplog.text
     assert "threads still run Gate.enter" in caplog.text
     gate.open.set()
     await until(lambda: words in caplog.text)
     assert caplog.records[-1].levelno == level
+    await until(lambda: len(asyncio.all_tasks()) == 1)
+    assert cleanups == []
 
 
-async def test_the_function_can_learn_that_its_wait_has_ended() -> None:
+async def test_the_function_can_learn_that_it_is_cancelled() -> None:
     gate = Gate()
     seen: list[bool] = []
 
     def work() -> None:
-        call = current_thread_call.get()
-        assert call is not None
-        seen.append(call.is_abandoned)
+        seen.append(step_cancelled())
         gate.enter("a")
-        seen.append(call.is_abandoned)
+        seen.append(step_cancelled())
 
     async with ActorSystem() as system:
-        await abandon(system, free_thread(work), gate)
+        waiting = await cancel(system, free_thread(work), gate)
         gate.open.set()
-        await until(lambda: len(seen) == 2)
+        await asyncio.wait([waiting])
     assert seen == [False, True]
+    assert not step_cancelled()
+
+
+@where_it_runs
+def test_sys_exit_is_an_exception_of_its_step(interpreter: Interpreter) -> None:
+    ended = interpreter(free_thread(sys.exit, 2).exit())
+    assert repr(ended) == "Died(RuntimeError('exit has called sys.exit(2)'))"
 
 
 SCRIPT: Final = """
@@ -239,7 +258,10 @@ from effactor import ActorSystem, free_thread
 
 async def main():
     async with ActorSystem() as system:
-        await system.run_free(free_thread(sys.stdin.read).timeout(0.5).attempt())
+        reading = asyncio.create_task(system.run_free(free_thread(sys.stdin.read)))
+        await asyncio.sleep(0.5)
+        await system.shutdown(timeout=0.1)
+        await asyncio.gather(reading, return_exceptions=True)
 
 asyncio.run(main())
 """
@@ -250,6 +272,7 @@ def test_a_process_says_which_thread_delays_its_exit() -> None:
     command = [sys.executable, "-c", SCRIPT]
     with subprocess.Popen(command, stdin=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as run:
         assert run.stderr is not None
+        assert "does not end within the time limit" in run.stderr.readline()
         assert "Python waits for it before it exits" in run.stderr.readline()
         _, rest = run.communicate(timeout=TIMEOUT)
     assert "its result is lost" in rest

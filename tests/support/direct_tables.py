@@ -31,6 +31,7 @@ HELD = HeldException(
     key="r/0",
     retry_position="",
     is_interruptible=True,
+    is_resumable=True,
     limits=[],
     children=[],
 )

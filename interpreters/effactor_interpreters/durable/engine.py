@@ -221,7 +221,7 @@ class Engine(Protocol):
         ...
 
     async def repair(self, run: str, repair: Repair) -> None:
-        """Resume or fail a stuck run; raise the `ValueError` of `refusal_of` for any other."""
+        """Resume or fail a stuck run; raise the `ValueError` of `check_repair` for any other."""
 
     async def signal(
         self,

@@ -13,14 +13,24 @@ from typing import Final, Literal, NamedTuple, Self, final
 from effactor.programs._signals import RESERVED_PREFIX
 from effactor_interpreters.storage.values import from_json
 
-EventKind = Literal["start", "step", "timer", "timeout", "signal", "set aside", "cancel", "end"]
+EventKind = Literal[
+    "start",
+    "step",
+    "timer",
+    "timeout",
+    "signal",
+    "set aside",
+    "cancel",
+    "stopped",
+    "continued",
+    "end",
+]
 EntryKind = Literal["step", "sleep", "pause", "signal", "group", "fork"]
 
 # The `detail` of the event of a step.
 SUCCEEDED: Final = "succeeded"
 FAILED: Final = "failed"
-# How it begins once an operator has set the event aside. When that is settled, the time follows.
-RESUMED: Final = "resumed"
+RESUMED: Final = "resumed"  # once an operator has set the event aside
 
 # How the names of the reserved signals, and of the steps of a limit, begin; see `run_steps`.
 EXIT_SIGNAL: Final = f"{RESERVED_PREFIX}exit\t"
@@ -43,7 +53,8 @@ class JournalEvent(NamedTuple):
         at: When the program saw it, in seconds since 1970.
         kind: What has happened. "timer" is the end of a sleep or of a schedule's pause. "set aside"
             is the exception of a step that an operator has resumed, or else a signal of a foreign
-            sender that could not be decoded.
+            sender that could not be decoded. "stopped" is the end of a step that was cancelled.
+            "continued" says that the run was stuck, if no earlier event says so.
         key: The position of the step, timer or timeout; the name of the program or signal; or the
             state in which the run has ended.
         what: A text for readers.
@@ -70,7 +81,7 @@ class JournalEvent(NamedTuple):
     @property
     def is_resumed_step(self) -> bool:
         """Whether it is the exception of a step that is performed again."""
-        return self.kind == "set aside" and self.detail.startswith(RESUMED)
+        return self.kind == "set aside" and self.detail == RESUMED
 
 
 class JournalEntry(NamedTuple):
@@ -85,7 +96,7 @@ class JournalEntry(NamedTuple):
         arguments: For readers: the text of each argument of a step, by its parameter's name.
         branch: In the first entry of a branch, the digest of the call that the branch is.
         concurrency: The limit of a group, if it has one.
-        repeats: If a `retry` repeats a step that has not returned, the position in its key.
+        repeats: If a `retry` repeats a step, the position in its key.
         earlier_attempts: How often that step was attempted before.
     """
 
@@ -118,9 +129,11 @@ class Reaction:
         patches: The names for which `free_patched` has first answered True.
         raises: Whether an operator has let the exceptions that nothing catches unwind the program.
         interrupts: Whether a cancellation replaces such an exception.
+        unwound_at: With either of these, at which of the judge's points that has happened, from 1.
+        unwound_by: With *raises*, the exception that was raised there, encoded as an exit.
         granted_retries: The positions at which an operator has granted a `retry` one more attempt.
         was_held: Whether the run has been stuck here.
-        continued_at: If so, when it has got past that. What begins now counts from this time.
+        continued_at: If so, when it has got past that. All timeouts count from this time.
         renews_key: Whether the step that `resume` repeats has had a reply, and so gets a new key.
         has_ended: Whether the program has ended.
         cancelled_pauses: The positions of the pauses that were cancelled as soon as they began.
@@ -137,6 +150,8 @@ class Reaction:
     patches: list[str] = field(default_factory=list)  # pyright: ignore[reportUnknownVariableType]
     raises: bool = False
     interrupts: bool = False
+    unwound_at: int = 0
+    unwound_by: str = ""
     granted_retries: list[str] = field(default_factory=list)  # pyright: ignore[reportUnknownVariableType]
     was_held: bool = False
     continued_at: float = 0.0
@@ -157,6 +172,8 @@ class Reaction:
             "patches": self.patches,
             "raises": self.raises,
             "interrupts": self.interrupts,
+            "unwound_at": self.unwound_at,
+            "unwound_by": self.unwound_by,
             "granted_retries": self.granted_retries,
             "was_held": self.was_held,
             "continued_at": self.continued_at,

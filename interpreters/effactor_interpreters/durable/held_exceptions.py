@@ -47,6 +47,7 @@ class HeldException(NamedTuple):
         key: Its idempotency key.
         retry_position: Where the `retry` has ended from whose last attempt it comes.
         is_interruptible: Whether a cancellation takes its place. It does not in a finalizer.
+        is_resumable: False if the program has caught it, has taken steps, and has raised it again.
         limits: The name of the limit of each permit that the run holds, or is in line for.
         children: The ids of the child runs for which it waits.
     """
@@ -61,6 +62,7 @@ class HeldException(NamedTuple):
     key: str
     retry_position: str
     is_interruptible: bool
+    is_resumable: bool
     limits: list[str]
     children: list[str]
 
@@ -87,7 +89,7 @@ class HeldException(NamedTuple):
     def answered(self, event: JournalEvent, answer: Repair | Literal["cancel"]) -> JournalEvent:
         """Return its event as an answer changes it."""
         if answer == "resume" and self.position:
-            return event._replace(kind="set aside", detail=RESUMED, reaction="{}")
+            return marked_as_held(event._replace(kind="set aside", detail=RESUMED, reaction="{}"))
         reaction = Reaction.loads(event.reaction)
         if answer == "fail":
             reaction.raises = True
@@ -180,12 +182,16 @@ class RunRaised(RunStuck):
             LOG.error("%s", text, exc_info=live.logged)
 
 
-def refusal_of(repair: Repair, run: str, state: str) -> ValueError:
-    """Make the error for a repair that does not fit the state of a run."""
-    if state == "stuck":
-        why = "is stuck, but not at an exception; fix what its status names, or terminate it"
-    elif state == "running":
+def check_repair(repair: Repair, run: str, state: str, held: HeldException | None) -> None:
+    """Raise `ValueError` for a repair that does not fit the state of a run."""
+    if state == "running":
         why = "is running, and not stuck; wait for its end, or cancel it"
-    else:
+    elif state != "stuck":
         why = f"has ended as {state}, which is final; start a run with another id"
-    return ValueError(f"{repair}: the run {quoted(run)} {why}")
+    elif repair == "fail" and held is None:
+        why = "is stuck, but not at an exception; fix what its status names, or terminate it"
+    elif repair == "resume" and held is not None and not held.is_resumable:
+        why = f"stays stuck: {held.reason}"
+    else:
+        return
+    raise ValueError(f"{repair}: the run {quoted(run)} {why}")

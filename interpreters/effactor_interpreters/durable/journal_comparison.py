@@ -36,6 +36,11 @@ if TYPE_CHECKING:
 _NO_REACTION: Final = Reaction()
 _NOTHING: Final = "nothing"
 _AFTER_A_CHANGE: Final = "restore the code, and put the change behind free_patched"
+_DURING_A_CLEANUP: Final = (
+    "an operator has ended the run at an exception, and this code cleans up in another way than "
+    "the code that raised it; let a worker with that code finish the cleanup, or terminate the run "
+    "and undo its steps yourself"
+)
 _WITHOUT_A_CHANGE: Final = (
     "if the code is unchanged, it may read a clock, random numbers or a database outside of a "
     "step, or depend on the order of a set, which differs between processes, so use sorted(...)"
@@ -49,10 +54,15 @@ class Difference(NamedTuple):
     stored: str
     found: str
 
-    def describe(self, place: str, suspect: UnstableCall | None) -> str:
-        """Say it in a sentence, with the way out."""
+    def describe(self, place: str, suspect: UnstableCall | None, *, is_cleaning_up: bool) -> str:
+        """Say it in a sentence, with the way out.
+
+        A run *is_cleaning_up* if an operator has cancelled or failed it at an exception.
+        """
         way_out = f"{_AFTER_A_CHANGE}; {_WITHOUT_A_CHANGE}"
-        if suspect is not None:
+        if is_cleaning_up:
+            way_out = _DURING_A_CLEANUP
+        elif suspect is not None:
             way_out = f"{suspect.describe()}; if the cause is a deploy, {_AFTER_A_CHANGE}"
         return f"{place} its journal has {self.stored}, but this code {self.found}; {way_out}"
 
@@ -120,6 +130,8 @@ class ReactionRecorder:
         self.found = Reaction(
             raises=stored.raises,
             interrupts=stored.interrupts,
+            unwound_at=stored.unwound_at,
+            unwound_by=stored.unwound_by,
             was_held=stored.was_held,
             continued_at=stored.continued_at,
             renews_key=stored.renews_key,
@@ -154,6 +166,10 @@ class ReactionRecorder:
             entry = described(entry)
         self.found.begun[entry.position] = entry
         return entry
+
+    def is_new(self, position: str) -> bool:
+        """Tell whether something has begun in this reaction, so that no engine knows it yet."""
+        return position in self.found.begun
 
     def cancel(self, position: str) -> None:
         """Note that the program no longer waits for something."""

@@ -6,13 +6,11 @@ import asyncio
 import logging
 import math
 from collections.abc import Mapping
-from dataclasses import replace
 from inspect import signature
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast, final
 
 from effactor._arguments import check_callable, check_type
 from effactor._quoting import class_of, error_text
-from effactor.actors._envelope import SendOptions
 from effactor.actors._ref import Ask, Tell, binding_of
 from effactor.actors._sending import AskEphemeral
 from effactor.actors._virtual import ROOT, Address
@@ -40,8 +38,10 @@ from effactor_interpreters.durable.steps import why_arguments_do_not_fit
 from effactor_interpreters.durable.traces import continued_with_links
 from effactor_interpreters.fibers.context_variables import using
 from effactor_interpreters.runtime.actors.virtual_actors import activations_of
+from effactor_interpreters.runtime.handling.thread_calls import thread_calls_of
 from effactor_interpreters.runtime.persistence.object_state import is_of_load_state
 from effactor_interpreters.runtime.system.actor_system import system_of
+from effactor_interpreters.runtime.system.retried_steps import with_default_id
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -102,6 +102,8 @@ class Performer:
     async def perform(self, step: DurableStep, table: CheckpointTable) -> StepOutcome:
         """Perform a step. It is cancelled if the system closes, or suspends a run that it awaits.
 
+        A step that is cancelled ends only when its function has.
+
         Raises:
             StoreFailed: If a persistent actor could not store; the step is to be performed again.
             StepStuck: If a class is missing, or the outcome cannot be stored.
@@ -137,6 +139,9 @@ class Performer:
             raise checkpoints.error from None
         finally:
             checkpoints.has_ended = True
+            # The deadline of a shutdown has abandoned the step. The engine keeps the run meanwhile.
+            if self._system.is_closed and self._system.out_of_time:
+                await thread_calls_of(self._system).wait_for_all()
         if self._system.closing:  # an ask has failed only because its actor was stopped
             raise asyncio.CancelledError
         # The code of the step may have caught the cancellation, and returned all the same.
@@ -206,14 +211,14 @@ class Performer:
             name = f"perform {class_of(operation.effect).__name__}"
             return pure(operation.effect).bind(self._handled).named(name)
         if isinstance(operation, AskEphemeral):
-            options = _with_id(operation.options, step.key)
+            options = with_default_id(operation.options, step.key)
             return AskEphemeral(operation.actor, operation.message, operation.time_limit, options)
         if isinstance(operation, Tell):
             # A mailbox dies with the process, so a tell waits until it is handled.
-            options = _with_id(operation.options, step.key)
+            options = with_default_id(operation.options, step.key)
             return Ask(operation.ref, operation.message, math.inf, options)
         if isinstance(operation, Ask):
-            options = _with_id(operation.options, step.key)
+            options = with_default_id(operation.options, step.key)
             return Ask(operation.ref, operation.message, operation.time_limit, options)
         return cast("Program[Any, Any]", operation)
 
@@ -240,12 +245,6 @@ def _brings_its_class(ref: ActorRef[Any]) -> bool:
     except TypeError:
         return False
     return True
-
-
-def _with_id(options: SendOptions | None, key: str) -> SendOptions:
-    if options is None:
-        return SendOptions(id=key)
-    return options if options.id else replace(options, id=key)
 
 
 def _outcome_of_tell(step: DurableStep, error: object) -> Exit[None, Any]:

@@ -17,7 +17,6 @@ from typing import TYPE_CHECKING, Any, Final, Protocol, final
 
 from effactor._quoting import class_of
 from effactor.programs._program import Block, FlatMap, Pure
-from effactor_interpreters.durable.attempts import RetriedCalls
 from effactor_interpreters.fibers.durable_branches import DurableGroup
 
 if TYPE_CHECKING:
@@ -26,7 +25,6 @@ if TYPE_CHECKING:
     from effactor.programs._program import Program
     from effactor_interpreters.durable.events import EntryKind, JournalEntry
     from effactor_interpreters.fibers.durable_branches import ErrorJudge
-    from effactor_interpreters.fibers.fiber import Fiber
     from effactor_interpreters.fibers.timer_handle import TimerHandle
 
 PAUSE: Final = "~"
@@ -53,7 +51,7 @@ class BranchOwner(Protocol):
         ...
 
     def begin_timeout(
-        self, branch: NumberedBranch, limited: Fiber, seconds: float, expire: Callable[[], None]
+        self, branch: NumberedBranch, seconds: float, expire: Callable[[], None]
     ) -> TimerHandle:
         """Begin a timeout."""
         ...
@@ -61,29 +59,22 @@ class BranchOwner(Protocol):
     def retried(self, program: Program[Any, Any, Any], attempt: int) -> None:
         """Learn that a `retry` begins an attempt other than its first."""
 
+    def refuse_in_retry(self, what: str) -> None:
+        """Make the run stuck, because an attempt has *what* besides its one step."""
+
     def never_started(self, program: Program[Any, Any, Any]) -> None:
         """Learn that a fork was interrupted before its first turn."""
 
 
 @final
 class NumberedBranch:
-    """A branch of a run, and how far it has come.
+    """A branch of a run, and how far it has come."""
 
-    Attributes:
-        retry: The innermost one that it is in, also by a branch around it; or None.
-    """
-
-    __slots__ = ("_last_retry", "_marks", "_number", "_owner", "_path", "_program", "retry")
+    __slots__ = ("_marks", "_number", "_owner", "_path", "_program")
 
     def __init__(
-        self,
-        owner: BranchOwner,
-        path: str = "",
-        program: Program[Any, Any, Any] | None = None,
-        retry: RetriedCalls | None = None,
+        self, owner: BranchOwner, path: str = "", program: Program[Any, Any, Any] | None = None
     ) -> None:
-        self.retry: RetriedCalls | None = retry
-        self._last_retry: RetriedCalls | None = None  # whose attempt has ended last
         self._owner = owner
         self._path = path
         self._program = program  # until `take_call`
@@ -134,25 +125,19 @@ class NumberedBranch:
     def _child(self, parent: str, index: int, program: Program[Any, Any, Any]) -> NumberedBranch:
         if len(parent) > _LONGEST_PATH:
             parent = blake2b(parent.encode(), digest_size=_PATH_DIGEST_BYTES).hexdigest()
-        return NumberedBranch(self._owner, f"{parent}.{index}.", program, self.retry)
+        return NumberedBranch(self._owner, f"{parent}.{index}.", program)
 
-    def timeout(self, limited: Fiber, seconds: float, expire: Callable[[], None]) -> TimerHandle:
+    def timeout(self, seconds: float, expire: Callable[[], None]) -> TimerHandle:
         """Begin a timeout."""
-        return self._owner.begin_timeout(self, limited, seconds, expire)
+        return self._owner.begin_timeout(self, seconds, expire)
 
-    def begin_attempt(self, program: Program[Any, Any, Any], *, is_first: bool) -> None:
-        """Begin an attempt of a new `retry`, or else of the one whose attempt has ended last."""
-        self.retry = RetriedCalls(self.retry) if is_first else self._last_retry
-        assert self.retry is not None
-        self.retry.begin_attempt()
-        if not is_first:
-            self._owner.retried(program, self.retry.attempts)
+    def retried(self, program: Program[Any, Any, Any], attempt: int) -> None:
+        """Learn that a `retry` begins an attempt other than its first."""
+        self._owner.retried(program, attempt)
 
-    def end_attempt(self) -> None:
-        """End the innermost attempt."""
-        assert self.retry is not None
-        self._last_retry = self.retry
-        self.retry = self.retry.outer
+    def refuse_in_retry(self, what: str) -> None:
+        """Make the run stuck, because an attempt has *what* besides its one step."""
+        self._owner.refuse_in_retry(what)
 
     def never_started(self, program: Program[Any, Any, Any]) -> None:
         """Learn that this fork was interrupted before its first turn."""

@@ -3,7 +3,11 @@
 The time, random draws and `free_patched` are answered at once, from the current event and the seed.
 Steps, sleeps and waits for signals get a position and an entry, and wait for an event.
 
-Invariant: a tell that has begun cannot be interrupted, because under `run_free` it is delivered.
+Invariants:
+
+* A step that is cancelled lets its branch continue only at the event of its end. So no finalizer
+  overtakes the step that it undoes, and no timeout of a later step counts the wait.
+* A tell that has begun cannot be interrupted, because under `run_free` it is delivered.
 """
 
 from __future__ import annotations
@@ -51,7 +55,7 @@ from effactor_interpreters.durable.run_steps import (
 from effactor_interpreters.durable.signal_values import SignalValues, UnusableSignal
 from effactor_interpreters.durable.steps import STEPS, DurableStep, is_immutable, shown_arguments
 from effactor_interpreters.durable.timers import RunTimer, RunTimers
-from effactor_interpreters.fibers.catching import outwards
+from effactor_interpreters.fibers.attempts import CHILD_RUN, FINALIZER, begin_step
 from effactor_interpreters.fibers.coordination import SET_ASIDE
 from effactor_interpreters.fibers.signal_types import check_signal_type
 from effactor_interpreters.runtime.system.operations import log_line
@@ -62,11 +66,11 @@ if TYPE_CHECKING:
 
     from effactor.programs._exits import Exit
     from effactor.programs._program import Program
-    from effactor_interpreters.durable.attempts import CallPlace
     from effactor_interpreters.durable.events import EntryKind
     from effactor_interpreters.durable.journal_comparison import ReactionRecorder
     from effactor_interpreters.durable.positions import NumberedBranch
     from effactor_interpreters.durable.traces import RunTrace
+    from effactor_interpreters.fibers.attempts import SharedKey
     from effactor_interpreters.fibers.durable_branches import ErrorJudge
     from effactor_interpreters.fibers.fiber import Fiber
     from effactor_interpreters.fibers.own_interpreters import Request
@@ -77,7 +81,17 @@ _INSTEAD: Final = (
     "actor class, free_ask(Class, message); make a stream from a list; or do this inside a "
     "handler or free_call"
 )
+_RETRY_CURES: Final = {
+    FINALIZER: "put the finalizer outside, as in step.retry(...).on_error(cleanup)",
+    CHILD_RUN: "retry the steps inside of that run, as in free_call(charge).retry(...)",
+}
+_RETRY_EACH_STEP: Final = "give each step its own retry, as in free_call(charge).retry(...)"
+_RETRY_LOOP: Final = (
+    "write a loop, whose rounds are new steps with new keys, as in `for _ in range(3): with "
+    "suppress(ConnectionError): return (yield from attempt())`"
+)
 _ALL_STEPS: Final = STEPS | RUN_STEPS
+_WAITING: Final = frozenset({*_ALL_STEPS, operations.Sleep, operations.Signal, ReservedSignal})
 _LISTED_WAITS: Final = 20
 _SEED_LENGTH_IN_KEY: Final = 8  # characters of the seed in the key of a step
 _DRAW_BITS: Final = 128
@@ -89,13 +103,13 @@ class _OpenRequest(NamedTuple):
 
     Attributes:
         step: None for a wait.
-        place: That of a step inside of a `retry`.
+        shared_key: That of a step inside of a `retry`.
     """
 
     request: Request
     entry: JournalEntry
     step: DurableStep | None = None
-    place: CallPlace | None = None
+    shared_key: SharedKey | None = None
 
 
 class RequestOwner(Protocol):
@@ -163,6 +177,7 @@ class Requests:
         self._values = values
         self._trace = trace
         self._open: dict[str, _OpenRequest] = {}  # by position
+        self._stopping: dict[str, _OpenRequest] = {}  # cancelled steps that have not ended yet
         self._closed_texts: dict[str, str] = {}  # of what this reaction has cancelled
         self._waiters: dict[str, dict[str, None]] = {}  # positions, by the name of the signal
         self._unread: dict[str, deque[JournalEvent]] = {}  # by the name of the signal
@@ -180,10 +195,19 @@ class Requests:
         return steps
 
     def take_cancelled(self) -> list[str]:
-        """Return the positions of the taken steps that the program no longer waits for."""
-        cancelled = self._cancelled_steps
+        """Return the positions of the steps that are newly cancelled, and have not ended."""
+        cancelled = [position for position in self._cancelled_steps if position in self._stopping]
         self._cancelled_steps = []
         return cancelled
+
+    def is_stopping(self, position: str) -> bool:
+        """Tell whether the program waits for the end of a cancelled step at this position."""
+        return position in self._stopping
+
+    def close(self) -> None:
+        """Forget what an abandoned program has waited for."""
+        self._new_steps.clear()
+        self._stopping.clear()
 
     @property
     def has_new_steps(self) -> bool:
@@ -235,7 +259,8 @@ class Requests:
     def waits(self) -> list[RunWait]:
         """Say what the program waits for; at most 20 things."""
         waits = map(self._described, self._open.values())
-        return list(islice(chain(waits, self.timers.waits()), _LISTED_WAITS))
+        stopping = (RunWait(each, "step", self.text_of_end(each)) for each in self._stopping)
+        return list(islice(chain(stopping, waits, self.timers.waits()), _LISTED_WAITS))
 
     def _described(self, waiting: _OpenRequest) -> RunWait:
         entry = waiting.entry
@@ -250,6 +275,10 @@ class Requests:
             return self._open[position].entry.text
         return self._closed_texts.get(position, "sleep")
 
+    def text_of_end(self, position: str) -> str:
+        """Name the end of a cancelled step."""
+        return f"end of the cancelled {self._stopping[position].entry.text}"
+
     def forget_cancelled(self) -> None:
         """Begin the next reaction."""
         self._closed_texts.clear()
@@ -259,15 +288,19 @@ class Requests:
     def settle(self, position: str, outcome: Exit[Any, Any]) -> None:
         """Let the program continue with the outcome of an open step."""
         self._new_steps.pop(position, None)
-        request, entry, step, place = self._open.pop(position)
+        request, entry, step, shared_key = self._open.pop(position)
         assert step is not None
         if not self._run.is_quiet():
             self._report_changed_arguments(request.operation, entry)
-        if place is not None and has_returned(step, outcome):
-            place.note_return()
+        if shared_key is not None and not has_returned(step, outcome):
+            shared_key.is_kept = True
         if isinstance(outcome, Succeeded):
             self._note_ticket(step)
         request.settle(outcome)
+
+    def end_cancelled(self, position: str) -> None:
+        """Let the interrupt of the program continue, because a cancelled step has ended."""
+        self._stopping.pop(position).request.answer()
 
     def _note_ticket(self, step: DurableStep) -> None:
         if isinstance(step.operation, TakePermit):
@@ -275,31 +308,23 @@ class Requests:
         elif isinstance(step.operation, ReturnPermit):
             self._tickets.pop(step.operation.ticket, None)
 
-    def repeat(self, position: str, now: float) -> None:
-        """Make the next attempt of an open step, and let its timeout begin anew."""
+    def repeat(self, position: str) -> None:
+        """Make the next attempt of an open step."""
         step = self.step_at(position)
         step = step._replace(attempt=step.attempt + 1)
-        place = self._open[position].place
+        shared_key = self._open[position].shared_key
         if self._recorder.found.renews_key:  # with the old key, an actor would repeat its reply
             key_position = f"{position}+{self._run.event.number}"
             step = step._replace(key=self._key_of(key_position), attempt=1)
-            if place is not None:
-                place.key_position = key_position
+            if shared_key is not None:
+                shared_key.text = key_position
         self._open[position] = self._open[position]._replace(step=step)
         self._new_steps[position] = step
-        if place is not None:
-            place.attempts = step.attempt
-        self.extend_timeouts(self.fiber_at(position), now)
+        if shared_key is not None:
+            shared_key.attempts = step.attempt
 
     def _key_of(self, position: str) -> str:
         return f"{self._run.run}/{self.seed[:_SEED_LENGTH_IN_KEY]}/{position}"
-
-    def extend_timeouts(self, fiber: Fiber, now: float) -> None:
-        """Let the innermost timeout around a fiber begin anew."""
-        around = list(outwards(fiber))
-        timeouts = [timer for timer in self.timers if timer.limited in around]
-        if timeouts:
-            self.timers.begin_anew(timeouts, now)
 
     def _report_changed_arguments(self, operation: Any, entry: JournalEntry) -> None:
         """Log a change that a replay will not see. The effect has happened, so nothing stops."""
@@ -352,6 +377,8 @@ class Requests:
         kind = class_of(operation)
         assert request.fiber is not None
         branch = cast("NumberedBranch", request.fiber.branch)
+        if kind in _WAITING:
+            self.judge.pass_point(request.fiber)
         if kind in _ALL_STEPS:
             self._begin_step(request, branch)
         elif kind is operations.Sleep:
@@ -413,15 +440,13 @@ class Requests:
             request.die(Unencodable(request.describe(), f"{way_out}: {error.reason}"))
             return
 
-        place = None
-        if branch.retry is not None and class_of(operation) not in RUN_STEPS:
-            place = branch.retry.take_place(f"{identity.name} {digest}")
+        shared_key = None if class_of(operation) in RUN_STEPS else _count_in_retry(request)
 
         def described(entry: JournalEntry) -> JournalEntry:
             entry = entry._replace(text=request.describe(), arguments=shown_arguments(operation))
-            if place is None or not place.key_position:
+            if shared_key is None:
                 return entry
-            return entry._replace(repeats=place.key_position, earlier_attempts=place.attempts)
+            return entry._replace(repeats=shared_key.text, earlier_attempts=shared_key.attempts)
 
         entry = self._numbered(branch, "step", identity.name, digest=digest)
         # A stored entry decides about the key, so new code may add or remove a `retry`.
@@ -431,22 +456,31 @@ class Requests:
         key = self._key_of(key_position)
         trace = {} if self._trace is None else self._trace.of_step(position)
         step = DurableStep(position, key, operation, entry.text, trace, entry.earlier_attempts + 1)
-        if place is not None:
-            place.key_position = key_position
-            place.attempts = step.attempt
-        self._open[position] = _OpenRequest(request, entry, step, place)
+        if shared_key is not None:
+            shared_key.text = key_position
+            shared_key.attempts = step.attempt
+        self._open[position] = _OpenRequest(request, entry, step, shared_key)
         self._new_steps[position] = step
         request.began = identity.name, self._run.time
-        request.is_interruptible = class_of(operation) is not Tell
-        request.on_cancel = partial(self._cancel_step, position)
+        request.delays_interrupt = partial(self._cancel_step, position)
 
-    def _cancel_step(self, position: str) -> None:
-        waiting = self._open.pop(position)
+    def _cancel_step(self, position: str) -> bool:
+        """Cancel a step; return whether its branch has to wait for its end."""
+        waiting = self._open.get(position)
+        if waiting is None:
+            return position in self._stopping
+        if class_of(waiting.request.operation) is Tell:
+            return True
+        del self._open[position]
+        # This must follow from the journal alone: a replay does not know which steps have started.
+        may_have_started = not self._recorder.is_new(position)
         self._note_cancelled(waiting.entry)
-        # A step that the engine has not taken yet has not started, and needs no cancellation.
         if self._new_steps.pop(position, None) is None:
-            self._cancelled_steps.append(position)
             self._run.step_cancelled(waiting.request.operation)
+        if may_have_started:
+            self._stopping[position] = waiting
+            self._cancelled_steps.append(position)
+        return may_have_started
 
     def _note_cancelled(self, entry: JournalEntry) -> None:
         self._closed_texts[entry.position] = entry.text
@@ -503,6 +537,7 @@ class Requests:
         except (TypeError, ImportError) as error:
             request.die(error)
         else:
+            _count_in_retry(request)
             self._begin_wait(request, branch)
 
     def _begin_wait(self, request: Request, branch: NumberedBranch) -> None:
@@ -536,7 +571,7 @@ class Requests:
         return self._recorder.begin(entry._replace(concurrency=concurrency))
 
     def begin_timeout(
-        self, branch: NumberedBranch, limited: Fiber, seconds: float, expire: Callable[[], None]
+        self, branch: NumberedBranch, seconds: float, expire: Callable[[], None]
     ) -> RunTimer:
         """Begin a timeout."""
         key = branch.take_marked(positions.TIMEOUT)
@@ -549,7 +584,6 @@ class Requests:
             is_timeout=True,
             fire=expire,
             timers=self.timers,
-            limited=limited,
         )
         self.timers.add(timer)
         return timer
@@ -561,11 +595,25 @@ class Requests:
             text = "the run %s begins attempt %d of a retry of `%s`"
             LOG.info(text, quoted(self._run.run), attempt, text_of_program(program))
 
+    def refuse_in_retry(self, what: str) -> None:
+        """Make the run stuck, because an attempt has *what* besides its one step."""
+        self._run.refuse(
+            f"a retry repeats one step with one key, but this one has {what}; "
+            f"{_RETRY_CURES.get(what, _RETRY_EACH_STEP)}, or {_RETRY_LOOP}"
+        )
+
     def never_started(self, program: Program[Any, Any, Any]) -> None:
         """Warn of a fork that was interrupted before its first turn."""
         if not self._run.is_quiet():
             text = "the run %s has interrupted the fork %s before it started; join it first"
             LOG.warning(text, quoted(self._run.run), name_of(program))
+
+
+def _count_in_retry(request: Request) -> SharedKey | None:
+    fiber = request.fiber
+    if fiber is None or fiber.retry is None:
+        return None
+    return begin_step(fiber, request.describe())
 
 
 def derived(seed: str, purpose: str) -> bytes:

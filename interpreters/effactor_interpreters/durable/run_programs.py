@@ -31,6 +31,7 @@ from effactor_interpreters.durable.run_steps import (
     exit_signal,
     permit_signal,
 )
+from effactor_interpreters.fibers.attempts import CHILD_RUN, note_more_than_a_step
 from effactor_interpreters.fibers.in_place import in_place
 
 if TYPE_CHECKING:
@@ -111,14 +112,16 @@ def _child(call: Block[Any, Any, Any], run: str | None) -> AnyProgram:
 
 def _holding(limit: Limit, program: AnyProgram) -> AnyProgram:
     take = TakePermit(limit.name, limit.size, limit.per).map(partial(_TakenTicket, limit, program))
-    return Bracket(take, _TakenTicket.use, _TakenTicket.give_back)
+    return Bracket(take, _TakenTicket.use, _TakenTicket.give_back, is_permit=True)
 
 
 def _run_child(operation: RunChild[Any, Any], fiber: Fiber) -> Any:
+    note_more_than_a_step(fiber, CHILD_RUN)
     return in_place(fiber, _child(operation.call, operation.id))
 
 
 def _start_independent(operation: StartIndependent[str], fiber: Fiber) -> Any:
+    note_more_than_a_step(fiber, CHILD_RUN)
     start = StartRun(operation.call, operation.id, is_awaited=False)
     return in_place(fiber, start.uninterruptible())
 

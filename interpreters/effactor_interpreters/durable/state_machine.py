@@ -5,7 +5,7 @@ for each branch: branches that share a queue would replay in another order.
 
 An engine uses it in this order, which is called write-ahead:
 
-1. It feeds what has happened: `complete`, `signal`, `cancel` and `fire`.
+1. It feeds what has happened: `complete`, `end_cancelled`, `signal`, `cancel` and `fire`.
 2. It stores `take_events`, which have their reactions, in one commit.
 3. Only then it performs `take_steps`.
 
@@ -17,7 +17,8 @@ Invariants:
 * A machine that has raised `RunStuck` hands out no step, and has run no finalizer. The event at
   which it got stuck is still stored, so that no outcome is lost.
 * An exception that the program does not catch makes the run stuck: see `uncaught`.
-* What begins after a repair counts from the repair. Otherwise a refund would be past its timeout.
+* When a stuck run continues, each timeout counts from then. Otherwise a late repair would fail a
+  paid order, and a refund would be past its timeout.
 * The order of the fiber engine's ready queue, and the numbers that are drawn from the seed, are a
   file format.
 """
@@ -56,7 +57,6 @@ from effactor_interpreters.durable.events import (
     CRON_CHANGED,
     EXIT_SIGNAL,
     FAILED,
-    RESUMED,
     SUCCEEDED,
     JournalEvent,
     RunWait,
@@ -71,7 +71,6 @@ from effactor_interpreters.durable.held_exceptions import (
     RunRaised,
     marked_as_held,
 )
-from effactor_interpreters.durable.io_of_bodies import current_io_log, io_log_of
 from effactor_interpreters.durable.journal_comparison import ReactionRecorder
 from effactor_interpreters.durable.logged_errors import traceback_of, without_secrets
 from effactor_interpreters.durable.metrics import function_of
@@ -118,6 +117,11 @@ _SLICE_BYTES: Final = 200_000
 _EVENT_COST: Final = _SLICE_BYTES // _SLICE_EVENTS  # the bytes for which an empty event counts
 _LARGEST_HELD: Final = 100_000  # bytes of the exception that callers in other processes get
 _FIX_AND_RESUME: Final = "fix the cause and resume the run, or fail it"
+_RAISED_AGAIN: Final = (
+    "its code has caught that and taken further steps, so resume cannot repeat what has raised; "
+    "deploy code that ends the except block with `return` or `yield from fail(error)`, or cancel "
+    "or fail the run"
+)
 _NO_COPY: Final = (
     "a replay of its program does not raise the exception that it has just raised; the body may "
     "depend on a clock, on random numbers or on a variable outside of it"
@@ -254,9 +258,8 @@ class Machine:
         self._environment = environment
         self._first_context = copy_context()  # before the program has set any variable
         self._past = PastEvents()
-        self._judge = Judge(self._recorder, self._ask_copy, self._hold, self._grant, question)
+        self._judge = Judge(self, self._recorder, question)
         self._discards = DiscardWatcher(checks_variables=True)
-        self._io_log = io_log_of(environment.system)
         self._bodies: dict[FunctionType, None] = {}  # of the do-blocks so far, in order
         self._stepping: Stepping[Any, Any] | None = None
 
@@ -266,6 +269,8 @@ class Machine:
         self.event: JournalEvent = journal[0]
         self.time: float = 0.0
         self._continued_at = 0.0  # after the latest exception at which it was stuck
+        self._has_continued = False  # whether this machine has got past such an event first
+        self._is_cleaning_up = False  # whether an operator has cancelled or failed it there
         self._cancellation: JournalEvent | None = None
         self._problem: RunStuck | None = None
         self._handled_error: BaseException | None = None  # by a do-block, in this reaction
@@ -298,6 +303,17 @@ class Machine:
         if self.is_open(position):
             self._live_outcome = outcome
             self._feed_new(at, "step", position, self._requests.text_at(position), outcome.body)
+
+    def end_cancelled(self, position: str, at: float) -> None:
+        """Feed the end of a step of `take_cancelled`, also if it has never started."""
+        if self._requests.is_stopping(position):
+            self._feed_new(at, "stopped", position, self._requests.text_of_end(position))
+
+    def continue_after_stuck(self, at: float) -> None:
+        """Feed that the run was stuck, unless the replay has found that at its last event."""
+        if self.timers.has_timeouts and not self._has_continued:
+            event = JournalEvent(self.next_number, at, "continued", what="timeouts begin anew")
+            self._feed(marked_as_held(event))
 
     def signal(
         self, name: str, body: str, at: float, link: str, *, is_foreign: bool = False
@@ -334,6 +350,7 @@ class Machine:
         self._requests.take_steps()
         if self._stepping is not None:
             self.context.run(self._stepping.close)
+        self._requests.close()
 
     # ------------------------------------------------------------ what an engine takes and asks
 
@@ -348,7 +365,7 @@ class Machine:
         return self._requests.take_steps()
 
     def take_cancelled(self) -> list[str]:
-        """Return the positions of the taken steps that the program no longer waits for."""
+        """Return the positions of the steps to cancel. The program waits for `end_cancelled`."""
         return self._requests.take_cancelled()
 
     def is_open(self, position: str) -> bool:
@@ -462,7 +479,6 @@ class Machine:
         had_ended = self.outcome is not None
         no_key = current_scope.set(PROGRAM_BODY)
         watching = on_build.set(self._built)
-        logging_io = current_io_log.set(self._io_log)
         try:
             with self.values.naming_shared():
                 self._recorder.start(self.event)
@@ -475,7 +491,6 @@ class Machine:
         except _SIGNS_OF_DAMAGE as error:  # the program's own errors end in its fibers
             self.refuse(f"event {self.event.number} causes {error_text(error)}; {DAMAGED}")
         finally:
-            current_io_log.reset(logging_io)
             on_build.reset(watching)
             current_scope.reset(no_key)
 
@@ -483,9 +498,14 @@ class Machine:
         reaction = self._recorder.found
         if reaction.was_held and not self.event.is_settled:
             reaction.continued_at = self._environment.system.world.now().timestamp()
+            self._has_continued = True
         # It lasts, because the signals that `Again` has carried over come later, and are older.
         self._continued_at = max(self._continued_at, reaction.continued_at)
         self.time = max(self.event.at, self._continued_at)
+        if reaction.continued_at:
+            self.timers.begin_anew(self.time)
+        if reaction.unwound_at:
+            self._is_cleaning_up = True
 
     def _check_reaction(self) -> None:
         discard = self._discards.first_discard()
@@ -505,7 +525,9 @@ class Machine:
                 raised = f"raises {error_text(error)}, and {difference.found}"
                 difference = difference._replace(found=raised)
             place = self._recorder.place_of(difference.position)
-            reason = difference.describe(place, find_unstable_call(self._bodies))
+            reason = difference.describe(
+                place, find_unstable_call(self._bodies), is_cleaning_up=self._is_cleaning_up
+            )
             self._problem = RunStuck(self.run, reason, *difference)
         elif self._recorder.found.has_ended:
             self._finish()
@@ -557,6 +579,10 @@ class Machine:
                 self._start(event)
             case "step":
                 self._take_outcome(event)
+            case "stopped" if self._requests.is_stopping(event.key):
+                self._requests.end_cancelled(event.key)
+            case "stopped":
+                self._recorder.found.was_ignored = True
             case "timer":
                 self._take_timer(self.timers.find_sleep(event.key))
             case "timeout":
@@ -570,7 +596,7 @@ class Machine:
                     self._stepping.interrupt()
             case "set aside" if event.is_resumed_step:
                 self._take_resumption(event)
-            case "set aside":
+            case "set aside" | "continued":
                 pass
             case _:
                 self.refuse(DAMAGED)
@@ -622,8 +648,7 @@ class Machine:
             return self.values.loads_exit(event.body)
         except Undecodable as error:
             # The fix of a bug may remove the class of its exception, and the verbs must still work.
-            was_held = self._recorder.found.was_held or event.is_resumed_step
-            if was_held and not is_success(event.body):
+            if self._recorder.found.was_held and not is_success(event.body):
                 return Died(error)
             raise
 
@@ -632,11 +657,9 @@ class Machine:
             self._recorder.found.was_ignored = True
             return
         if not event.is_settled:
-            now = self._environment.system.world.now().timestamp()
-            self.event = event._replace(detail=f"{RESUMED} {now!r}")
             step = self._requests.step_at(event.key)
             self._recorder.found.renews_key = has_returned(step, self._outcome_in(event))
-        self._requests.repeat(event.key, float(self.event.detail.removeprefix(RESUMED)))
+        self._requests.repeat(event.key)
 
     def _take_signal(self, event: JournalEvent) -> None:
         if event.key.startswith(EXIT_SIGNAL) and not event.is_settled:  # views decode nothing
@@ -683,7 +706,7 @@ class Machine:
         if isinstance(outcome, Interrupted):
             outcome = Died(RunCancelled(signal.key.removeprefix(EXIT_SIGNAL)))
         if outcome is not None:
-            self._judge.caught(error_of(outcome))  # the child or an operator has decided that
+            self._judge.let_go(error_of(outcome))
         return outcome
 
     def _built(self, node: object) -> None:
@@ -699,12 +722,12 @@ class Machine:
         if handled is None or handled is self._outer_error or self._handled_error is not None:
             return
         is_bug = isinstance(handled, Exception) and not isinstance(handled, Failed | Timeout)
-        if is_bug and not self._judge.is_own(handled):
+        if is_bug and not self._judge.is_known(handled):
             self._handled_error = handled
 
     # ------------------------------------------------------------ exceptions that nothing catches
 
-    def _ask_copy(self, question: Question) -> bool:
+    def ask_copy(self, question: Question) -> bool:
         """Replay a copy up to the present exception, and tell whether its program catches that."""
         if self._problem is not None:
             return False
@@ -721,7 +744,7 @@ class Machine:
             self.refuse(_NO_COPY)
         return bool(answer)
 
-    def _hold(self, uncaught: Uncaught) -> bool:
+    def hold(self, uncaught: Uncaught) -> bool:
         """Make the run stuck, unless an observer answers `fail`; return whether it is."""
         if self._problem is not None:
             return True
@@ -734,28 +757,39 @@ class Machine:
         self._problem = raised
         return True
 
-    def _grant(self, fiber: Fiber) -> None:
-        """Learn that a `retry` begins the attempt that an operator has granted."""
-        self._requests.extend_timeouts(fiber, self.time)
+    def dumps_exception(self, error: BaseException) -> str:
+        """Encode an exception, or else a substitute for it."""
+        return self._encoded(error) or self._encoded(RuntimeError(error_text(error)))
+
+    def loads_exception(self, body: str) -> BaseException:
+        """Decode an exception, or else a substitute for it: a fix may have removed its class."""
+        try:
+            defect: BaseException = error_of(self.values.loads_exit(body))
+        except Undecodable as error:
+            return error
+        return defect
+
+    def _encoded(self, error: BaseException) -> str:
+        with suppress(Unencodable):
+            return self.values.dumps_exit(Died(error), max_bytes=_LARGEST_HELD)
+        return ""
 
     def _describe(self, uncaught: Uncaught) -> HeldException:
         error = uncaught.error
-        body = ""
-        with suppress(Unencodable):
-            body = self.values.dumps_exit(Died(error), max_bytes=_LARGEST_HELD)
         # The text of `HandlerFailed` has the message, which differs from run to run.
         shown = error_text(error.cause if isinstance(error, HandlerFailed) else error)
         held = HeldException(
             event=self.event.number,
             cause=f"its code has raised {shown}",
             way_out="deploy fixed code, or fail the run",
-            body=body,
+            body=self._encoded(error),
             traceback=traceback_of(error),
             position="",
             step="",
             key="",
             retry_position=uncaught.retry_position,
             is_interruptible=uncaught.is_interruptible,
+            is_resumable=True,
             limits=self._requests.limits(),
             children=self._requests.children(),
         )
@@ -776,6 +810,8 @@ class Machine:
             )
         elif uncaught.retry_position:
             held = held._replace(cause=f"its retry has ended with {shown}", way_out=_FIX_AND_RESUME)
+        elif self._judge.was_caught_earlier(error):
+            held = held._replace(way_out=_RAISED_AGAIN, is_resumable=False)
         for fiber in outwards(uncaught.fiber):
             note_retries_ahead(fiber, error)
         mismatch = noted_mismatch(error)

@@ -4,8 +4,13 @@ Lengths are not stored. An open timer has the length in the current code, counte
 which it began. One that has fired stays fired. The sleep of a `free_cron` whose expression has
 changed is due at once, and the program then sleeps anew: the new times must not lie in the past.
 
-Rejected: stored due times. A `timeout(1)` that is moved from a step to the whole program, as
-`timeout(500)`, would inherit the one second, and fail the run.
+When a stuck run continues, each open timeout begins anew. Sleeps and pauses keep their dates.
+
+Rejected:
+
+* Stored due times. A `timeout(1)` that is moved from a step to the whole program, as
+  `timeout(500)`, would inherit the one second, and fail the run.
+* A clock that stands still while the run is stuck. A step that is repeated needs its whole time.
 """
 
 from __future__ import annotations
@@ -19,8 +24,6 @@ from effactor_interpreters.durable.events import RunWait, TimeoutRank
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
-
-    from effactor_interpreters.fibers.fiber import Fiber
 
 
 @final
@@ -36,7 +39,6 @@ class RunTimer:
         is_timeout: Whether it is a timeout; otherwise it is a sleep or a pause.
         fire: Lets the program continue.
         timers: The timers of its run.
-        limited: The fiber that a timeout interrupts.
         is_outdated: Whether it is the sleep of a `free_cron` that other code has begun.
     """
 
@@ -47,7 +49,6 @@ class RunTimer:
     is_timeout: bool
     fire: Callable[[], None]
     timers: RunTimers
-    limited: Fiber | None = None
     is_outdated: bool = False
 
     @property
@@ -98,11 +99,16 @@ class RunTimers:
         """Tell whether a timer has neither fired nor been cancelled."""
         return timer.key in self._open
 
-    def begin_anew(self, timeouts: list[RunTimer], now: float) -> None:
-        """Count the last of these nested timeouts from now. The outer ones fire no earlier."""
-        due = now + timeouts[-1].seconds
-        for timer in timeouts:
-            timer.due = max(timer.due, due)
+    @property
+    def has_timeouts(self) -> bool:
+        """Whether any timeout is open."""
+        return bool(self._timeouts)
+
+    def begin_anew(self, now: float) -> None:
+        """Count each open timeout from now."""
+        for timer in self:
+            if timer.is_timeout:
+                timer.due = now + timer.seconds
         self._heap = [queued._replace(due=queued.timer.due) for queued in self._heap]
         heapq.heapify(self._heap)
 

@@ -1,8 +1,8 @@
 """Tell whether some I/O comes from the body of a program, which a replay would repeat.
 
 The stack says who is to blame: the engine must have called that code as a part of a program. So
-nothing marks the start and the end of a body, and a program without I/O pays nothing. The durable
-interpreter and the simulator each have their own way to learn of I/O.
+nothing marks the start and the end of a body, and a program without I/O pays nothing. Only the
+simulator looks for I/O: production replaces no function of Python or of a library.
 
 Invariant: an import, a handler of `logging` and a finalizer are never blamed, nor is code that the
 engine calls for another reason, such as a step, a codec or an exporter of spans.
@@ -33,7 +33,6 @@ _WRAPPERS_OF_IO: Final = tuple(
         "simulation.sandbox",
         "simulation.drivers",
         "simulation.internals.patches",
-        "durable.io_of_bodies",
     )
 )
 _NEVER_BLAMED: Final = frozenset(

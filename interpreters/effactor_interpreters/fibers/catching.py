@@ -4,26 +4,34 @@ The error is carried outwards as `unwind` would carry it, but past the finalizer
 boundary, because nobody knows yet who will wait for it. The forks of a stream are none.
 
 Only a do-block itself knows whether it catches an exception. To ask, the exception is thrown into
-it, which spoils the block. So that is done only in a replayed copy of the run.
+it, which spoils the block. So that is done only in a replayed copy of the run. A block that
+only writes log lines before it raises the exception again has not caught it.
 """
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
-from effactor._undeclared import is_undeclared_failure
+from effactor._undeclared import is_undeclared_failure, unwrapped
 from effactor.errors import is_one_of
+from effactor.programs._exits import Succeeded
+from effactor.programs._program import FailWith
+from effactor.programs._runs import ReportProgress
+from effactor.programs._time_random_log import Log
 from effactor_interpreters.fibers import frames as kinds
+from effactor_interpreters.fibers.fiber import Fiber
 from effactor_interpreters.fibers.outcomes import DEFECT, FAILURE, INTERRUPT
 from effactor_interpreters.fibers.parallel import AllExits, EnoughSuccesses, group_of
+from effactor_interpreters.fibers.synchronous import VirtualOwner
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
     from types import GeneratorType
 
-    from effactor_interpreters.fibers.fiber import Fiber
+    from effactor.programs._exits import Exit
 
 _TAKE_ANY_FAILURE: Final = frozenset({kinds.ATTEMPT, kinds.LASH})
+_LOG_LINES: Final[dict[type[Any], Any]] = dict.fromkeys((Log, ReportProgress), lambda *_: None)
 
 
 class _Error(NamedTuple):
@@ -66,6 +74,9 @@ def is_caught(fiber: Fiber, kind: int, exception: BaseException, *, may_spoil: b
                 error = escaped
             elif frame_kind == kinds.OR_DEFECT:
                 error = error._replace(kind=DEFECT)
+            elif type(payload) is FailWith and payload.function is unwrapped:  # of a flow
+                if error.kind == FAILURE and isinstance(error.exception, Exception):
+                    error = error._replace(exception=unwrapped(error.exception))
             elif _takes(frame_kind, payload, error):
                 return True
         if each.interrupted and error.kind == FAILURE:
@@ -92,7 +103,9 @@ def _frames_reached(fiber: Fiber) -> Iterator[tuple[int, Any]]:
 def _thrown_into(fiber: Fiber, block: GeneratorType[Any, Any, Any], error: _Error) -> _Error | None:
     """Return the undeclared error that leaves a block; None if the block continues or returns."""
     try:
-        block.throw(error.exception)
+        yielded = block.throw(error.exception)
+        while isinstance(outcome := _outcome_of_log_lines(yielded), Succeeded):
+            yielded = block.send(outcome.value)
     except StopIteration:
         return None
     except BaseException as raised:
@@ -101,6 +114,11 @@ def _thrown_into(fiber: Fiber, block: GeneratorType[Any, Any, Any], error: _Erro
         kind, other = fiber.raised(raised)
         return _Error(kind, raised) if is_undeclared(kind, other) else None
     return None
+
+
+def _outcome_of_log_lines(program: object) -> Exit[Any, Any] | None:
+    """Run a program with no effect. It succeeds only if it needs no operation but log lines."""
+    return Fiber(_LOG_LINES, VirtualOwner()).start(program)
 
 
 def _takes(frame_kind: int, payload: Any, error: _Error) -> bool:

@@ -1,7 +1,7 @@
 """`DurableBranch`: what a durable run learns about the structure of its program.
 
 Only a durable run gives its fibers a branch. Operations reach an interpreter through its table, but
-the engine itself runs groups, forks, timeouts and retries, and unwinds. So it reports these here.
+the engine itself runs groups, forks, timeouts and finalizers, and unwinds. So it reports these.
 """
 
 from __future__ import annotations
@@ -29,10 +29,20 @@ class ErrorJudge(Protocol):
     def caught(self, error: object) -> None:
         """Learn that the program has caught an error."""
 
+    def raised(self, error: BaseException) -> None:
+        """Learn that code has raised an exception, perhaps one that it has caught before."""
+
     def made_defect(self, defect: BaseException, position: str) -> None:
         """Learn of a defect of `or_defect` or `retry`. *position* is after a retry, or empty."""
 
-    def repeats_attempt(self, fiber: Fiber, position: str) -> bool:
+    def pass_point(self, fiber: Fiber) -> None:
+        """Learn that a fiber begins something, or enters or leaves a program with a finalizer.
+
+        Raises:
+            BaseException: What an operator has let unwind the program from here, in earlier code.
+        """
+
+    def repeats_attempt(self, position: str) -> bool:
         """Tell whether an operator has granted one more attempt to the `retry` that ends here."""
         ...
 
@@ -58,15 +68,15 @@ class DurableBranch(Protocol):
         """Begin a fork, and return its branch."""
         ...
 
-    def timeout(self, limited: Fiber, seconds: float, expire: Callable[[], None]) -> TimerHandle:
-        """Begin a timeout for the *limited* fiber, which calls *expire* when it fires."""
+    def timeout(self, seconds: float, expire: Callable[[], None]) -> TimerHandle:
+        """Begin a timeout, which calls *expire* when it fires."""
         ...
 
-    def begin_attempt(self, program: AnyProgram, *, is_first: bool) -> None:
-        """Begin an attempt of a new `retry`, or else of the one whose attempt has ended last."""
+    def retried(self, program: AnyProgram, attempt: int) -> None:
+        """Learn that a `retry` begins an attempt other than its first."""
 
-    def end_attempt(self) -> None:
-        """End the innermost attempt."""
+    def refuse_in_retry(self, what: str) -> None:
+        """Make the run stuck, because an attempt has *what* besides its one step."""
 
     def never_started(self, program: AnyProgram) -> None:
         """Learn that this fork was interrupted before its first turn."""

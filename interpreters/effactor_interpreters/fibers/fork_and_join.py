@@ -14,7 +14,7 @@ from effactor.programs._program import Fork
 from effactor.programs._resources import Finalize
 from effactor.streams._forks import AwaitFork, StartFork
 from effactor_interpreters.fibers.exception_notes import lost, together
-from effactor_interpreters.fibers.frames import innermost_waits
+from effactor_interpreters.fibers.frames import begin_part, innermost_waits
 from effactor_interpreters.fibers.outcomes import SUSPENDED
 from effactor_interpreters.fibers.scopes import AmongHandlers, EndForks, Scope
 
@@ -138,6 +138,7 @@ def _fork(node: Fork[Any, Any, Any], fiber: Fiber) -> ForkHandle[Any, Any]:
 
 def start(fiber: Fiber, name: str, program: AnyProgram) -> Forked:
     """Start *program* as a fork of the fiber's scope; traces and errors call it *name*."""
+    begin_part(fiber, "a fork")
     child = fiber.child(program, f"fork {name}", attached=False)
     if fiber.branch is not None:
         child.branch = fiber.branch.fork(program)

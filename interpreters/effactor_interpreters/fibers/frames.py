@@ -10,12 +10,14 @@ A branch may itself wait for branches, thousands deep, so nothing here recurses.
 
 from __future__ import annotations
 
+from functools import partial
 from typing import TYPE_CHECKING, Any, Final, Never, TypeAlias
 
 from returns.result import Failure, Success
 
 from effactor._quoting import quoted
-from effactor.errors import Failed, NoInterpreter, is_one_of
+from effactor._undeclared import is_undeclared_failure
+from effactor.errors import AskFailed, Failed, NoInterpreter, Timeout, is_one_of
 from effactor.programs._again import Round
 from effactor.programs._exits import Died, FailedWith, Succeeded
 from effactor.programs._operation import Operation
@@ -27,10 +29,12 @@ from effactor.programs._program import (
     Delayed,
     Ensure,
     ExitOf,
+    Fail,
     FlatMap,
     Handle,
     Lash,
     Named,
+    OnError,
     OnInterrupt,
     OrDefect,
     Pure,
@@ -39,7 +43,7 @@ from effactor.programs._program import (
     Retry,
     Uninterruptible,
 )
-from effactor.programs._resources import Bracket, Scoped
+from effactor.programs._resources import AcquireRelease, Bracket, Scoped
 from effactor.programs._retries import (
     DefectOfAttempt,
     RetryAttempt,
@@ -47,6 +51,13 @@ from effactor.programs._retries import (
     expand_delayed,
     expand_repeat,
     expand_retry,
+)
+from effactor_interpreters.fibers.attempts import (
+    FINALIZER,
+    begin_attempt,
+    end_attempt,
+    keep_key,
+    note_more_than_a_step,
 )
 from effactor_interpreters.fibers.effects import HandlerLevel, RewritingTable
 from effactor_interpreters.fibers.exception_notes import lost, note, set_context
@@ -98,10 +109,13 @@ ON_INTERRUPT: Final = 15  # the finalizer
 SPAN: Final = 16  # the span of OpenTelemetry to end
 RETRY: Final = 17  # the `RetryAttempt` node
 OR_DEFECT: Final = 18  # the program whose failures are defects
-DURABLE_ATTEMPT: Final = 19  # the `DurableBranch` that has begun an attempt of a retry
+ON_ERROR: Final = 19  # the finalizer
 
-_RECOVERING: Final = frozenset({LASH, CATCH, RETRY})
+_RECOVERING: Final = frozenset({LASH, CATCH})
 """The kinds of frames that only recover from failures, and pass a result on."""
+
+_FINALIZING: Final = frozenset({ENSURE, ON_ERROR, ON_INTERRUPT})
+"""The kinds of frames that have a finalizer."""
 
 Frame = Any  # (kind, payload, next frame) or None; the type of the payload depends on the kind
 
@@ -152,7 +166,29 @@ def _uninterruptible(fiber: Fiber, node: Uninterruptible[Any], frames: Frame) ->
     return node.source, (MASK, None, frames)
 
 
+def begin_part(fiber: Fiber, what: str) -> None:
+    """Report *what* a fiber begins that is no step: a group, a fork, or a finalizer's program."""
+    if fiber.branch is not None:
+        fiber.branch.judge.pass_point(fiber)
+    if fiber.retry is not None:
+        note_more_than_a_step(fiber, what)
+
+
+def _with_finalizer(kind: int, fiber: Fiber, node: Any, frames: Frame) -> tuple[Any, Frame]:
+    begin_part(fiber, FINALIZER)
+    return node.source, (kind, node.finalizer, frames)
+
+
+def _acquire_release(fiber: Fiber, node: AcquireRelease[Any], frames: Frame) -> tuple[Any, Frame]:
+    begin_part(fiber, FINALIZER)
+    return node.expand(), frames
+
+
 def _bracket(fiber: Fiber, node: Bracket[Any], frames: Frame) -> tuple[Any, Frame]:
+    if not node.is_permit:
+        begin_part(fiber, FINALIZER)
+    elif fiber.branch is not None:
+        fiber.branch.judge.pass_point(fiber)
     if not node.interruptible:
         fiber.masked += 1
     return node.acquire, (ACQUIRE, node, frames)
@@ -167,11 +203,8 @@ def _scoped(fiber: Fiber, node: Scoped[Any] | Round, frames: Frame) -> tuple[Any
 
 
 def _attempt(fiber: Fiber, node: RetryAttempt[Any], frames: Frame) -> tuple[Any, Frame]:
-    frames = (RETRY, node, frames)
-    if fiber.branch is not None:
-        fiber.branch.begin_attempt(node.source, is_first=node.number == 1)
-        frames = (DURABLE_ATTEMPT, fiber.branch, frames)
-    return node.source, frames
+    begin_attempt(fiber, node)
+    return node.source, (RETRY, node, frames)
 
 
 def _last_defect(fiber: Fiber, node: DefectOfAttempt, frames: Frame) -> tuple[Any, Frame]:
@@ -180,6 +213,8 @@ def _last_defect(fiber: Fiber, node: DefectOfAttempt, frames: Frame) -> tuple[An
         return _granted_attempt(node.taken_by), frames
     if fiber.branch is not None:
         fiber.branch.judge.made_defect(node.defect, fiber.branch.next_position)
+    if node.is_failure:
+        return Fail(node.defect), frames
     return FlatMap(Pure(node.defect), _raise), frames
 
 
@@ -198,8 +233,10 @@ ENTRIES: Entries = {
     ExitOf: lambda _fiber, node, frames: (node.source, (EXIT, None, frames)),
     Refine: lambda _fiber, node, frames: (node.source, (REFINE, node.classes, frames)),
     OrDefect: lambda _fiber, node, frames: (node.source, (OR_DEFECT, node.source, frames)),
-    Ensure: lambda _fiber, node, frames: (node.source, (ENSURE, node.finalizer, frames)),
-    OnInterrupt: lambda _fiber, node, frames: (node.source, (ON_INTERRUPT, node.finalizer, frames)),
+    Ensure: partial(_with_finalizer, ENSURE),
+    OnError: partial(_with_finalizer, ON_ERROR),
+    OnInterrupt: partial(_with_finalizer, ON_INTERRUPT),
+    AcquireRelease: _acquire_release,
     Uninterruptible: _uninterruptible,
     Bracket: _bracket,
     Scoped: _scoped,
@@ -228,6 +265,11 @@ def leave(
         return SUCCESS, Success(value), frames
     if kind == EXIT:
         return SUCCESS, Succeeded(value), frames
+    if fiber.branch is not None and kind in _FINALIZING:
+        try:
+            fiber.branch.judge.pass_point(fiber)
+        except BaseException as error:  # it is raised inside of this frame
+            return EVALUATE, FlatMap(Pure(error), _raise), (kind, payload, frames)
     if kind == ENSURE:
         return EVALUATE, payload, _finalizing(fiber, SUCCESS, value, frames)
     if kind == AFTER:
@@ -254,8 +296,8 @@ def leave(
         return close(fiber, payload, SUCCESS, value, frames)
     elif kind == SPAN:
         payload.end()
-    elif kind == DURABLE_ATTEMPT:
-        payload.end_attempt()
+    elif kind == RETRY:
+        end_attempt(fiber, has_failed=False)
     return SUCCESS, value, frames
 
 
@@ -297,6 +339,8 @@ def unwind(fiber: Fiber, kind: int, error: Any) -> Any:
     """
     frames = fiber.frames
     judge = None if fiber.branch is None else fiber.branch.judge
+    if fiber.retry is not None and isinstance(error, AskFailed):  # the ask has had no reply
+        keep_key(fiber)
     while True:
         while True:
             if judge is not None and kind != INTERRUPT and _is_beyond_return(fiber, frames):
@@ -347,7 +391,7 @@ def unwind(fiber: Fiber, kind: int, error: Any) -> Any:
                     _note_caught(judge, raised)
                     fiber.frames = (BLOCK, payload, frames)
                     return _checked(payload, node)
-            elif frame_kind == ENSURE or (frame_kind == ON_INTERRUPT and kind == INTERRUPT):
+            elif frame_kind in _FINALIZING and (frame_kind != ON_INTERRUPT or kind == INTERRUPT):
                 fiber.frames = _finalizing(fiber, kind, error, frames)
                 return payload
             elif frame_kind == AFTER:
@@ -372,8 +416,11 @@ def unwind(fiber: Fiber, kind: int, error: Any) -> Any:
                     note(error, f"in {quoted(name)}")
             elif frame_kind == SPAN:
                 payload.end(kind, error)
-            elif frame_kind == DURABLE_ATTEMPT:
-                payload.end_attempt()
+            elif frame_kind == RETRY:
+                following = _after_attempt(fiber, payload, kind, error)
+                if following is not None:
+                    fiber.frames = frames
+                    return following
             elif frame_kind == REFINE and kind != INTERRUPT and is_one_of(error, payload):
                 _note_caught(judge, error)
                 kind = FAILURE
@@ -389,17 +436,10 @@ def unwind(fiber: Fiber, kind: int, error: Any) -> Any:
                     _note_caught(judge, error)
                     fiber.frames = frames
                     return recovery
-            elif kind == DEFECT:
-                if frame_kind == RETRY and payload.takes(error, is_defect=True):
-                    _note_caught(judge, error)
-                    fiber.frames = frames
-                    return FlatMap(Pure(DefectOfAttempt(error, payload)), payload.function)
-                if frame_kind == RETRY:
-                    note_not_retried(error, payload.on)
-                elif frame_kind == EXIT:
-                    _note_caught(judge, error)
-                    fiber.frames = frames
-                    return Pure(Died(error))
+            elif kind == DEFECT and frame_kind == EXIT:
+                _note_caught(judge, error)
+                fiber.frames = frames
+                return Pure(Died(error))
         # No frame has stopped it. The forks and resources of the fiber end before the fiber does.
         scope = fiber.scope
         fiber.scope = None
@@ -409,6 +449,24 @@ def unwind(fiber: Fiber, kind: int, error: Any) -> Any:
             return error
         fiber.end_with(kind, error)
         return None
+
+
+def _after_attempt(
+    fiber: Fiber, attempt: RetryAttempt[Any], kind: int, error: Any
+) -> AnyProgram | None:
+    """End an attempt; return the program that asks its schedule, or None if the error passes."""
+    end_attempt(fiber, has_failed=kind != INTERRUPT)
+    if kind == INTERRUPT:
+        return None
+    if not attempt.takes(error, is_defect=kind == DEFECT):
+        if kind == DEFECT:
+            note_not_retried(error, attempt.on)
+        return None
+    if kind == DEFECT:
+        error = DefectOfAttempt(error, attempt)
+    elif fiber.branch is not None and is_undeclared_failure(error):
+        error = DefectOfAttempt(error, attempt, is_failure=True)
+    return FlatMap(Pure(error), attempt.function)
 
 
 def _is_beyond_return(fiber: Fiber, frames: Frame) -> bool:
@@ -426,7 +484,7 @@ def _is_beyond_return(fiber: Fiber, frames: Frame) -> bool:
         return bool(payload.members or payload.finalizers)
     if kind in {MASK, ACQUIRE}:
         return fiber.interrupted
-    return kind in {ENSURE, ON_INTERRUPT, AFTER}
+    return kind in _FINALIZING or kind == AFTER
 
 
 def _note_caught(judge: ErrorJudge | None, error: object) -> None:
@@ -441,7 +499,7 @@ def _is_granted_an_attempt(fiber: Fiber) -> bool:
     """Tell whether an operator has resumed a durable run that was stuck at the end of a retry."""
     if fiber.branch is None:
         return False
-    return fiber.branch.judge.repeats_attempt(fiber, fiber.branch.next_position)
+    return fiber.branch.judge.repeats_attempt(fiber.branch.next_position)
 
 
 def _granted_attempt(retry: Retry[Any, Any, Any] | RetryAttempt[Any, Any, Any]) -> AnyProgram:
@@ -450,6 +508,9 @@ def _granted_attempt(retry: Retry[Any, Any, Any] | RetryAttempt[Any, Any, Any]) 
 
 def _as_defect(fiber: Fiber, source: AnyProgram, failure: object) -> BaseException:
     defect = as_exception(FAILURE, failure)
+    if isinstance(failure, Timeout):  # an `except Timeout` further out means another time limit
+        defect = Failed(failure)
+        defect.__cause__ = failure
     fiber.mark_as_defect(defect)
     if fiber.branch is not None:
         position = fiber.branch.next_position if type(source) is Retry else ""
@@ -515,8 +576,6 @@ def _recover(frame_kind: int, payload: Any, error: object) -> AnyProgram | None:
     # The user's function is not called here, but by the fiber's loop, which catches what it raises.
     if frame_kind == LASH:
         return FlatMap(Pure(error), payload)
-    if frame_kind == RETRY and payload.takes(error, is_defect=False):
-        return FlatMap(Pure(error), payload.function)
     if frame_kind == CATCH and is_one_of(error, payload.classes):
         return FlatMap(Pure(error), payload.function)
     return None

@@ -89,7 +89,7 @@ class Limits:
 
         # In a `bind`, so that the limit is entered when the program runs, and not when it is built.
         enter = Pure(limit).bind(lambda _: self._enter(limit, clock))
-        held: Bracket[Any] = Bracket(enter, use, leave)
+        held: Bracket[Any] = Bracket(enter, use, leave, is_permit=True)
         # A rate counts starts, so its permit is returned before the program runs.
         return held.then(program) if limit.per else held
 

@@ -55,7 +55,7 @@ class Request:
 
     began: tuple[str, float] | None = None  #: :meta private:
     fiber: Fiber | None = None  #: :meta private:
-    is_interruptible: bool = True  #: :meta private:
+    delays_interrupt: Callable[[], bool] | None = None  #: :meta private:
     timer: Request | None = None  #: :meta private:
     on_outcome: Callable[[Exit[Any, Any]], None] | None = None  #: :meta private:
 
@@ -114,7 +114,7 @@ class Request:
 
     def cancel_wait(self) -> bool:
         """Cancel the request, because its program was interrupted. The engine calls it."""
-        if not self.is_interruptible:
+        if self.delays_interrupt is not None and self.delays_interrupt():
             return False  # the interrupt continues after the answer
         if self.is_open:
             self._close()

@@ -92,6 +92,8 @@ def note(hits: Mapping[str, int]) -> None:
 QUIET_PERIOD: Final = 3.0
 """Seconds of silence."""
 
+_BAR_WIDTH: Final = 20  # characters
+
 _EVERY: Final = {True: 0.5, False: 10.0}
 """Seconds between two lines, by whether it is a terminal, where a line replaces the last."""
 
@@ -103,6 +105,7 @@ class ProgressLine:
     Args:
         schedules: How many there will be at most; None for a crash sweep, which does not know.
         clock: Tells the seconds.
+        least: For a crash sweep, how many runs it is known to have. Each may suggest others.
     """
 
     write: Callable[[str], object]
@@ -110,6 +113,7 @@ class ProgressLine:
     schedules: int | None
     live: bool
     clock: Callable[[], float] = perf_counter
+    least: int = 0
 
     def __post_init__(self) -> None:
         self._began = self.clock()
@@ -123,8 +127,13 @@ class ProgressLine:
             return
         self._next = now + _EVERY[self.live]
         speed = runs / (now - self._began)
-        of_all = "runs" if self.schedules is None else f"of {self.schedules:,} schedules"
-        line = f"{self.test}: {runs:,} {of_all}, {speed:,.0f}/s"
+        if self.schedules is None:
+            total = max(self.least, runs)
+            bar = ("#" * (_BAR_WIDTH * runs // total)).ljust(_BAR_WIDTH, "-")
+            done = f"[{bar}] {runs:,} of at least {total:,} runs"
+        else:
+            done = f"{runs:,} of {self.schedules:,} schedules"
+        line = f"{self.test}: {done}, {speed:,.0f}/s"
         if self.live:
             self.write("\r" + line.ljust(self._width))
         else:

@@ -23,6 +23,8 @@ T = TypeVar("T")
 _MOST_STEPS: Final = 10
 """Of one scenario, with those in branches and in the handlers of messages."""
 
+_MOST_LOOPS: Final = 2
+
 
 class Draw:
     """Draws the parts of one scenario."""
@@ -31,6 +33,7 @@ class Draw:
         self._family = family
         self._random = Random(seed)
         self._left = 0  # steps of the present client
+        self._loops = 0  # around the step that is being drawn
 
     def one_of(self, *values: T) -> T:
         return self._random.choice(values)
@@ -49,6 +52,15 @@ class Draw:
 
     def branch(self) -> s.Steps:
         return self.steps(self.one_of(1, 1, 2))
+
+    def repeated_branch(self) -> s.Steps:
+        """Draw steps that run twice. Three such loops inside each other would not be tiny."""
+        if self._loops == _MOST_LOOPS:
+            return ()
+        self._loops += 1
+        steps = self.branch()
+        self._loops -= 1
+        return steps
 
     def steps(self, count: int) -> s.Steps:
         count = min(count, self._left)
@@ -254,7 +266,7 @@ FAMILIES: Final = {
     "streams": Family(
         (
             lambda draw: s.AskStream(draw.actor(), draw.branch(), draw.one_of(1, 16)),
-            lambda draw: s.ForEachItem(draw.branch(), draw.flag(), draw.one_of(1, 2)),
+            lambda draw: s.ForEachItem(draw.repeated_branch(), draw.flag(), draw.one_of(1, 2)),
             call_soon,
             let_others_run,
         )

@@ -88,8 +88,8 @@ ONCE_MISSED: Final = {
         "restarts": (111,),
         "shutdowns": (186,),
         "stops": (2113,),  # a tell to a stopped actor
-        "streams": (153, 2016),
-        "virtual actors": (172,),
+        "streams": (153, 2016, 10247),
+        "virtual actors": (172, 10210),  # the second: a circle while `b` handles earlier messages
     }.items()
     for seed in seeds_of_family
 }

@@ -23,7 +23,6 @@ from effactor_interpreters.durable.events import (
     EXIT_SIGNAL,
     PERMIT_SIGNAL,
     PERMIT_STEP,
-    RESUMED,
     SUCCEEDED,
     JournalEntry,
     Reaction,
@@ -228,8 +227,8 @@ class TimelineBuilder:
         _set_value(row, event.body)
         row.note = "has raised, and was resumed"
         # The time for which the run was stuck is no part of the next attempt.
-        with suppress(ValueError, KeyError):
-            resumed_at = float(event.detail.removeprefix(RESUMED))
+        resumed_at = reaction_in(event.reaction).continued_at
+        if resumed_at and event.key in self._beginnings:
             self._beginnings[event.key] = self._beginnings[event.key]._replace(at=resumed_at)
         return row
 

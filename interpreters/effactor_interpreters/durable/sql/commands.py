@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from effactor_interpreters.durable.damage import LARGEST_COUNT
 from effactor_interpreters.durable.engine import StartedRun
-from effactor_interpreters.durable.held_exceptions import HeldException, refusal_of
+from effactor_interpreters.durable.held_exceptions import HeldException, check_repair
 from effactor_interpreters.durable.sql import marks
 from effactor_interpreters.durable.sql.inbox import lock_run
 from effactor_interpreters.durable.sql.journal import (
@@ -18,7 +18,7 @@ from effactor_interpreters.durable.sql.journal import (
     write_events,
     write_starts,
 )
-from effactor_interpreters.durable.sql.run_ownership import wake_up
+from effactor_interpreters.durable.sql.run_ownership import REPAIRED, wake_up
 from effactor_interpreters.storage import checkpoints
 from effactor_interpreters.storage.transactions import as_text, execute, execute_many
 
@@ -42,7 +42,7 @@ _INSERT_RUN: Final = """
 """
 # A replica may be replaying the run, and must not store what it finds.
 _REOPEN_RUN: Final = """
-    UPDATE effactor_runs SET state = 'running', state_changed = $2, reason = '', exception = '',
+    UPDATE effactor_runs SET state = 'running', state_changed = $2, reason = $3, exception = '',
         refused_by = '', crashes = 0, strikes = 0, owner = NULL, epoch = epoch + 1,
         wake = {AT_MOST_NOW $2}
     WHERE id = $1
@@ -137,11 +137,10 @@ def repair(run: str, verb: Repair, now: float) -> Transaction[None]:
     state = yield from lock_run(run)
     [[text]] = yield from execute("SELECT exception FROM effactor_runs WHERE id = $1", run)
     held = HeldException.loads(text)
-    if state != "stuck" or (verb == "fail" and held is None):
-        raise refusal_of(verb, run, state)
+    check_repair(verb, run, state, held)
     if held is not None:
         yield from answer(run, held, verb)
-    yield from execute(_REOPEN_RUN, run, now)
+    yield from execute(_REOPEN_RUN, run, now, REPAIRED)
 
 
 def prune_some(before: float) -> Transaction[int]:

@@ -7,10 +7,9 @@ Invariants:
   of a race are cancelled at once, as under `run_free`.
 * Under `run_free`, a step that never waits gives no timer a turn. So here, a due timer waits until
   each step has had its first turn. Only after a resume, timers come first.
-* A step that this code could not perform is repeated with its key. The time of the repair does not
-  count against its timeout.
-* A step starts only when the cancelled steps have ended: a finalizer must not overtake the step
-  that it undoes.
+* A step that this code could not perform is repeated with its key.
+* A run is not given up while one of its cancelled steps still runs: the next owner could undo that
+  step before its effect. Only a lost lease and `terminate` do not wait.
 * While the store fails, the driver keeps its outcomes and retries, so a full disk repeats no step.
 * No step starts after the lease of the replica has ended.
 * A run leaves memory only when all that it has done is stored, and no step is in flight.
@@ -19,11 +18,10 @@ Invariants:
 from __future__ import annotations
 
 import asyncio
-import json
 import math
 from collections import deque
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final, Protocol, TypeVar, final
+from typing import TYPE_CHECKING, Final, Protocol, TypeVar, final
 
 from effactor.errors import RunStuck, RunSuspended
 from effactor_interpreters.durable.damage import damaged_fields
@@ -176,12 +174,11 @@ class SqlDriver:
         self._inbox_fed: list[int] = []  # the numbers of fed items, until their commit
         self._timer_delays = 0
         self._idle_since: float | None = None  # on the world's clock, while no step is in flight
-        # The position at which the run was stuck. Timers wait for that step, but only for a while.
-        self._repeated_step = _stuck_step(claim.difference)
-        self._repeated_until = 0.0
         self._tasks: dict[str, asyncio.Task[None]] = {}  # of the open steps, by position
         self._unstarted: set[str] = set()  # the positions of steps before their first turn
         self._cancelled: dict[asyncio.Task[None], None] = {}  # that have not ended yet
+        self._stopped: deque[str] = deque()  # the positions of those that have, until they are fed
+        self._is_terminated = False
         self._error: BaseException | None = None  # that a step's task has met
 
     # ------------------------------------------------------------ for the replica
@@ -209,6 +206,7 @@ class SqlDriver:
 
     def drop(self) -> None:
         """Cancel the steps of a run that was terminated, and raise `LostRun`."""
+        self._is_terminated = True
         self._stop_with(LostRun(self.run))
         self._changed.set()
 
@@ -301,13 +299,15 @@ class SqlDriver:
 
     async def _run_to_end(self, machine: Machine, *, is_resumed: bool) -> None:
         try:
-            self._hold_timers_for_repeated_step(machine)
+            if is_resumed and self.claim.was_stuck:
+                machine.continue_after_stuck(self._host.now())
+            self._cancel_steps(machine.take_cancelled())
             if is_resumed:  # start no step that a timeout or a cancellation is about to cancel
                 await self._feed_inbox_and_timers(machine, may_fire=True)
                 check_open_steps(machine, self._environment.performer)
                 await self._resize_limits(machine)
             must_commit = is_resumed  # the stored waits may be those of other code
-            while machine.outcome is None or self._cancelled:
+            while machine.outcome is None:
                 if must_commit or machine.has_news:
                     await self._commit(machine)
                     must_commit = False
@@ -315,6 +315,7 @@ class SqlDriver:
                 if not self._is_leaving:
                     await self._feed_inbox_and_timers(machine, may_fire=self._may_fire(machine))
                 self._raise_if_stopped()
+                self._feed_stopped_steps(machine)
         except GeneratorExit:
             machine.close()  # Python closes this coroutine, as a simulation does after a crash
             raise
@@ -337,7 +338,6 @@ class SqlDriver:
             lambda: journal.continue_as_new(update, call, unread, self._host.now())
         )
         self._generation += 1
-        self._repeated_step = ""
         self._row_was_updated(update, is_harmless=True)
         return events
 
@@ -431,12 +431,11 @@ class SqlDriver:
     async def _wait(self, machine: Machine) -> None:
         """Wait for a step, a timer or the inbox, unless there is something to do."""
         self._changed.clear()
-        if machine.has_news or self._error is not None:
+        if machine.has_news or machine.outcome is not None:
             return
-        if machine.outcome is not None:
-            if self._cancelled:
-                await self._changed.wait()
-        elif self._is_leaving:
+        if self._stopped or self._error is not None:
+            return
+        if self._is_leaving:
             # Steps in flight may still end, so that their outcomes are stored.
             if not self._tasks:
                 raise RunSuspended(self.run)
@@ -467,21 +466,9 @@ class SqlDriver:
         history = machine.next_number + len(self._backlog)
         return self._idle_since + self._host.idle_seconds(history, self._replay_seconds) - now
 
-    def _hold_timers_for_repeated_step(self, machine: Machine) -> None:
-        """Give the step at which the run was stuck the length of its timeout once more."""
-        lengths = [timer.seconds for timer in machine.timers if timer.is_timeout]
-        if lengths and machine.is_open(self._repeated_step):
-            self._repeated_until = self._host.now() + min(lengths)
-        else:
-            self._repeated_step = ""
-
     def _seconds_to_timer(self, machine: Machine) -> float:
         due = machine.timers.next_due()
-        if due is None:
-            return math.inf
-        if machine.is_open(self._repeated_step):
-            due = max(due, self._repeated_until)
-        return due - self._host.now()
+        return math.inf if due is None else due - self._host.now()
 
     def _may_fire(self, machine: Machine) -> bool:
         """Tell whether due timers fire now, or wait for steps that have not had their turn."""
@@ -552,23 +539,13 @@ class SqlDriver:
     # ------------------------------------------------------------ steps
 
     def _start_steps(self, machine: Machine, steps: list[DurableStep]) -> None:
-        # All steps wait for one future. If each waited for each cancelled step, cancelling a wide
-        # run would take minutes.
-        cancelled_steps: asyncio.Future[Any] | None = None
-        if steps and self._cancelled:
-            cancelled_steps = asyncio.gather(*self._cancelled, return_exceptions=True)
         for step in steps:
-            work = self._perform(machine, step, cancelled_steps)
+            work = self._perform(machine, step)
             self._tasks[step.position] = asyncio.create_task(work, context=machine.context.copy())
             self._unstarted.add(step.position)
 
-    async def _perform(
-        self, machine: Machine, step: DurableStep, cancelled_steps: asyncio.Future[Any] | None
-    ) -> None:
+    async def _perform(self, machine: Machine, step: DurableStep) -> None:
         try:
-            if cancelled_steps is not None:
-                self._release_timers(machine, step)
-                await asyncio.wait([cancelled_steps])
             await self._wait_for_turn(machine, step)
             self._release_timers(machine, step)
             for observer in self._environment.observers:
@@ -638,28 +615,33 @@ class SqlDriver:
         for position in positions:
             self._unstarted.discard(position)
             task = self._tasks.pop(position, None)
+            if task is None:
+                self._stopped.append(position)
             # A step that stops the run calls this too, and then ends by itself.
-            if task is not None and task is not asyncio.current_task():
+            elif task is not asyncio.current_task():
                 task.cancel()
                 self._cancelled[task] = None
-                task.add_done_callback(self._cancelled_step_ended)
+                task.add_done_callback(partial(self._cancelled_step_ended, position))
 
-    def _cancelled_step_ended(self, task: asyncio.Task[None]) -> None:
+    def _cancelled_step_ended(self, position: str, task: asyncio.Task[None]) -> None:
         del self._cancelled[task]
+        self._stopped.append(position)
         self._changed.set()
+
+    def _feed_stopped_steps(self, machine: Machine) -> None:
+        while self._stopped:
+            machine.end_cancelled(self._stopped.popleft(), self._host.now())
+            self._cancel_steps(machine.take_cancelled())
 
     async def _stop(self, machine: Machine) -> None:
         self._cancel_steps(list(self._tasks))
         machine.close()
-        if self._cancelled:
+        try:
+            await self._wait_for_cancelled_steps()
+        except asyncio.CancelledError:  # the replica leaves, or has lost its lease
+            await self._wait_for_cancelled_steps()
+            raise
+
+    async def _wait_for_cancelled_steps(self) -> None:
+        if self._cancelled and self._host.lease.is_valid() and not self._is_terminated:
             await asyncio.wait(list(self._cancelled))
-
-
-def _stuck_step(difference: str) -> str:
-    """Return the position of a step whose own outcome has made the run stuck; or nothing."""
-    if not difference:
-        return ""
-    fields: dict[str, str] = json.loads(difference)
-    if fields["stored"]:  # the code differs from the journal, so no step is at fault
-        return ""
-    return fields["position"]

@@ -253,7 +253,11 @@ class SqlEngine:
         """Hand the runs over to other processes."""
         try:
             self.interrupt()
-            await self._cancel_tasks()
+            try:
+                if self.replica is not None:  # the lease is renewed while a cancelled thread runs
+                    await self.replica.wait_for_runs()
+            finally:
+                await self._cancel_tasks()
             if self.replica is not None:
                 await self._leave(is_orderly=is_orderly)
         finally:

@@ -183,8 +183,13 @@ class Replica:
             if not task.cancelling():
                 task.cancel()
 
+    async def wait_for_runs(self) -> None:
+        """Wait until `interrupt` has ended all runs, and while the lease lasts, their steps."""
+        if self._tasks:
+            await asyncio.wait(list(self._tasks))
+
     async def wait_until_stopped(self) -> None:
-        """Wait until `serve` has ended, and all steps that it has canceled."""
+        """Wait until `serve` has ended, and all runs."""
         tasks = [task for task in (*self._helpers, *self._tasks) if not task.done()]
         if tasks:
             await asyncio.wait(tasks)

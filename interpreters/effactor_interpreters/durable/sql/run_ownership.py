@@ -50,6 +50,9 @@ DUE: Final = "due"
 ENDED: Final = "ended"
 """The topic of the hint that a run has ended, or is stuck."""
 
+REPAIRED: Final = "repaired"
+"""The `reason` of a run from a `resume` or `fail` to its next commit. No status shows it."""
+
 # Joins, takeovers and refusals take this lock, so that each sees the replicas as they are.
 _REPLICAS: Final = "replicas"
 
@@ -118,7 +121,8 @@ def _claim_where(condition: str) -> str:
         UPDATE effactor_runs SET owner = $1, epoch = {incremented("epoch")}
         WHERE id IN (SELECT id FROM due)
         RETURNING wake, started, id, epoch, generation, inbox_count, crashes, strikes, difference,
-            progress, state <> 'running' OR refused_by <> '' OR reason <> ''
+            progress, state <> 'running' OR refused_by <> '' OR reason <> '',
+            state = 'stuck' OR reason = '{REPAIRED}'
     """  # noqa: S608 - of constants
 
 
@@ -210,9 +214,9 @@ class Claim(NamedTuple):
     inbox_count: int = 0
     crashes: int = 0
     strikes: int = 0
-    difference: str = ""
     progress: str | None = None
     was_refused: bool = False  # whether its row still says that other code has not fitted it
+    was_stuck: bool = False  # and not only refused by some replicas
     damage: str = ""  # why it is stuck if its row is damaged; the fields are placeholders
 
     @property
@@ -235,6 +239,7 @@ class _ClaimedRow(NamedTuple):
     difference: str
     progress: str | None
     was_refused: bool | None
+    was_stuck: bool | None
 
 
 class DueRuns(NamedTuple):
@@ -449,9 +454,9 @@ def _claim_of(name: str, row: _ClaimedRow) -> Claim:
         row.inbox_count,
         row.crashes,
         row.strikes,
-        row.difference,
         row.progress,
         was_refused=row.was_refused is None or bool(row.was_refused),
+        was_stuck=bool(row.was_stuck),
     )
 
 

@@ -5,8 +5,7 @@ Invariants:
 * Outcomes, signals and the cancellation are fed before due timers.
 * Under `run_free`, a step that blocks gives no timer a turn. So here, a due timer waits for a step
   that has not begun or that blocks, as its heartbeats tell. After a downtime, timers come first.
-* A step starts only when the cancelled steps have ended: a finalizer must not overtake the step
-  that it undoes.
+* The end of a cancelled step is fed only when its activity has ended.
 * A run is stuck as long as one of its steps cannot be performed. No timer fires meanwhile.
 * An exception that nothing catches is stored with its event. Later news waits in the inbox.
 * An effect whose outcome cannot be stored is repeated only by a worker that was started later.
@@ -55,7 +54,6 @@ if TYPE_CHECKING:
     from collections.abc import Iterable
 
     from effactor_interpreters.durable.engine import Environment
-    from effactor_interpreters.durable.held_exceptions import Repair
     from effactor_interpreters.durable.step_codec import StepCodec
     from effactor_interpreters.durable.steps import DurableStep
     from effactor_interpreters.durable.temporal.connection import TemporalConnection
@@ -140,6 +138,7 @@ class Decider:
         self._decisions = 0
         self._decided_at = 0.0
         self._steps: dict[str, DurableStep] = {}  # that are open, by position
+        self._stopping: list[str] = []  # the positions of cancelled steps whose end is not fed yet
         self._sources: dict[int, str] = {}  # the id of the news of each new event, by its number
         self._fed: list[str] = []  # the ids of the news that the machine has got for this decision
         self._cancelled_children: list[str] = []  # in this decision
@@ -150,12 +149,19 @@ class Decider:
             self.machine.close()
         self.machine = None
 
-    async def decide(self, state: WorkflowState, now: float) -> WorkflowDecision:
-        """Decide about all news of a workflow, or raise `RunStuck` if this code does not fit."""
+    async def decide(
+        self, state: WorkflowState, now: float, *, was_stuck: bool = False
+    ) -> WorkflowDecision:
+        """Decide about all news of a workflow, or raise `RunStuck` if this code does not fit.
+
+        It *was_stuck* if other code has not fitted it.
+        """
         self.raised = None
         self._cancelled_children = []
         try:
             machine = await self.feed(state, now)
+            if was_stuck:
+                machine.continue_after_stuck(now)
             is_held = await self._are_timers_held(machine, state, now)
             if not is_held:
                 for timer in machine.timers.due_by(now):
@@ -211,6 +217,7 @@ class Decider:
     async def _replayed(self, state: WorkflowState, now: float) -> Machine:
         self.close()
         self._steps = {}
+        self._stopping = []
         journal = _answered_journal(state)
         start = state.inbox.get(START)
         if isinstance(start, StartNews):
@@ -230,7 +237,7 @@ class Decider:
         machine.complete(news.position, StepOutcome(news.body, error, traceback), now)
 
     def _update_steps(self, machine: Machine) -> None:
-        machine.take_cancelled()
+        self._stopping += machine.take_cancelled()
         self._steps = {
             position: step for position, step in self._steps.items() if machine.is_open(position)
         }
@@ -299,6 +306,7 @@ class Decider:
         while True:
             self._update_steps(machine)
             number = machine.next_number
+            self._end_cancelled(machine, state, now)
             self._cancel_children(machine, now)
             orders = self._orders(machine, state, now)
             if machine.next_number == number:
@@ -348,7 +356,8 @@ class Decider:
         if state.is_awaited:
             raised = raised.of_child_run()
         held = raised.held
-        if state.held is not None and held.is_like(state.held) and _repair_in(state) is None:
+        is_repaired = isinstance(state.first_answer(), RepairNews)
+        if state.held is not None and held.is_like(state.held) and not is_repaired:
             held = state.held  # which has the frames of the step
         else:
             self.raised = raised
@@ -397,6 +406,16 @@ class Decider:
                 LOG.info(text, quoted(self.run))
             report_repetition(self.run, order.text, order.key)
 
+    def _end_cancelled(self, machine: Machine, state: WorkflowState, now: float) -> None:
+        """Feed the end of each cancelled step that has no activity any more."""
+        stopping = self._stopping
+        self._stopping = []
+        for position in stopping:
+            if position in state.in_flight and position not in state.inbox:
+                self._stopping.append(position)
+            else:
+                machine.end_cancelled(position, now)
+
     def _cancel_children(self, machine: Machine, now: float) -> None:
         """Complete each `CancelRun`, whose command is stored with the decision."""
         outcome = succeeded(self._worker.environment.programs.values, None)
@@ -412,11 +431,6 @@ class Decider:
             for position, step in state.in_flight.items()
             if position not in state.inbox
         }
-        # A finalizer must not overtake the canceled step that it undoes.
-        if any(
-            step.is_cancelled or position not in self._steps for position, step in running.items()
-        ):
-            return _Orders()
         free_bytes = _MAX_BYTES_IN_FLIGHT - sum(step.size for step in running.values())
         orders = _Orders()
         for step in self._steps.values():
@@ -499,26 +513,15 @@ class Decider:
         return DecidedEvent(source, event._replace(body=body, reaction=reaction.dumps()))
 
 
-def _repair_in(state: WorkflowState) -> Repair | None:
-    """Return the first thing that an operator has said about the present exception, if any."""
-    held = state.held
-    for news in state.inbox.values():
-        if isinstance(news, RepairNews) and held is not None and news.event == held.event:
-            return news.repair
-    return None
-
-
 def _answered_journal(state: WorkflowState) -> list[JournalEvent]:
     """Return the journal, with the answer in the inbox to the exception at which it ends."""
     held = state.held
-    if held is None:
+    answer = state.first_answer()
+    if held is None or answer is None:
         return state.journal
     journal = list(state.journal)
-    repair = _repair_in(state)
-    if repair is not None:
-        journal[held.event] = held.answered(journal[held.event], repair)
-    elif held.is_interruptible and any(type(news) is CancelNews for news in state.inbox.values()):
-        journal[held.event] = held.answered(journal[held.event], "cancel")
+    verb = answer.repair if isinstance(answer, RepairNews) else "cancel"
+    journal[held.event] = held.answered(journal[held.event], verb)
     return journal
 
 

@@ -11,6 +11,7 @@ from dataclasses import replace
 from datetime import UTC, datetime
 from itertools import islice
 from typing import TYPE_CHECKING, Any, Final, final
+from uuid import uuid4
 
 from temporalio.api.enums.v1 import TaskQueueType
 from temporalio.api.taskqueue.v1 import TaskQueue
@@ -31,7 +32,7 @@ from effactor_interpreters.durable.engine import (
     with_stuck_children,
 )
 from effactor_interpreters.durable.events import LISTED_UNREAD, JournalEvent
-from effactor_interpreters.durable.held_exceptions import RunRaised, refusal_of
+from effactor_interpreters.durable.held_exceptions import RunRaised, check_repair
 from effactor_interpreters.durable.performer import LOG
 from effactor_interpreters.durable.permits import LimitWaits
 from effactor_interpreters.durable.run_steps import awaited_limits, exit_signal, signal_text
@@ -83,6 +84,7 @@ _STATES: Final[dict[WorkflowExecutionStatus | None, State]] = {
 _FIRST_POLL_INTERVAL: Final = 1.0
 _MAX_POLL_INTERVAL: Final = 30.0
 _POLL_BACKOFF: Final = 1.5
+_REPAIR_POLL_INTERVAL: Final = 0.1  # seconds
 _LISTING_DELAY: Final = 2.0  # seconds after its start, by which Temporal lists a run
 _REVIEWED_STUCK: Final = 100  # runs, at each reading of the gauges; each costs two requests
 
@@ -356,11 +358,29 @@ class TemporalEngine:
             held = latest.held
             if not latest.is_repaired and (held is not None or await reader.stuck_reason()):
                 state = "stuck"
-        if state != "stuck" or (repair == "fail" and held is None):
-            raise refusal_of(repair, run, state)
-        news = RepairNews(repair, None if held is None else held.event)
-        async with self._connection.workflow(run) as handle:
-            await handle.signal(REPAIR, news.payload())
+        check_repair(repair, run, state, held)
+        news = RepairNews(repair, None if held is None else held.event, uuid4().hex)
+        counts = False
+        with suppress(LookupError):  # it has ended meanwhile
+            async with self._connection.workflow(run, reader.description.run_id) as handle:
+                await handle.signal(REPAIR, news.payload())
+            counts = held is None or await self._counts(reader, news)
+        if not counts:
+            raise ValueError(
+                f"{repair}: the run {quoted(run)} was stuck, but another operator or fixed code "
+                "has continued it first, so this call has changed nothing; look at its status"
+            )
+
+    async def _counts(self, reader: WorkflowReader, repair: RepairNews) -> bool:
+        """Learn from the history whether a repair has come first. Temporal has no lock for that."""
+        # While a worker has a task of the workflow, Temporal holds new signals back.
+        while (counts := await reader.counts(repair)) is None:
+            if reader.description.close_time is not None:
+                return False
+            await asyncio.sleep(_REPAIR_POLL_INTERVAL)
+            description = reader.description
+            reader = await WorkflowReader.of(self._connection, description.id, description.run_id)
+        return counts
 
     async def terminate(self, run: str) -> bool:
         """End a run as cancelled, without its finalizers; return False if it has ended."""

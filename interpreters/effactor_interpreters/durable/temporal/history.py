@@ -148,6 +148,13 @@ class WorkflowReader:
     async def workflow_state(self) -> WorkflowState:
         """Add up the history, with the news that no worker has seen yet."""
         state = WorkflowState()
+        async for state in self.workflow_states():  # noqa: B007 - the last one is returned
+            pass
+        return state
+
+    async def workflow_states(self) -> AsyncIterator[WorkflowState]:
+        """Yield the state after each event. It is one object, which the next event changes."""
+        state = WorkflowState()
         scheduled: dict[int, _ScheduledActivity] = {}  # by the id of the event
         description = self.description
         async with self._connection.workflow(description.id, description.run_id, None) as handle:
@@ -158,7 +165,15 @@ class WorkflowReader:
                     await self._add(event, state, scheduled)
                 if event.event_id % _EVENTS_AT_ONCE == 0:
                     await asyncio.sleep(0)
-        return state
+                yield state
+
+    async def counts(self, repair: RepairNews) -> bool | None:
+        """Tell whether a repair was the first answer to its exception; None if it has not come."""
+        counts = None
+        async for state in self.workflow_states():
+            if counts is None and repair in state.inbox.values():
+                counts = state.first_answer() == repair
+        return counts
 
     async def _first_state(self, event: HistoryEvent) -> WorkflowState:
         started = event.workflow_execution_started_event_attributes

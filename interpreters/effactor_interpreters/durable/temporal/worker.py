@@ -342,9 +342,14 @@ class TemporalWorker:
     # ------------------------------------------------------------ on the event loop of the system
 
     async def _decide(
-        self, decider: Decider, workflow_state: WorkflowState, now: float
+        self,
+        decider: Decider,
+        workflow_state: WorkflowState,
+        now: float,
+        *,
+        was_stuck: bool = False,
     ) -> RawValue:
-        decision = packed(await decider.decide(workflow_state, now))
+        decision = packed(await decider.decide(workflow_state, now, was_stuck=was_stuck))
         if decision.payload.ByteSize() > LARGEST_PAYLOAD:
             decider.close()
             reason = "it begins more at once than Temporal can store; limit its concurrency"
@@ -369,7 +374,9 @@ class TemporalWorker:
         decider = Decider(description.id, self._state)
         try:
             workflow_state = await reader.workflow_state()
-            decision = await self._decide(decider, workflow_state, info.started_time.timestamp())
+            now = info.started_time.timestamp()
+            was_stuck = bool(await reader.stuck_reason())
+            decision = await self._decide(decider, workflow_state, now, was_stuck=was_stuck)
         except RunStuck as error:
             if earlier_misfit is None or earlier_misfit.error.reason != error.reason:
                 LOG.error("%s", error)

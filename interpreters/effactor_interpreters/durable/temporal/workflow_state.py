@@ -94,15 +94,17 @@ class RepairNews(NamedTuple):
     Attributes:
         event: That of the exception which the operator has seen, or None. So a second click that
             comes after the next exception does nothing.
+        sender: Tells it from all other repairs, so that its sender can learn whether it counts.
     """
 
     repair: Repair
     event: int | None
+    sender: str
     body: str = ""
 
     def payload(self) -> RawValue:
         """Make the payload of its signal."""
-        return payload_of("null", repair=self.repair, event=self.event)
+        return payload_of("null", repair=self.repair, event=self.event, sender=self.sender)
 
 
 class StepNews(NamedTuple):
@@ -331,7 +333,8 @@ class WorkflowState:
             return
         if name == REPAIR and label.get("repair") in get_args(Repair):
             self.signals += 1
-            self.inbox[f"repair {self.signals}"] = RepairNews(label["repair"], label.get("event"))
+            repair = RepairNews(label["repair"], label.get("event"), str(label.get("sender")))
+            self.inbox[f"repair {self.signals}"] = repair
             return
         body = text_in(values[0]) if values else "null"
         if name == PERMIT and "signal" in label:
@@ -359,6 +362,18 @@ class WorkflowState:
     def held(self) -> HeldException | None:
         """The exception at which the last decision has found the run stuck, or None."""
         return None if self.last is None else self.last.held
+
+    def first_answer(self) -> RepairNews | CancelNews | None:
+        """Return what an operator has first said about the present exception. Only that counts."""
+        held = self.held
+        if held is None:
+            return None
+        for news in self.inbox.values():
+            if isinstance(news, RepairNews) and news.event == held.event:
+                return news
+            if isinstance(news, CancelNews) and held.is_interruptible:
+                return news
+        return None
 
     def user_signals(self) -> list[SignalNews]:
         """List the signals in the inbox, without the reserved ones."""

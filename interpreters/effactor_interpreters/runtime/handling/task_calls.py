@@ -1,7 +1,9 @@
 """Let a program wait for an awaitable, as in `free_call`. The awaitable runs in an asyncio task.
 
-A task that is canceled gets the same grace period as a handler. Then the program continues
-without it.
+A task that is canceled is waited for without a bound, as trio waits for a thread. So no cleanup
+begins, and no permit is returned, before its step has ended.
+
+Rejected: going on after some seconds. The refund could still overtake its charge.
 """
 
 from __future__ import annotations
@@ -10,21 +12,23 @@ import asyncio
 import logging
 from asyncio import CancelledError, iscoroutine, isfuture
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, final
+from typing import TYPE_CHECKING, Any, Final, final
 
 from effactor.programs._exits import Interrupted
+from effactor_interpreters.fibers.attempts import keep_key
 from effactor_interpreters.fibers.outcomes import OperationFailed
-from effactor_interpreters.runtime.lifecycle.canceled_handlers import GRACE_PERIOD
 from effactor_interpreters.runtime.state.owning_systems import call_within
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable
 
     from effactor.programs._operation import Operation
+    from effactor.programs._step_keys import RunningCall
     from effactor_interpreters.fibers.fiber import Fiber
     from effactor_interpreters.fibers.timer_handle import TimerHandle
 
 _LOG = logging.getLogger("effactor.program")
+_LONG_WAIT: Final = 10.0  # seconds after which the wait for a canceled task is logged
 
 
 @final
@@ -35,26 +39,30 @@ class TaskCall:
     _fiber: Fiber
     _operation: Operation[Any, Any]
     task: asyncio.Future[Any]
+    _call: RunningCall | None
     _is_canceled: bool = False
-    _grace_timer: TimerHandle | None = None
+    _log_timer: TimerHandle | None = None
 
     def cancel_wait(self) -> bool:
-        """Cancel the task. The fiber resumes when the task has ended, or after the grace period."""
+        """Cancel the task. The fiber resumes when the task has ended."""
         if not self._is_canceled:
             self._is_canceled = True
+            if self._call is not None:
+                self._call.is_cancelled = True
             what = f"time limit of a cancelled {self.describe()}"
-            owner = self._fiber.owner
-            self._grace_timer = owner.call_later(GRACE_PERIOD, self._leave_task_behind, what)
+            self._log_timer = self._fiber.owner.call_later(_LONG_WAIT, self._log_long_wait, what)
             self.task.cancel()
         return False
 
     def ended(self, task: asyncio.Future[Any]) -> None:
         """Resume the fiber with the outcome of the task."""
         fiber = self._fiber
-        if self._grace_timer is not None:
-            self._grace_timer.cancel()
+        if self._log_timer is not None:
+            self._log_timer.cancel()
         if fiber.pending is not self:
-            return  # it has continued without the task
+            return  # it was abandoned
+        if task.cancelled() or task.exception() is not None:
+            keep_key(fiber)
         if task.cancelled():
             if self._is_canceled:
                 fiber.resume_as(Interrupted())
@@ -69,19 +77,31 @@ class TaskCall:
         else:
             fiber.resume(task.result())
 
-    def _leave_task_behind(self) -> None:
-        text = "%s of %s still runs %g s after it was cancelled; the program continues without it"
-        _LOG.error(text, self.describe(), self._fiber.owner.full_path, GRACE_PERIOD)
-        self.task.cancel()
-        self._fiber.resume_as(Interrupted())
+    def _log_long_wait(self) -> None:
+        if self._fiber.pending is self:
+            _LOG.error(
+                "%s of %s still runs %g s after it was cancelled, and its program waits for it; "
+                "give the client a timeout of its own, or let the function ask step_cancelled()",
+                self.describe(),
+                self._fiber.owner.full_path,
+                _LONG_WAIT,
+            )
 
     def describe(self) -> str:
         """Say what is waited for."""
         return self._operation.describe()
 
 
-def await_in_task(fiber: Fiber, awaitable: Awaitable[Any], operation: Operation[Any, Any]) -> Any:
-    """Resume a fiber with the result of an awaitable; the *operation* waits for it."""
+def await_in_task(
+    fiber: Fiber,
+    awaitable: Awaitable[Any],
+    operation: Operation[Any, Any],
+    call: RunningCall | None = None,
+) -> Any:
+    """Resume a fiber with the result of an awaitable; the *operation* waits for it.
+
+    The *call* learns of a cancellation.
+    """
     if isfuture(awaitable):  # which needs no task
         task: asyncio.Future[Any] = awaitable
     else:
@@ -90,9 +110,9 @@ def await_in_task(fiber: Fiber, awaitable: Awaitable[Any], operation: Operation[
         work = awaitable if iscoroutine(awaitable) else _await(awaitable)
         system = fiber.owner.system
         task = call_within(system, system.loop.create_task, work)
-    call = TaskCall(fiber, operation, task)
-    task.add_done_callback(call.ended)
-    return fiber.wait(call)
+    waiting = TaskCall(fiber, operation, task, call)
+    task.add_done_callback(waiting.ended)
+    return fiber.wait(waiting)
 
 
 async def _await(awaitable: Awaitable[object]) -> object:

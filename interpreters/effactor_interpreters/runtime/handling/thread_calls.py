@@ -1,11 +1,11 @@
 """`ThreadCalls`: runs the functions of `free_thread` in a pool of their own.
 
-A thread cannot be cancelled. So a timeout or an interrupt ends only the wait for it.
+A thread cannot be cancelled. So a call that is cancelled ends only when its thread has.
 
 Invariants:
 
-* A call whose wait ends before it has got a thread never begins.
-* The end of a call for which nothing waits any more is logged.
+* A call that is cancelled before it has got a thread never begins.
+* The outcome of a call that was cancelled later is logged, because no program gets it.
 * Python waits for all threads at its exit. So the end of a system names those that still run.
 
 Rejected:
@@ -26,7 +26,6 @@ from typing import TYPE_CHECKING, Final, final
 from typing_extensions import override
 
 from effactor._quoting import error_text, quoted
-from effactor.programs._call import ThreadCall, current_thread_call
 from effactor.programs._exits import Died, Succeeded
 from effactor.programs._step_keys import current_scope
 from effactor.programs._structure import is_program
@@ -63,25 +62,28 @@ class ThreadCalls(Part):
     async def run(self, name: str, function: Callable[[], object]) -> object:
         """Call a function in a thread, and wait for it. Logs and errors call it by this name."""
         self._warn_if_full(name)
-        call = ThreadCall()
         context = copy_context()
-        context.run(current_thread_call.set, call)
         future = self._dispatcher.executor().submit(context.run, _outcome_of, name, function)
         self._unfinished[future] = name
         try:
             outcome = await asyncio.wrap_future(future)
         except asyncio.CancelledError:
-            call.is_abandoned = True
             if future.cancel():
                 del self._unfinished[future]
             else:
                 # In its context, which has the key and the trace of the step.
                 future.add_done_callback(lambda _: context.run(self._log_late_end, name, future))
+                await asyncio.wrap_future(future)
             raise
         del self._unfinished[future]
         if isinstance(outcome, Died):
             raise outcome.defect
         return outcome.value
+
+    async def wait_for_all(self) -> None:
+        """Wait until the calls have ended that run now."""
+        for future in self._unfinished.copy():
+            await asyncio.wait([asyncio.wrap_future(future)])
 
     def _warn_if_full(self, name: str) -> None:
         size = self._dispatcher.size
@@ -102,7 +104,7 @@ class ThreadCalls(Part):
         what = _described(name)
         del self._unfinished[future]
         outcome = future.result()
-        late = "after its program had stopped waiting for it"
+        late = "after it was cancelled"
         if isinstance(outcome, Succeeded):
             self._log.warning("free_thread: %s has returned %s; its result is lost", what, late)
         elif isinstance(outcome.defect, asyncio.CancelledError):
@@ -141,6 +143,10 @@ def _outcome_of(name: str, function: Callable[[], object]) -> _Outcome:
     try:
         return Succeeded(_checked(name, function()))
     except BaseException as error:
+        # A thread that calls `sys.exit` ends only itself. A subclass is the crash of a sweep.
+        if type(error) is SystemExit:
+            defect = RuntimeError(f"{name} has called sys.exit({quoted(error.code)})")
+            return Died(defect.with_traceback(error.__traceback__))
         return Died(error)
 
 

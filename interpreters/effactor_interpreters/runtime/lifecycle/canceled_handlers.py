@@ -67,7 +67,10 @@ def _end_grace_period(cell: Cell, driver: Driver) -> None:
         consequence = "a thread cannot be cancelled, so the actor waits for it"
         cell.system.log.error(text, cell.full_path, " in a thread", GRACE_PERIOD, why, consequence)
         return
-    cell.system.log.error(text, cell.full_path, "", GRACE_PERIOD, why, "the handler is closed")
+    consequence = "the handler is closed"
+    if isinstance(driver.waiting, ProgramWait):
+        consequence += ", and its program runs no further cleanup"
+    cell.system.log.error(text, cell.full_path, "", GRACE_PERIOD, why, consequence)
     close_handler(cell, driver, why)
     extras.envelope = None
     if type(driver) is Driver:  # a real task ends the turn itself

@@ -411,9 +411,13 @@ class Shutdown(Part):
 
     def _leave_all_behind(self) -> None:
         system = self._system
-        text = "%s does not %s within the time limit; the shutdown continues without it"
-        for run in system.runs:
+        text = (
+            "%s does not %s within the time limit; the shutdown continues without it, and without "
+            "the rest of its cleanup"
+        )
+        for run in list(system.runs):
             system.log.error(text, run.full_path, "end")
+            run.leave_behind()
         for cell in list(system.cells.values()):
             system.log.error(text, cell.full_path, "stop")
             leave_behind(cell)

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any, TypeAlias
 from typing_extensions import override
 
 from effactor.actors._ref import ActorRef, Unbound
+from effactor.programs._exits import Interrupted
 from effactor.programs._names import name_of
 
 if TYPE_CHECKING:
@@ -118,6 +119,13 @@ class ProgramRun(FiberOwner):
             return await end_of(self.fiber)
         finally:
             self.system.forget_run(self)
+
+    def leave_behind(self) -> None:
+        """Abandon the program without further cleanup, and let its caller find it interrupted."""
+        fiber = self.fiber
+        fiber.abandon()
+        if fiber.on_end is not None:
+            fiber.on_end(Interrupted())
 
     # ------------------------------------------------------------ owner of the fiber
 

@@ -23,6 +23,7 @@ from typing_extensions import override
 from effactor._quoting import quoted
 from effactor.actors._supervision import OneForOneStrategy, SupervisorStrategy
 from effactor.events import DeadLettered, SystemEvent
+from effactor.programs._step_keys import IN_HANDLER, current_call
 from effactor.programs._structure import on_build
 from effactor_interpreters.fibers.context_propagation import Carrier, Propagate
 from effactor_interpreters.fibers.context_variables import Carried, application_values, context_with
@@ -373,7 +374,11 @@ class System(RunQueue["World"]):
 
     def context_from_here(self) -> Context:
         """Make a context for lasting work of this system, with the application's variables."""
-        of_system: Carried = {ENTERED_SYSTEM: self, OWNING_SYSTEMS: (self,)}
+        of_system: Carried = {
+            ENTERED_SYSTEM: self,
+            OWNING_SYSTEMS: (self,),
+            current_call: IN_HANDLER,
+        }
         if on_build.get() is not None:  # the simulator looks for discarded programs in handlers too
             of_system[on_build] = on_build.get()
         return self.carrier.without(context_with(application_values() | of_system))

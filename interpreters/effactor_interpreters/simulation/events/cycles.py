@@ -1,10 +1,10 @@
 """Which actor of a circle of asks gets the `Deadlock`: in the simulator, that is a choice.
 
 Live, it is the one that begins to wait last. If `a` asks `b`, and `b` asks `a`, that is `b`. But if
-`b` has run on the stack of `a`, then `a` begins to wait only after `b` has. So each actor whose ask
-is being handled, in an unbroken chain up to the last one, may be the one that fails. An ask
-that has waited while time passed is not handled on its asker's stack, so the chain ends there. Nor
-is one that has waited in an earlier circle: else two actors could take turns at failing for ever.
+`b` has run on the stack of `a`, then `a` begins to wait only after `b` has. `b` handles its earlier
+messages on that stack, too. So each actor in an unbroken chain of asks up to the last one may be
+the one that fails. The chain ends at an ask that has waited while time passed. It also ends at one
+that has waited in an earlier circle: else two actors could take turns at failing for ever.
 """
 
 from __future__ import annotations
@@ -64,7 +64,7 @@ def victims_of(
     asker: Cell,
     target: Cell,
     deadlock: Deadlock,
-    has_just_begun: Callable[[object], bool],
+    is_just_sent: Callable[[object], bool],
     outlasted: list[object],
 ) -> list[Victim]:
     """List who may fail if *asker* closes a circle by waiting for *target*; the asker first."""
@@ -81,7 +81,7 @@ def victims_of(
         link = cast("Link", cell.link())
         if type(link) is Asked:  # from an actor to the last of its handlers, which is no ask
             continue
-        if not has_just_begun(link) or link in outlasted:
+        if not is_just_sent(link) or link in outlasted:
             break
         waiting = deadlock.waiting[number:] + deadlock.waiting[:number]
         victims.append(Victim(circle, cell, link.target, Deadlock(waiting, full=deadlock.full)))

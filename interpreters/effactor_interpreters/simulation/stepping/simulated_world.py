@@ -664,7 +664,9 @@ class SimulatedWorld:
 
     def breaks_circle_later(self, asker: Cell, target: Cell, deadlock: Deadlock) -> bool:
         """Offer the failure of each actor that may fail live, if there are several."""
-        victims = victims_of(asker, target, deadlock, self._has_just_begun, self._outlasted_circles)
+        victims = victims_of(
+            asker, target, deadlock, self.delivery.is_just_sent, self._outlasted_circles
+        )
         if len(victims) == 1:
             return False
         for each in victims:

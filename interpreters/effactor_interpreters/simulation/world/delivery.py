@@ -40,7 +40,7 @@ from effactor_interpreters.simulation.events.events import (
     TakingFromInbox,
     Unstashed,
 )
-from effactor_interpreters.simulation.footprints.footprint import inbox_of, process
+from effactor_interpreters.simulation.footprints.footprint import CLOCK, inbox_of, process
 from effactor_interpreters.simulation.internals.asyncio_internals import is_cancel_pending
 from effactor_interpreters.simulation.world.findings import MutableMessages
 
@@ -98,6 +98,7 @@ class MessageDelivery:
         self._mutable = MutableMessages()
         self._tells = 0  # in the step of this number:
         self._step_of_tells = 0
+        self._latest_asks: list[Returning] = []  # all that were sent at the time of the last one
         found_cancelled = None if footprints is None else footprints.found_cancelled
         self._route = ReplyRoute(self._send_reply, clocks.translated, found_cancelled)
 
@@ -121,7 +122,7 @@ class MessageDelivery:
             reply = Returning(
                 self._route, reply, cell.ref.path, source, _notice_of(message), system
             )
-            reply.asked_at = self._clock.nanoseconds
+            self._note_ask(reply)
             if is_cancel_pending(self._participants.current_task()):
                 self._record.left_out[CANCELED_CALL] = None
         if type(message) is MessageEnvelope:
@@ -151,6 +152,19 @@ class MessageDelivery:
 
     def _is_local(self, source: str, cell: Cell) -> bool:
         return self._under_way.line_of(source, cell) == LOCAL
+
+    def _note_ask(self, reply: Returning) -> None:
+        reply.asked_at = self._clock.nanoseconds
+        if self._latest_asks and self._latest_asks[0].asked_at != reply.asked_at:
+            self._latest_asks.clear()
+        self._latest_asks.append(reply)
+
+    def is_just_sent(self, reply: object) -> bool:
+        """Tell whether no time has passed since the ask of a reply object was sent."""
+        if self._footprints is not None:
+            self._footprints.read(CLOCK)
+        now = self._clock.nanoseconds
+        return any(each.asked is reply and each.asked_at == now for each in self._latest_asks)
 
     def _count_tell(self) -> None:
         """Notice so many tells in one step that a coroutine would let the event loop run, live."""

@@ -69,6 +69,7 @@ _RESTART_SECONDS: Final = 0.001  # between two processes, besides the downtime
 _SETTLING_SECONDS: Final = 0.001  # in which actors handle what the last steps have caused
 _LONGEST_DELAY: Final = 0.01  # seconds; one run can then make whole steps while another waits
 _LONGEST_THREAD: Final = 60  # seconds for which the check waits for a thread
+_SLOW_THREAD: Final = 1.0  # seconds from a cancellation to the effect of the thread that it meets
 _SHOWN_RUNS: Final = 3
 
 
@@ -382,6 +383,8 @@ class Execution:
             self._cancelled_at = point.text
             self._world.record.note("io", "/run", "/run", "the run is cancelled")
             self._world.disk.at_once(self._latest.durable.cancel(RUN))
+            if point.is_in_thread:  # so that a cleanup which does not wait for it comes first
+                self._world.threads.sleep(_SLOW_THREAD)
         if moment == self._next_crash():
             if point.is_before_request and not self._cancelled_at:
                 self._world.record.entries.pop()  # the database never gets it
@@ -395,6 +398,7 @@ class Execution:
                     kind=point.kind + lack,
                     place=f"{point.changes!r} {moment.offset} {point.text}{lack}",
                     can_cancel=point.is_waiting and self._is_stored(),
+                    can_crash=not point.is_in_thread,
                     is_withholding=bool(withheld),
                     has_changes=bool(point.changes),
                 )
@@ -488,9 +492,7 @@ class Execution:
         if RUN in self._exits and not self.crashes:
             yield f"the run ended with {quoted(self._exits[RUN])}"
         if self._cancelled_at:
-            yield (
-                "undo its steps with on_interrupt, or pass cancel=False if nobody cancels this run"
-            )
+            yield "undo its steps with on_error, or pass cancel=False if nobody cancels this run"
         elif trial.late is not None:
             yield "if your signals are never late, pass late_signals=False"
         if self._has_client_failed and self.crashes:

@@ -178,11 +178,6 @@ class TrialHistory:
         except Unencodable:
             return outcome
 
-    @property
-    def has_lost_in_vain(self) -> bool:
-        """Whether no `retry` has followed a lost answer. Its schedule may not expect that error."""
-        return self.lost is not None and self._retried is None
-
     def answers_fail(self, raised: RunRaised) -> bool:
         """Let each exception unwind its run, as under `run_free`."""
         self._raised.setdefault(raised.id, raised)
@@ -204,10 +199,13 @@ class TrialHistory:
 
     def repetitions(self) -> Iterator[str]:
         """Tell of the steps of a dead process that a later one has started again, or anew."""
-        if self.lost is not None and self._retried is not None:
-            key = "the same" if self._retried.key == self.lost.key else "a new"
+        if self.lost is not None:
             yield f"the answer of the step `{self.lost.text}` was lost after its effect"
-            yield f"its retry was `{self._retried.text}`, with {key} step_key()"
+            if self._retried is None:
+                yield "no retry has repeated that step"
+            else:
+                key = "the same" if self._retried.key == self.lost.key else "a new"
+                yield f"its retry was `{self._retried.text}`, with {key} step_key()"
         for step in self._repeated[:_SHOWN_REPETITIONS]:
             key = "the same" if step.has_same_key else "a new"
             what = f"the step `{step.text}`{of_run(step.run)}"

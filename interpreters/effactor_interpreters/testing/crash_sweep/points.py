@@ -27,6 +27,7 @@ A = TypeVar("A")
 MAX_ROUNDS: Final = 25
 """Points at one await or commit between two transactions; a step that polls has no end of them."""
 _SHOWN_CHANGES: Final = 4
+_IN_THREAD: Final = "while a step ran in a thread"
 
 
 class PassedPoint(NamedTuple):
@@ -39,6 +40,7 @@ class PassedPoint(NamedTuple):
         changes: What the latest transaction stores; empty if that is nothing that a user knows.
         is_waiting: Whether something from outside can come before the process continues.
         is_before_request: Whether the latest record is of a request that is yet to be served.
+        is_in_thread: Whether a thread has just begun its function. A crash here does nothing new.
     """
 
     moment: RunMoment
@@ -47,6 +49,7 @@ class PassedPoint(NamedTuple):
     changes: list[Change]
     is_waiting: bool
     is_before_request: bool = False
+    is_in_thread: bool = False
 
 
 class PointListener(Protocol):
@@ -104,6 +107,8 @@ class PointCounter:
         """Pass the points within the block, or until `close`."""
         self._world.record.on_commit = self._pass_commit
         self._watching.callback(setattr, self._world.record, "on_commit", None)
+        self._world.threads.on_begin = self._pass_thread
+        self._watching.callback(setattr, self._world.threads, "on_begin", None)
         with self._watching:
             yield
 
@@ -169,6 +174,12 @@ class PointCounter:
             self._listener.passes(
                 PassedPoint(self.moment, in_step, text, self._changes, is_waiting)
             )
+
+    def _pass_thread(self) -> None:
+        is_own = self._world.participants.current_process() is self._process
+        if is_own and self._listener.has_step_in_flight() and self._count(_IN_THREAD):
+            point = PassedPoint(self.moment, _IN_THREAD, _IN_THREAD, self._changes, is_waiting=True)
+            self._listener.passes(point._replace(is_in_thread=True))
 
     def _pass_commit(self, side: Side, commit: Commit) -> None:
         text = f"{side} its `{commit.text}` in {commit.database}"

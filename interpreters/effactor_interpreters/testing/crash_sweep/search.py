@@ -4,7 +4,7 @@ A trial without a crash lists the points that it passes. For one program, from t
 
 * a crash at each point, and from what the resumed run waits for, the downtimes;
 * the arrival of a withheld signal after each transaction;
-* a cancellation at each point, and a crash at each point of the finalizers that it starts;
+* a cancellation at each point, also in a thread, and a crash at each point of its finalizers;
 * the loss of the answer of each step that a `retry` would repeat.
 
 Three rules keep the number of trials proportional to the length of the run. A trial has at most one
@@ -67,6 +67,11 @@ class ProgramSearch:
         self._kinds: set[str] = set()
         self._first_of_their_kinds: set[Trial] = set()
 
+    def __len__(self) -> int:
+        """Count the trials that are known to be left."""
+        has_begun_cancellations = self._trials is self._cancellations
+        return len(self._trials) + (0 if has_begun_cancellations else len(self._cancellations))
+
     def without_cancellation(self) -> Iterator[Trial]:
         """Yield these trials, the simplest first. Call `learn` after each."""
         while self._trials:
@@ -119,6 +124,8 @@ class ProgramSearch:
                 self._add_crash(trial, point)
 
     def _add_crash(self, trial: Trial, point: Point) -> None:
+        if not point.can_crash:
+            return
         crash = trial._replace(crashes=(PlannedCrash(point.moment),))
         self._trials.append(crash)
         if point.kind not in self._kinds:
@@ -158,6 +165,10 @@ class ClientSearch:
         self._random = Random(seed)
         self._trials = deque(Trial(seed, order) for order in range(orders))
 
+    def __len__(self) -> int:
+        """Count the trials that are known to be left."""
+        return len(self._trials)
+
     def trials(self) -> Iterator[Trial]:
         """Yield the trials, those with fewer crashes first. Call `learn` after each."""
         while self._trials:
@@ -175,7 +186,9 @@ class ClientSearch:
             return
         # After a claim and the like, a crash does the same as before the next transaction.
         moments = [
-            it.moment for it in execution.points if it.has_changes or it.moment.offset != AFTER
+            it.moment
+            for it in execution.points
+            if it.can_crash and (it.has_changes or it.moment.offset != AFTER)
         ]
         transactions = execution.counter.moment.transaction
         if trial.crashes and transactions:

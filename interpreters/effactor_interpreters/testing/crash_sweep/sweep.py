@@ -63,7 +63,7 @@ from effactor_interpreters.testing.crash_sweep.subject import (
     release_of,
 )
 from effactor_interpreters.testing.crash_sweep.trials import Trial
-from effactor_interpreters.testing.crash_sweep.world import without_reports
+from effactor_interpreters.testing.crash_sweep.world import UnraisableErrors
 from effactor_interpreters.testing.session_summary import ProgressLine
 
 if TYPE_CHECKING:
@@ -111,8 +111,9 @@ def crash_sweep(
       hours and 403 days. So the outcome may differ from that without a crash: check an invariant.
     * Each signal comes early, after each transaction, while the process is down, or never. A run
       that would wait for ever gets it at last, so each run ends.
-    * The run is cancelled at each point, and the process dies at each point of its finalizers.
-    * The answer of each step that a `retry` would repeat is lost, after its effect.
+    * The run is cancelled at each point, also while a step runs in a thread, and the process dies
+      at each point of its finalizers.
+    * The answer of each step that a `retry` would repeat is lost after its effect, in any run.
 
     An exception that nothing catches would make the run stuck. The sweep answers `fail`, so that
     the check sees the finalizers. It fails if the run, or a parent, then succeeds.
@@ -130,10 +131,10 @@ def crash_sweep(
     `hash()`. It does not notice steps that depend on the order of a set.
 
     The `finally` blocks of a dead process run after the check, so reset fakes with *setup*.
-    Their errors mean nothing, so during a sweep Python reports no unraisable exception, not even
-    that of your own `__del__`.
+    Their errors mean nothing, so in a trial with a crash Python reports no unraisable exception,
+    not even that of your own `__del__`.
 
-    After three seconds, it counts its runs on standard error, if that is a terminal (`pytest -s`).
+    After three seconds, it shows a progress bar, if standard error is a terminal (`pytest -s`).
 
     It is a search, and no proof. A verdict that passes names what it has never reached. In a test,
     write `verdict = crash_sweep(...)` and `assert verdict.ok, str(verdict)`.
@@ -241,8 +242,8 @@ def crash_sweep(
         servers=real_servers(SWEEP, servers, reset),
         max_steps=max_steps,
     )
-    with _sweeping(), _progress_line() as progress:
-        sweep = _Sweep(subject, progress, needs_travel=temporal)
+    with _sweeping() as unraisable, _progress_line() as progress:
+        sweep = _Sweep(subject, progress, unraisable, needs_travel=temporal)
         if reset is not None:
             # It only warms up: what a process does once, such as filling a cache, is in no trial.
             Execution(subject, Trial(0, 0 if is_client else None)).run()
@@ -254,22 +255,23 @@ def crash_sweep(
 
 
 @contextmanager
-def _sweeping() -> Generator[None]:
+def _sweeping() -> Generator[UnraisableErrors]:
     """Prepare for trials."""
     with guarded(), ExitStack() as cleanup:
-        cleanup.enter_context(without_reports())
+        unraisable = UnraisableErrors()
+        cleanup.callback(unraisable.show)
         patches = Patches()
         cleanup.callback(patches.undo)
         patches.put_inside(current_world, VirtualOwner, "out_of_fuel", _out_of_fuel)
         quiet = _EachErrorOnce()
         LOG.addFilter(quiet)
         cleanup.callback(LOG.removeFilter, quiet)
-        yield
+        yield unraisable
 
 
 @contextmanager
 def _progress_line() -> Generator[ProgressLine]:
-    """Count the runs on a terminal, because a sweep on a real database can take minutes."""
+    """Show a bar on a terminal, because a sweep on a real database can take minutes."""
     stream = sys.stderr
     is_terminal = stream is not None and stream.isatty()  # it is None under pythonw
 
@@ -286,7 +288,8 @@ def _progress_line() -> Generator[ProgressLine]:
 
 def _observe(subject: Subject, token: str) -> ObservedRun:
     """Run the trial of a token again, for the page of its failure."""
-    with _sweeping():
+    with _sweeping() as unraisable:
+        unraisable.hide()  # the sweep has reported them
         execution = Execution(subject, Trial.from_token(token))
         with StepObserver() as observer:
             run = execution.run()
@@ -367,9 +370,17 @@ class _SweepVerdict(Verdict):
 class _Sweep:
     """Runs the trials of one call, and keeps what they have shown."""
 
-    def __init__(self, subject: Subject, progress: ProgressLine, *, needs_travel: bool) -> None:
+    def __init__(
+        self,
+        subject: Subject,
+        progress: ProgressLine,
+        unraisable: UnraisableErrors,
+        *,
+        needs_travel: bool,
+    ) -> None:
         self._subject = subject
         self._progress = progress
+        self._unraisable = unraisable
         self._needs_travel = needs_travel
         self._runs = 0
         self._audit = Audit()
@@ -431,6 +442,7 @@ class _Sweep:
 
     def _run_all(self, search: ProgramSearch | ClientSearch, trials: Iterable[Trial]) -> None:
         for trial in trials:
+            self._progress.least = self._runs + 1 + len(search)
             execution = Execution(self._subject, trial)
             if not self._passes(execution):
                 return
@@ -454,15 +466,16 @@ class _Sweep:
     def _passes(self, execution: Execution) -> bool:
         """Run a trial; return whether the search continues."""
         self._runs += 1
+        if execution.trial.crashes:
+            self._unraisable.hide()
+        else:
+            self._unraisable.show()
         run = execution.run()
         self._progress(self._runs, 0)
         self._warnings |= dict.fromkeys(run.recorded.warnings)
         error = execution.error
         if error is not None and not execution.has_started:
             raise error  # an argument is wrong
-        if execution.history.has_lost_in_vain:
-            self._leave_out("lost answers that the retry policy does not repeat")
-            return True
         if execution.counter.has_skipped_points:
             self._leave_out(f"more than {MAX_ROUNDS} rounds of a loop inside a step")
         self._programs_run |= {each.journal[0].key for each in execution.history.generations}

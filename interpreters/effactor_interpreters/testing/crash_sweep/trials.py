@@ -56,6 +56,7 @@ class Point(NamedTuple):
         kind: What happens there, without arguments: it is the same in each round of a loop.
         place: Equal for points of two trials at which the program has come equally far.
         can_cancel: Whether a cancellation that comes here differs from one at the next point.
+        can_crash: Whether a crash here differs from one at the point before.
         is_withholding: Whether a late signal has not been sent yet.
         has_changes: Whether the latest transaction stores something that a user knows.
     """
@@ -64,6 +65,7 @@ class Point(NamedTuple):
     kind: str
     place: str
     can_cancel: bool
+    can_crash: bool
     is_withholding: bool
     has_changes: bool
 

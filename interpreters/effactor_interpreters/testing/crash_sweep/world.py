@@ -108,20 +108,30 @@ class SweptWorld(SimulatedWorld):
         return has_moved
 
 
-@contextmanager
-def without_reports() -> Generator[None]:
-    """Hide the errors of clean-up after a crash: that of anyio needs its task, for example.
+@final
+class UnraisableErrors:
+    """Hides the errors of clean-up after a crash: that of anyio needs its task, for example.
 
-    What a dead process has left in cycles is finalized at any later time. So the block ends with a
-    collection, or a later test would get those errors.
+    What a process has left in cycles is finalized at any later time. So each change between hiding
+    and showing begins with a collection, or a later trial or test would get those errors.
     """
-    hook = sys.unraisablehook
-    sys.unraisablehook = lambda _: None
-    try:
-        yield
-    finally:
-        gc.collect()
-        sys.unraisablehook = hook
+
+    def __init__(self) -> None:
+        self._hook: Callable[[Any], object] | None = None  # that of the user, while it is replaced
+
+    def hide(self) -> None:
+        """Report none from now on."""
+        if self._hook is None:
+            gc.collect()
+            self._hook = sys.unraisablehook
+            sys.unraisablehook = lambda _: None
+
+    def show(self) -> None:
+        """Report them as usual."""
+        if self._hook is not None:
+            gc.collect()
+            sys.unraisablehook = self._hook
+            self._hook = None
 
 
 class _JournalEnd(NamedTuple):

@@ -59,6 +59,8 @@ def _submit(
             if threading.get_ident() not in pool.initialized:
                 pool.initialized.add(threading.get_ident())
                 _initialize(executor)
+            if threads.on_begin is not None and not is_lookup:
+                threads.on_begin()
             set_outcome = partial(future.set_result, function())
         except BaseException as error:
             set_outcome = partial(future.set_exception, error)

@@ -122,6 +122,8 @@ class SimulatedThreads:
         self.running: ThreadCall | None = None
         self.pools: dict[object, SimulatedPool] = {}
         self.died: list[TaskError] = []
+        # The crash sweep sets it. It runs in the thread of an executor, before the user's function.
+        self.on_begin: Job | None = None
         self.locks: LockHolders = LockHolders()
         self.sqlite: SqliteUses = SqliteUses()
         self._killed: list[ThreadCall] = []  # they are unwound at the end
