@@ -247,7 +247,7 @@ def hanging() -> Do[object]:
 
 
 async def test_outside_of_a_step_it_only_calls() -> None:
-    assert await checkpoint("pay", pay, invoice=1) == "paid 1"
+    assert await checkpoint("nap", asyncio.sleep, 0, result="woken") == "woken"
     assert await checkpoint("sum", sum, [1, 2]) == 3
 
 

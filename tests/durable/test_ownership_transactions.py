@@ -311,7 +311,9 @@ def damaged_in(columns: str) -> Claim:
 @pytest.mark.parametrize(
     ("row", "claim"),
     [
-        (COUNTS | TEXTS, CLAIM._replace(**COUNTS, **TEXTS)),
+        (COUNTS | TEXTS, CLAIM._replace(**COUNTS, progress="half")),
+        ({"state": "stuck"}, CLAIM._replace(was_refused=True, was_stuck=True)),
+        ({"reason": run_ownership.REPAIRED}, CLAIM._replace(was_refused=True, was_stuck=True)),
         ({"refused_by": "bob"}, CLAIM._replace(was_refused=True)),
         ({"reason": None}, CLAIM._replace(was_refused=True)),
         ({"difference": "no JSON"}, damaged_in("difference")),

@@ -138,6 +138,15 @@ def test_no_simulated_order_ends_wrongly(first: int, shops: int, tmp_path: Path)
         assert simulate_shop(first + seed, tmp_path).wrong == [], f"the shop {first + seed}"
 
 
+ONCE_WRONG: Final = {238: "an interrupt replaces the error of an attempt while its permit returns"}
+
+
+@pytest.mark.search
+@pytest.mark.parametrize("seed", ONCE_WRONG)
+def test_nor_does_a_rare_one(seed: int, tmp_path: Path) -> None:
+    assert simulate_shop(seed, tmp_path).wrong == []
+
+
 # ------------------------------------------------------------ with real processes
 
 

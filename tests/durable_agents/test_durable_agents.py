@@ -30,6 +30,7 @@ from pydantic_ai import (
     DeferredToolRequests,
     DeferredToolResults,
     FunctionToolset,
+    ModelMessagesTypeAdapter,
     ModelResponse,
     ModelRetry,
     RunContext,
@@ -562,6 +563,48 @@ async def test_a_tool_that_is_not_durable_is_repeated_with_its_key() -> None:
     await finish()
     assert PROVIDER.calls.count("pay 1") == 2
     assert list(PROVIDER.paid.values()) == [1, 2]
+
+
+async def test_a_tool_that_is_not_durable_and_now_needs_approval_makes_the_run_stuck() -> None:
+    deploy(Agent(TWO, tools=[Tool(pay, durable=False)]))
+    await suspend()
+    tool = Tool(pay, durable=False, requires_approval=True)
+    deploy(Agent(TWO, tools=[tool], output_type=[str, DeferredToolRequests]))
+    with pytest.raises(RunStuck, match="not come to 2 of the tool calls"):
+        await finish()
+
+
+async def test_a_call_in_flight_that_now_asks_for_approval_keeps_its_key_in_a_later_step() -> None:
+    async def pay_if_approved(context: RunContext[Any], invoice: int) -> str:
+        if not PROVIDER.hangs and not context.tool_call_approved:
+            raise exceptions.ApprovalRequired
+        return await pay_and_hang(invoice)
+
+    results: list[Any] = []
+
+    async def body(ours: Scripted) -> object:
+        if not results:
+            results.append(await ours.run("Pay."))
+            return None
+        history = ModelMessagesTypeAdapter.validate_json(results[0].all_messages_json())
+        approvals = results[0].output.build_results(approve_all=True)
+        return (
+            await ours.run(None, message_history=history, deferred_tool_results=approvals)
+        ).output
+
+    tool = Tool(pay_if_approved, name="pay")
+    deploy(Agent(scripted([1]), tools=[tool], output_type=[str, DeferredToolRequests]))
+    Scripted.body = body
+    two_tasks = as_main(agent(Scripted).to_program("go").then(agent(Scripted).to_program("on")))
+    PROVIDER.hangs = True
+    async with process(two_tasks) as durable:
+        await durable.start(two_tasks(), id="r")
+        await until(lambda: PROVIDER.is_hanging)
+    PROVIDER.hangs = False
+    async with process(two_tasks) as durable:
+        assert await durable.result("r") == "[paid 1]"
+    assert PROVIDER.calls.count("pay 1") == 2
+    assert len(PROVIDER.paid) == 1
 
 
 async def test_each_call_of_an_output_function_has_a_key_that_a_repetition_keeps() -> None:

@@ -14,7 +14,7 @@ from common import NoStock
 from opentelemetry import baggage, context
 from traced import Traced
 from typing_extensions import override
-from waiting import TIMEOUT, until
+from waiting import block_until, until
 from worlds import World, in_one_world
 
 from effactor import (
@@ -44,6 +44,7 @@ from effactor.agents import AgentActor, AgentSystem
 from effactor.errors import MessageDropped
 from effactor.flow import agent
 from effactor.interpreters import Simulation, simulate, trace_messages
+from effactor.programs import step_cancelled
 
 
 @dataclass(frozen=True)
@@ -316,22 +317,20 @@ def test_the_span_of_a_thread_that_raises_has_the_error(world: World) -> None:
     assert [event.name for event in traced.first("call int").events] == ["exception"]
 
 
-async def test_the_span_of_a_thread_ends_with_the_wait_and_its_later_spans_belong_to_it() -> None:
+async def test_the_span_of_a_cancelled_thread_lasts_until_its_end() -> None:
     traced = Traced()
     has_begun = threading.Event()
-    may_end = threading.Event()
 
     def pay() -> None:
         has_begun.set()
-        may_end.wait(TIMEOUT)
+        block_until(step_cancelled)
         traced.mark("late")
 
     async with ActorSystem() as system:
         trace_messages(system, traced.provider)
         await system.run_free(race(free_thread(pay), free_call(until, has_begun.is_set)))
         assert ("call pay", "UNSET", "interrupted") in traced.outcomes()
-        may_end.set()
-        await until(lambda: "late < call pay" in traced.tree())
+        assert "late < call pay" in traced.tree()
 
 
 class Sleeper(Actor[str]):

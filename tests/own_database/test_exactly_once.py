@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import asyncio
 import threading
+from contextlib import suppress
 from contextvars import Context, copy_context
 from decimal import Decimal
 from typing import TYPE_CHECKING, Any
+from unittest.mock import Mock
 
 import pytest
 from faulty_network import FaultyNetwork
@@ -26,22 +28,21 @@ from postgres_node import PASSWORD, USER
 from sqlalchemy import event, text
 from sqlalchemy.exc import DBAPIError
 from sqlalchemy.orm import Session
-from waiting import until
+from sqlalchemy.util import await_only
+from waiting import block_until, until
 
 from effactor import (
     Do,
-    fail,
     free_call,
     free_signal,
+    free_sleep,
     gather,
     program,
     pure,
     race,
-    recurs,
 )
 from effactor.errors import RunStuck
-from effactor.programs import Again
-from effactor.programs._call import current_thread_call
+from effactor.programs import Again, step_cancelled
 from effactor.sqlalchemy import _attempts, prune_transactions
 from effactor_interpreters.durable.performer import Performer
 
@@ -71,11 +72,11 @@ async def crash_after_first_step(body: Program[Any, Any], journal: object) -> No
             await until(has_returned.is_set)
 
 
-def until_signal(step: Program[Any, Any]) -> Program[Any, Any]:
-    """Interrupt a step as a timeout does, at a moment that the test chooses."""
-    return race(step, free_signal("late").then(pure("late"))).bind(
-        lambda result: fail("late") if result == "late" else pure(result)
-    )
+def wait_for_the_timeout(*_: object) -> None:
+    """Hold a transaction, in a thread or in `run_sync`, until its step is cancelled."""
+    if threading.current_thread() is threading.main_thread():
+        await_only(asyncio.Event().wait())
+    block_until(step_cancelled)
 
 
 async def test_a_step_that_is_repeated_after_a_crash_returns_its_first_result(
@@ -102,95 +103,72 @@ async def test_transactions_inside_of_one_step_have_a_record_each(
     deposit = bank.transaction(add)
 
     async def deposit_twice() -> list[int]:
-        return [await in_a_system(deposit(1)), await in_a_system(deposit(1))]
+        return [await in_a_system(deposit(1)), await in_a_system(deposit(2))]
 
     await crash_after_first_step(free_call(deposit_twice), journal)
-    assert await life(free_call(deposit_twice), path=journal) == [1, 2]
-    assert await bank.cents() == 2
+    assert await life(free_call(deposit_twice), path=journal) == [1, 3]
+    assert await bank.cents() == 3
 
 
 @pytest.mark.parametrize("url", SQLITE, indirect=True)
-@pytest.mark.parametrize("is_interrupted", [False, True])
-async def test_a_retry_inside_of_one_step_finds_the_commit_of_its_first_attempt(
-    bank: Bank, journal: Path, is_interrupted: bool
+@pytest.mark.parametrize("loss", ["exception", "timeout", "timeout after its return"])
+async def test_inside_of_a_step_a_retry_commits_once_and_a_second_equal_call_is_refused(
+    bank: Bank, journal: Path, loss: str
 ) -> None:
-    gate = Gate()
+    commits: list[None] = []
 
-    def lose_first_answer(_: Session) -> None:
-        if is_interrupted:
-            gate.wait()
-        elif not gate.is_reached.is_set():
-            gate.is_reached.set()
+    def lose_answer(_: Session) -> None:
+        commits.append(None)
+        if loss == "exception":
             raise ConnectionError
+        if loss == "timeout":
+            wait_for_the_timeout()
 
     def deposit(session: Session) -> int:
-        event.listen(session, "after_commit", lose_first_answer)
+        event.listen(session, "after_commit", lose_answer)
         return add(session)
 
     step = bank.transaction(deposit)
-    first = step()
-    if is_interrupted:
-        late = free_call(until, gate.is_reached.is_set).then(pure(ConnectionError()))
-        first = race(first, late).bind(fail)
-    attempts = [first, step()]
-    retried = pure(0).bind(attempts.pop).retry(1, on=ConnectionError)
+    lingers = [free_sleep(60 if loss == "timeout after its return" else 0)]
+    attempt = step().tap(lambda _: lingers.pop() if lingers else pure(None)).timeout(1)
 
-    async def deposit_twice() -> list[int]:
-        return [await in_a_system(retried), await in_a_system(step())]
+    async def deposit_twice() -> None:
+        assert await in_a_system(attempt.retry(9, on=(ConnectionError, TimeoutError))) == 1
+        await in_a_system(step())
 
-    assert await life(free_call(deposit_twice), path=journal) == [1, 2]
-    gate.is_open.set()
-    assert await bank.cents() == 2
+    with pytest.raises(RunStuck, match="calls this @transaction twice with equal arguments"):
+        await life(free_call(deposit_twice), path=journal)
+    assert await bank.cents() == 1
 
 
-async def test_a_retry_finds_the_commit_of_an_interrupted_attempt(
+async def test_a_retry_finds_the_commit_of_an_attempt_that_has_timed_out(
     bank: Bank, journal: Path
 ) -> None:
-    gate = Gate()
-
     def deposit(session: Session) -> int:
-        event.listen(session, "after_commit", gate.wait)
+        event.listen(session, "after_commit", wait_for_the_timeout)
         return add(session)
 
-    main = as_main(until_signal(bank.transaction(deposit)()).retry(recurs(1)))
-    async with process(main, path=journal) as durable:
-        await durable.start(main(), id="r")
-        await until(gate.is_reached.is_set)
-        await durable.signal("r", "late")
-        assert await durable.result("r") == 1
-        gate.is_open.set()
-        assert await bank.cents() == 1
+    assert await life(bank.transaction(deposit)().timeout(1).retry(9), path=journal) == 1
+    assert await bank.cents() == 1
 
 
-@pytest.mark.parametrize("is_retried", [False, True])
-async def test_an_interrupted_attempt_does_not_commit_later(
-    bank: Bank, journal: Path, is_retried: bool
-) -> None:
-    gate = Gate()
+async def test_a_cancelled_attempt_does_not_commit(bank: Bank, journal: Path) -> None:
+    has_begun = threading.Event()
 
     def deposit(session: Session) -> int:
-        cents = add(session, 1 if gate.is_reached.is_set() else 100)
-        try:
-            gate.wait()
-        except asyncio.CancelledError:
-            pass  # which must not help
+        cents = add(session)
+        has_begun.set()
+        with suppress(asyncio.CancelledError):  # which must not help
+            wait_for_the_timeout()
         return cents
 
-    attempt = until_signal(bank.transaction(deposit)())
-    has_failed = asyncio.Event()
-    main = as_main(
-        attempt.lash(lambda late: free_call(has_failed.set).then(fail(late)))
-        .retry(recurs(int(is_retried)))
-        .lash(pure)
-    )
+    main = as_main(race(bank.transaction(deposit)(), free_signal("late")))
     async with process(main, path=journal) as durable:
         await durable.start(main(), id="r")
-        await until(gate.is_reached.is_set)
-        await durable.signal("r", "late")
-        await until(has_failed.is_set)
-        gate.is_open.set()
-        assert await durable.result("r") == (1 if is_retried else "late")
-        assert await bank.cents() == int(is_retried)
+        await until(has_begun.is_set)
+        await durable.signal("r", "late", "late")
+        assert await durable.result("r") == "late"
+    assert await bank.cents() == 0
 
 
 async def test_an_exception_rolls_back_and_resume_commits_once(bank: Bank, journal: Path) -> None:
@@ -245,10 +223,10 @@ async def test_a_part_that_the_driver_has_committed_is_not_repeated(
 @on_one
 async def test_the_step_of_a_terminated_run_does_not_commit(bank: Bank, journal: Path) -> None:
     gate = Gate()
-    calls: list[Any] = []
+    contexts: list[Context] = []
 
     def deposit(session: Session) -> None:
-        calls.append(current_thread_call.get())
+        contexts.append(copy_context())
         add(session)
         gate.wait()
 
@@ -257,7 +235,7 @@ async def test_the_step_of_a_terminated_run_does_not_commit(bank: Bank, journal:
         await durable.start(main(), id="r")
         await until(gate.is_reached.is_set)
         await durable.terminate("r")
-        await until(lambda: calls[0].is_abandoned)
+        await until(lambda: contexts[0].run(step_cancelled))
         gate.is_open.set()
         assert await bank.cents() == 0
 
@@ -290,30 +268,6 @@ async def test_a_paused_attempt_neither_commits_twice_nor_stops_its_successor(
         assert await successor == 1
         assert await durable.result("r") == 1
     assert await bank.cents() == 1
-
-
-@pytest.mark.parametrize("url", POSTGRES[:1], indirect=True)
-async def test_a_retry_ends_the_transaction_of_an_earlier_attempt_at_once(
-    bank: Bank, journal: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(_attempts, "TAKEOVER_TIME", 3600)  # longer than the timeout of an attempt
-    gate = Gate()
-
-    def deposit(session: Session) -> int:
-        cents = add(session)
-        gate.wait()
-        return cents
-
-    main = as_main(until_signal(bank.transaction(deposit)()).retry(recurs(1)))
-    async with process(main, path=journal) as durable:
-        await durable.start(main(), id="r")
-        await until(gate.is_reached.is_set)
-        await durable.signal("r", "late")
-        try:
-            assert await asyncio.wait_for(durable.result("r"), 20) == 1
-        finally:
-            gate.is_open.set()
-        assert await bank.cents() == 1
 
 
 @on_postgres
@@ -519,3 +473,11 @@ async def test_pruning_keeps_the_record_of_a_stuck_run(bank: Bank, journal: Path
 
 async def _waits_for_signal(durable: Any) -> bool:
     return "signal 'go'" in (await durable.status("waits")).waits
+
+
+@pytest.mark.parametrize(("attempt", "takes_over"), [(1, False), (2, True)])
+def test_a_retry_ends_the_transaction_of_a_paused_worker_at_once(
+    attempt: int, takes_over: bool
+) -> None:
+    call = Mock(step=Mock(attempt=attempt))
+    assert _attempts.Retries(call).may_take_over == takes_over

@@ -123,8 +123,8 @@ def test_each_step_and_wait_lasts_from_its_own_beginning() -> None:
         "    2        3 s  call work -> 3",
         "    3        5 s  timeout",
         "             5 s  call work -> cancelled before its end",
-        "    4        1 d  timer",
-        "    5        2 d  signal paid -> 450",
+        "    5        1 d  timer",
+        "    6        2 d  signal paid -> 450",
         "             1 h  signal shipped -> waiting",
         "             1 h  timer -> waiting",
         "running",
@@ -134,7 +134,7 @@ def test_each_step_and_wait_lasts_from_its_own_beginning() -> None:
 def test_a_row_has_its_beginning_also_if_that_is_on_an_earlier_page(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr(one_run, "EVENTS_PER_PAGE", 4)
+    monkeypatch.setattr(one_run, "EVENTS_PER_PAGE", 5)
     assert str(history_of(order())).splitlines()[1:3] == [
         "2 earlier events are not shown",
         "    2        3 s  call work -> 3",

@@ -249,7 +249,7 @@ async def test_the_function_can_learn_that_it_is_cancelled() -> None:
 @where_it_runs
 def test_sys_exit_is_an_exception_of_its_step(interpreter: Interpreter) -> None:
     ended = interpreter(free_thread(sys.exit, 2).exit())
-    assert repr(ended) == "Died(RuntimeError('exit has called sys.exit(2)'))"
+    assert repr(ended) == "Died(defect=RuntimeError('exit has called sys.exit(2)'))"
 
 
 SCRIPT: Final = """

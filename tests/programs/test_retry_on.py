@@ -89,7 +89,7 @@ def test_the_schedule_gets_the_exception(interpreter: Interpreter) -> None:
 @program
 def with_fallback() -> Do[str]:
     try:
-        return (yield from free_call(call).ensure(free_call(str)).retry(1, on=ConnectionError))
+        return (yield from free_call(call).retry(1, on=ConnectionError).ensure(free_call(str)))
     except ConnectionError:
         return "fallback"
 

@@ -131,7 +131,7 @@ def test_a_token_ends_a_handler_that_swallows_and_the_actor_continues(
     assert len(logged) == (2 if world.name == "tasks" else 1)
 
 
-def test_a_free_call_that_swallows_its_cancellation_holds_up_nobody(
+def test_a_free_call_that_swallows_its_cancellation_is_waited_for_and_logged(
     world: World, caplog: pytest.LogCaptureFixture
 ) -> None:
     @program
@@ -139,15 +139,12 @@ def test_a_free_call_that_swallows_its_cancellation_holds_up_nobody(
         return (yield from free_call(stubborn, 50))
 
     async def body(system: ActorSystem) -> Any:
+        began = asyncio.get_running_loop().time()
         outcome = await system.run_free(calling().timeout(1).exit())
-        task = next(t for t in asyncio.all_tasks() if "stubborn" in repr(t.get_coro()))
-        await asyncio.sleep(0)
-        for _ in range(60):  # let it end, so that no loop closes over it
-            task.cancel()
-            await asyncio.sleep(1)
+        assert asyncio.get_running_loop().time() - began > 4_900
         return outcome
 
     assert "Timeout(1, 'calling')" in str(world.run(body))
-    assert log[:2] == ["swallowed", "swallowed"]
+    assert log == ["swallowed"]
     [error] = errors(caplog)
-    assert "continues without it" in error
+    assert "still runs 10 s after it was cancelled, and its program waits for it" in error

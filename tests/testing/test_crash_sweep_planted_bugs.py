@@ -424,5 +424,4 @@ def test_the_same_function_in_another_branch_is_no_retry_of_a_lost_answer() -> N
         shipped.clear()
 
     verdict = crash_sweep(orders(), lambda: paid == shipped, setup=reset, cancel=False)
-    assert verdict.ok, str(verdict)
-    assert "lost answers that the retry policy does not repeat" in str(verdict)
+    assert "no retry has repeated that step" in str(verdict.failure)

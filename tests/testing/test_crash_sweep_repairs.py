@@ -2,15 +2,19 @@
 
 from __future__ import annotations
 
+import asyncio
+import sys
 from typing import TYPE_CHECKING, Any
 
 import pytest
+from lives import as_main
 
-from effactor import Do, Program, free_call, free_run, program
+from effactor import Do, Program, Succeeded, free_call, free_run, free_thread, program
 from effactor.errors import RunStuck
 from effactor.interpreters import crash_sweep
 from effactor.programs import step_attempt, step_key
 from effactor.schedules import recurs
+from effactor_interpreters.runtime.handling.thread_calls import ThreadCalls
 
 if TYPE_CHECKING:
     from effactor.interpreters import Durable
@@ -55,10 +59,64 @@ def test_the_sweep_of_a_client_loses_answers_too() -> None:
 
 
 @pytest.mark.search
-def test_a_lost_answer_that_the_schedule_does_not_repeat_is_no_failure() -> None:
-    verdict = sweep(order("never retried", True))
-    assert verdict.ok
-    assert "not tried: lost answers" in str(verdict)
+def test_a_trial_whose_lost_answer_is_not_retried_is_checked_too() -> None:
+    assert sweep(order("never retried", True), max_downtime=0).ok
+    verdict = crash_sweep(order("never retried", True), lambda end: end == Succeeded(None))
+    assert "no retry has repeated that step" in str(verdict.failure)
+
+
+@program
+def parent(for_each_attempt: bool) -> Do[None, Any]:
+    yield from free_run(order("refine", for_each_attempt))
+
+
+@pytest.mark.search
+def test_answers_are_lost_inside_of_child_runs() -> None:
+    assert sweep(parent(False), programs=[order], max_downtime=0).ok
+    failure = sweep(parent(True), programs=[order], max_downtime=0).failure
+    assert "was lost after its effect" in str(failure)
+
+
+def charge_in_a_thread() -> None:
+    charges.add("order-7")
+
+
+@program
+def blocking_order() -> Do[None]:
+    yield from free_thread(charge_in_a_thread).on_error(free_call(charges.clear))
+
+
+@pytest.mark.search
+@pytest.mark.parametrize("waits_for_threads", [True, False])
+def test_a_refund_that_overtakes_its_blocking_charge_is_found(
+    monkeypatch: pytest.MonkeyPatch, waits_for_threads: bool
+) -> None:
+    async def abandon_when_cancelled(_calls: object, _name: str, function: Any) -> object:
+        return await asyncio.to_thread(function)
+
+    if not waits_for_threads:
+        monkeypatch.setattr(ThreadCalls, "run", abandon_when_cancelled)
+
+    def is_paid_only_if_bought(end: object) -> bool:
+        return bool(charges) == (end == Succeeded(None))
+
+    verdict = crash_sweep(
+        blocking_order(), is_paid_only_if_bought, setup=charges.clear, max_downtime=0
+    )
+    assert verdict.ok == waits_for_threads
+    assert ("cancelled while a step ran in a thread" in str(verdict)) != waits_for_threads
+
+
+async def forget_an_await() -> None:
+    charge(for_each_attempt=False)  # type: ignore[unused-coroutine]  # pyright: ignore[reportUnusedCoroutine]
+
+
+@pytest.mark.search
+def test_only_trials_with_a_crash_hide_unraisable_errors(monkeypatch: pytest.MonkeyPatch) -> None:
+    heard: list[Any] = []
+    monkeypatch.setattr(sys, "unraisablehook", heard.append)
+    assert crash_sweep(as_main(free_call(forget_an_await))(), max_downtime=0, cancel=False).ok
+    assert ["never awaited" in str(each.exc_value) for each in heard] == [True]
 
 
 @program

@@ -63,11 +63,15 @@ def nap() -> Do[None]:
 
 
 @pytest.mark.parametrize("is_terminal", [True, False])
-def test_a_crash_sweep_counts_its_runs_only_on_a_terminal(
+def test_a_crash_sweep_shows_a_bar_only_on_a_terminal(
     capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch, *, is_terminal: bool
 ) -> None:
     monkeypatch.setattr(session_summary, "QUIET_PERIOD", 0)
     monkeypatch.setattr(sys.stderr, "isatty", lambda: is_terminal)
     assert crash_sweep(nap(), max_downtime=0, cancel=False).ok
     written = capsys.readouterr().err
-    assert written.startswith("\rcrash_sweep: 1 run") if is_terminal else not written
+    assert (
+        written.startswith(f"\rcrash_sweep: [{'#' * 20}] 1 of at least 1 runs")
+        if is_terminal
+        else not written
+    )

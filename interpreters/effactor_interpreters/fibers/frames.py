@@ -421,7 +421,9 @@ def unwind(fiber: Fiber, kind: int, error: Any) -> Any:
                 if following is not None:
                     fiber.frames = frames
                     return following
-            elif frame_kind == REFINE and kind != INTERRUPT and is_one_of(error, payload):
+            elif frame_kind == REFINE and kind == INTERRUPT:
+                fiber.forget_replaced(payload)
+            elif frame_kind == REFINE and is_one_of(error, payload):
                 _note_caught(judge, error)
                 kind = FAILURE
             elif frame_kind == OR_DEFECT and kind == FAILURE:
@@ -457,6 +459,7 @@ def _after_attempt(
     """End an attempt; return the program that asks its schedule, or None if the error passes."""
     end_attempt(fiber, has_failed=kind != INTERRUPT)
     if kind == INTERRUPT:
+        fiber.forget_replaced(attempt.on)
         return None
     if not attempt.takes(error, is_defect=kind == DEFECT):
         if kind == DEFECT:

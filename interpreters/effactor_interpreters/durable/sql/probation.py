@@ -21,6 +21,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple, final
 from effactor.errors import StoreFailed
 from effactor_interpreters.durable.performer import LOG
 from effactor_interpreters.durable.sql import run_ownership
+from effactor_interpreters.durable.sql.polling import wait_for_event
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -94,9 +95,9 @@ class Probation:
 
     async def _end_turn(self) -> None:
         if self._in_turn:
-            with suppress(TimeoutError):
-                seconds = self._turn_ends - self._world.clock()
-                await asyncio.wait_for(self._turn_is_empty.wait(), seconds)
+            # Not `asyncio.wait_for`, which in Python 3.11 can swallow a cancellation.
+            seconds = self._turn_ends - self._world.clock()
+            await wait_for_event(self._turn_is_empty, seconds, self._world, "turn of suspects")
         if self._in_turn:
             clear = partial(run_ownership.clear_strikes, self._replica, list(self._in_turn))
             with suppress(StoreFailed):  # a strike too many only makes them come first
