@@ -58,7 +58,6 @@ from effactor.topics import Subscription, topic
 
 # These blocks are no code: they quote an output, or settings.
 QUOTATIONS: Final = [
-    ("reference/determinism.md", "invite opens a connection"),
     ("examples/billing/README.md", "3 invoices are stuck"),
     ("examples/primes/README.md", "$ python primes.py 2000000"),
     ("examples/primes/README.md", "$ python primes.py 50000000"),

@@ -16,7 +16,7 @@ from typing import Any, Final
 import httpx
 import pytest
 import sqlalchemy
-from common import Refused, log, now, outcome
+from common import log, now, outcome
 from fragments import (
     RIGHT,
     WRONG,
@@ -48,7 +48,7 @@ from effactor import (
 )
 from effactor.coordination import Limit
 from effactor.interpreters import Durable, crash_sweep, simulate
-from effactor.programs import free_uuid, step_key
+from effactor.programs import free_uuid
 from effactor.sqlalchemy import transaction
 
 STEPS: Final = {"free_call": free_call, "free_thread": free_thread, "order": "order-7"}
@@ -155,29 +155,6 @@ def test_a_blocking_call_in_an_async_step_is_on_the_loop(code: str, expected: bo
     assert log == [expected]
 
 
-@pair("durable/call-an-api.md", "# Wrong: the second attempt", wrong=2, right=1)
-def test_a_retry_around_two_steps_charges_with_a_new_key(code: str, expected: int) -> None:
-    keys = set()
-
-    def charge(order: str, card: str) -> None:
-        keys.add(step_key())
-
-    def ship(order: str) -> None:
-        log.append("shipping")
-        if len(log) == 1:
-            raise httpx.ConnectError("refused")
-
-    @program
-    def charge_and_ship(order: str) -> Do[None]:
-        yield from free_thread(charge, order, "visa")
-        yield from free_thread(ship, order)
-
-    names = {"charge": charge, "ship": ship, "charge_and_ship": charge_and_ship, "card": "visa"}
-    body = as_program(code, BACKOFF=BACKOFF, httpx=httpx, **names, **STEPS)
-    assert simulate(lambda: status_after(body, "runs.db")).value.state == "succeeded"
-    assert len(keys) == expected
-
-
 def test_the_response_of_a_stored_error_cannot_be_read(tmp_path: Path) -> None:
     def charge(order: str, card: str) -> None:
         httpx.Response(402, request=httpx.Request("POST", "/charges")).raise_for_status()
@@ -187,24 +164,6 @@ def test_the_response_of_a_stored_error_cannot_be_read(tmp_path: Path) -> None:
     status = asyncio.run(status_after(body, tmp_path / "runs.db"))
     assert status.state == "stuck"
     assert "NotStored" in status.reason
-
-
-@pair("durable/fix-failed-runs.md", "try:", wrong=("failed", 1), right=("stuck", 0))
-def test_a_bug_that_is_caught_refunds_and_ends_the_run(
-    code: str, expected: tuple[str, int], tmp_path: Path
-) -> None:
-    def print_label(country: str) -> None:
-        raise Refused(country) if country == "AQ" else KeyError(country)
-
-    def state_for(country: str) -> str:
-        names = {"print_label": print_label, "country": country, "NoDeliveryThere": Refused}
-        body = as_program(code, refund=count_call, **names, **STEPS)
-        return asyncio.run(status_after(body, tmp_path / f"{country}.db")).state
-
-    assert (state_for("NO"), len(log)) == expected
-    log.clear()
-    assert state_for("AQ") != "stuck"
-    assert len(log) == 1
 
 
 @pair("durable/background-jobs.md", "EMAILS.with_permit", wrong=0, right=2)

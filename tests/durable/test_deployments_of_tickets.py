@@ -1,7 +1,7 @@
 """Three versions of the tickets service under load, with a kill at each deployment, and a rollback.
 
 Version 2 is compatible with version 1. Version 3 inserts a step without `free_patched`, so the runs
-of the two are stuck under stuck other's code, and must lose nothing by that.
+of the two are stuck under each other's code, and must lose nothing by that.
 """
 
 from __future__ import annotations
@@ -50,7 +50,8 @@ VERSION_2 = {
     ),
     HOLD: f'{HOLD}    if (yield from free_patched("look")):\n        {LOOK}',
 }
-VERSION_3 = {"    try:\n": f"    {LOOK}    try:\n"}
+PAY = "    yield from charge.retry("
+VERSION_3 = {PAY: f"    {LOOK}{PAY}"}
 
 
 def release(folder: Path, *edits: dict[str, str]) -> Path:

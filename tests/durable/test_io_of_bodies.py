@@ -115,10 +115,16 @@ from effactor import ActorSystem, free_call, free_thread, program
 from effactor.interpreters import Durable
 
 
+async def reserve(): ...
+
+
+def charge(): ...
+
+
 @program
 def order():
-    yield from free_call(asyncio.sleep, 0).timeout(60)
-    yield from free_thread(abs, 1).retry(1)
+    yield from free_call(reserve).timeout(60)
+    yield from free_thread(charge).retry(1)
 
 
 async def main():

@@ -39,7 +39,7 @@ from effactor import (
 from effactor.coordination import Limit
 from effactor.errors import Failed, RunCancelled
 from effactor.interpreters import Durable, trace_messages
-from effactor.programs import Again, free_run
+from effactor.programs import Again, free_run, step_cancelled
 from effactor_interpreters.durable import permits
 from effactor_interpreters.durable.sql import replica
 from effactor_interpreters.durable.temporal import step_activity, workflow
@@ -169,11 +169,16 @@ async def test_errors_and_timeouts_are_failures_and_a_lost_race_is_none(engine: 
     }
 
 
+_IS_CANCELLED = threading.Event()
 _MAY_RETURN = threading.Event()
 
 
 def block() -> None:
-    _MAY_RETURN.wait(TIMEOUT)
+    while not _MAY_RETURN.wait(0.01):
+        if step_cancelled():
+            _IS_CANCELLED.set()
+            _MAY_RETURN.wait(TIMEOUT)
+            return
 
 
 @program
@@ -184,19 +189,22 @@ def blocking() -> Do[None]:
 
 
 @on_real_engines
-async def test_a_step_in_a_thread_is_measured_by_its_function_until_its_wait_ends(
+async def test_a_step_in_a_thread_is_measured_by_its_function_until_that_ends(
     engine: Engine,
 ) -> None:
+    _IS_CANCELLED.clear()
     _MAY_RETURN.clear()
     meters = Meters()
     async with measured(engine, meters.provider, blocking) as durable:
         await durable.start(blocking(), id="r")
         await until(lambda: "s block" in meters.values("step.age"))
         await durable.signal("r", "win")
+        await until(_IS_CANCELLED.is_set)
+        assert "s block" in meters.values("step.age")
+        _MAY_RETURN.set()
         await durable.result("r")
         await meters.until("step.failures", {"s charge ConnectionError": 2})
-        await until(lambda: not meters.values("step.age"))  # although the thread still runs
-        _MAY_RETURN.set()
+        await until(lambda: not meters.values("step.age"))
     assert steps(meters) == {
         "s reserve succeeded": 1,
         "s charge failed": 2,

@@ -491,9 +491,13 @@ async def test_so_does_one_whose_shutdown_has_kept_its_deadline(engine: Engine) 
     await hand_over(engine, has_deadline=True)
 
 
+def leave_python() -> None:
+    sys.exit(2)
+
+
 @on_each_engine
 async def test_sys_exit_in_a_thread_makes_only_its_run_stuck(engine: Engine) -> None:
-    main = as_main(free_thread(sys.exit, 2))
+    main = as_main(free_thread(leave_python))
     async with engine.process(main) as durable:
         with pytest.raises(RunStuck, match=r"has called sys\.exit\(2\)"):
             await durable.run(main(), id=engine.id)

@@ -148,10 +148,12 @@ async def test_a_message_without_an_id_has_the_key_of_its_step(options: Any) -> 
 @pytest.mark.search
 @pytest.mark.parametrize(("id_", "times"), [(None, 3), ("charge 7", 1)])
 @simulated
-async def test_a_retry_is_a_new_step_unless_the_message_has_an_id(id_: Any, times: int) -> None:
+async def test_a_rejected_reply_is_asked_anew_unless_the_message_has_an_id(
+    id_: Any, times: int
+) -> None:
     ask = free_ask(BOOK, Note("charge"), options=SendOptions(id=id_))
-    with pytest.raises(Timeout):
-        await life(ask.then(free_sleep(2)).timeout(1).retry(2))
+    with pytest.raises(BusyError):
+        await life(ask.then(fail(BusyError())).retry(2))
     assert await notes() == ["charge"] * times
 
 

@@ -402,7 +402,7 @@ async def test_a_repair_that_is_meant_for_an_earlier_exception_does_nothing(engi
         with pytest.raises(RunStuck):
             await durable.result(engine.id)
         handle = (await connected(engine.where)).get_workflow_handle(engine.id)
-        await handle.signal(REPAIR, RepairNews("fail", event=1).payload())
+        await handle.signal(REPAIR, RepairNews("fail", event=1, sender="late").payload())
         with pytest.raises(RunStuck):
             await durable.result(engine.id)
 

@@ -18,6 +18,7 @@ from effactor import (
     bracket,
     catch,
     exponential,
+    fail,
     free_ask,
     free_call,
     free_now,
@@ -120,6 +121,10 @@ def quote(_: Quote) -> int:
 HANDLERS: dict[type[Any], Any] = {Quote: quote}
 
 
+def _admitted(knocks: int) -> Program[None, BusyError]:
+    return fail(BusyError(knocks)) if knocks < KNOCKS else pure(None)
+
+
 @program
 def everything(name: str, pace: float = 0.02) -> Do[list[str], Any, Any]:
     """Return the notes that the ledger *name* must have, each once; "all" gets *name*."""
@@ -157,8 +162,9 @@ def everything(name: str, pace: float = 0.02) -> Do[list[str], Any, Any]:
         slow = free_call(outside, "slow", 2 * pace).timeout(pace)
         slow_answer = yield from slow.pipe(catch(Timeout)(lambda _: pure("too slow")))
         yield from note(slow_answer)
-        entering = free_ask(ledger, Knock()).then(free_ask(ledger, Enter()))
-        knocks = yield from entering.retry(exponential(pace / 4, jitter=0.5))
+        knocking = free_ask(ledger, Knock()).flat_map(_admitted)
+        yield from knocking.retry(exponential(pace / 4, jitter=0.5))
+        knocks = yield from free_ask(ledger, Enter())
         price = yield from perform(Quote("tea"))
         written.append(f"knocks: {knocks}, quote: {price}")
         yield from free_tell(ledger, Note(written[-1]))

@@ -57,8 +57,8 @@ def place(order: Order) -> Do[str]:
         virtual(StoredPayment, order.customer),
         virtual(StoredLedger, order.customer),
     )
-    # If a reply is lost, check out again, which is safe: an order is known by its id. Not with
-    # `retry`: the unanswered Charge would keep its key, and so get its stored reply after a Cancel.
+    # If a reply is lost, check out again, which is safe: an order is known by its id. It is a loop,
+    # because in a durable run a `retry` repeats only one step.
     result = yield from checkout(shop, order).attempt()
     for _ in range(MAX_REPETITIONS):
         if isinstance(result, Success) or not is_lost(result.failure()):

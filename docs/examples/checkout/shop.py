@@ -9,7 +9,6 @@ from collections.abc import AsyncIterator, Iterable, Mapping
 from dataclasses import dataclass
 from functools import partial
 from itertools import islice
-from typing import Never, TypeVar
 
 from returns.result import Result, Success
 
@@ -18,7 +17,6 @@ from effactor import (
     AskFailed,
     Do,
     Program,
-    catch,
     fail,
     free_ask,
     free_spawn,
@@ -47,8 +45,6 @@ from shop_actors import (
     sold,
 )
 
-E = TypeVar("E")
-
 # ---------------------------------------------------------------- the workflow
 
 
@@ -74,23 +70,18 @@ def checkout(shop: Shop, order: Order) -> Do[str, AskFailed | NoStock | Declined
     """Reserve the goods, charge the card, and record the sale. Without payment, release them."""
     yield from free_ask(shop.inventory, Reserve(order.id, order.sku, order.quantity))
     charge = free_ask(shop.payment, Charge(order.id, order.card, order.cents), timeout=2.0)
-    paid: Program[str, AskFailed | Declined] = charge.pipe(
-        catch(AskFailed)(partial(cancel, shop, order))
-    ).pipe(catch(Declined)(partial(release, shop, order)))
-    receipt = yield from paid
+    receipt = yield from charge.on_error(undo(shop, order).or_defect())
     # The sale may be recorded although the reply is lost. A new checkout could cancel its charge.
     yield from free_ask(shop.ledger, Record(order.id, order.cents)).retry(until_replied)
     yield from free_publish(sold, Sold(order.id, order.customer, order.cents))
     return receipt
 
 
-def release(shop: Shop, order: Order, error: E) -> Program[Never, AskFailed | E]:
-    return free_ask(shop.inventory, Release(order.id)).then(fail(error))
-
-
-def cancel(shop: Shop, order: Order, error: AskFailed) -> Program[Never, AskFailed]:
-    # The charge timed out, so the card may have been charged. Cancel the charge in any case.
-    return free_ask(shop.payment, Cancel(order.id)).then(release(shop, order, error))
+@program
+def undo(shop: Shop, order: Order) -> Do[None, AskFailed]:
+    # After a timeout the card may have been charged, so cancel the charge in any case.
+    yield from free_ask(shop.payment, Cancel(order.id)).retry(once_more)
+    yield from free_ask(shop.inventory, Release(order.id)).retry(once_more)
 
 
 @program

@@ -1,7 +1,7 @@
 """A fake payment provider: `uvicorn provider:app --port 9000`.
 
 It declines the card "blocked". It charges the card "slow" at once, but confirms that only eleven
-minutes later.
+minutes later. It refuses a charge that comes after the refund of its order.
 """
 
 import asyncio
@@ -13,6 +13,7 @@ from fastapi import Body, FastAPI, Header, HTTPException
 
 app = FastAPI()
 paid: Counter[str] = Counter()  # cents for each order, without the refunded ones
+refunded: set[str] = set()
 seen: dict[str, float] = {}  # when each idempotency key came first
 request_ids: dict[str, str] = {}  # of the charge of each order
 
@@ -23,6 +24,7 @@ Text = Annotated[str, Body(embed=True)]
 
 def reset() -> None:
     paid.clear()
+    refunded.clear()
     seen.clear()
     request_ids.clear()
 
@@ -32,7 +34,7 @@ async def charge(
     key: Key, order: Text, card: Text, cents: Annotated[int, Body()], request_id: RequestId
 ) -> None:
     request_ids[order] = request_id
-    if card == "blocked":
+    if card == "blocked" or order in refunded:
         raise HTTPException(402)
     if key not in seen:
         seen[key] = time.time()
@@ -46,7 +48,8 @@ async def charge(
 async def refund(key: Key, order: Text) -> None:
     if key not in seen:
         seen[key] = time.time()
-        del paid[order]
+        refunded.add(order)
+        paid.pop(order, None)
 
 
 @app.get("/paid")

@@ -1,4 +1,4 @@
-"""The saga: hold the seat, charge the card, and then sell the seat or refund the money."""
+"""The saga: hold the seat, charge the card and sell the seat, or else undo all of that."""
 
 from dataclasses import dataclass
 from typing import Annotated
@@ -33,15 +33,13 @@ class Order:
 def buy(payments: Payments, order: Order) -> Do[None, AskFailed | NoAnswer | Taken | Declined]:
     seat = virtual(Seat, order.seat)
     charge = free_call(payments.charge, order.id, order.card, PRICE).refine(Declined, NoAnswer)
-    refund = free_call(payments.refund, order.id).refine(NoAnswer)
+    sell = free_ask(seat, Sell(order.id)).retry(UNTIL_ANSWERED)
 
     yield from free_ask(seat, Hold(order.id)).retry(UNTIL_ANSWERED)
-    try:
-        yield from charge.retry(UNTIL_ANSWERED)
-        yield from free_ask(seat, Sell(order.id)).retry(UNTIL_ANSWERED)
-    except Declined:
-        yield from free_ask(seat, Release(order.id))
-        raise
-    except Taken:  # the hold has ended during the payment
-        yield from refund.retry(UNTIL_ANSWERED)
-        raise
+    yield from charge.retry(UNTIL_ANSWERED).then(sell).on_error(undo(payments, order).or_defect())
+
+
+@program
+def undo(payments: Payments, order: Order) -> Do[None, AskFailed | NoAnswer]:
+    yield from free_ask(virtual(Seat, order.seat), Release(order.id)).retry(UNTIL_ANSWERED)
+    yield from free_call(payments.refund, order.id).refine(NoAnswer).retry(UNTIL_ANSWERED)

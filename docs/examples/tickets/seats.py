@@ -54,7 +54,7 @@ class Seat(Actor[Hold | Sell | Release | Look], persistent="seat"):
 
     @handler
     def release(self, message: Release) -> None:
-        if self.claim and self.claim.order == message.order and self.claim.until:
+        if self.claim and self.claim.order == message.order:
             self.claim = None
 
     @handler

@@ -31,7 +31,13 @@ if TYPE_CHECKING:
     from effactor.programs._exits import Exit
 
 _TAKE_ANY_FAILURE: Final = frozenset({kinds.ATTEMPT, kinds.LASH})
-_LOG_LINES: Final[dict[type[Any], Any]] = dict.fromkeys((Log, ReportProgress), lambda *_: None)
+
+
+def _skip(_operation: object, _fiber: Fiber) -> None:
+    """Answer an operation without running it."""
+
+
+_LOG_LINES: Final[dict[type[Any], Any]] = {Log: _skip, ReportProgress: _skip}
 
 
 class _Error(NamedTuple):

@@ -44,8 +44,8 @@ MUTANTS = [
         "a finalizer is skipped on an interrupt",
         "resources",
         ENGINE + "frames",
-        "frame_kind == ENSURE or (frame_kind == ON_INTERRUPT and kind == INTERRUPT)",
-        "frame_kind == (ON_INTERRUPT if kind == INTERRUPT else ENSURE)",
+        "(frame_kind != ON_INTERRUPT or kind == INTERRUPT)",
+        "(frame_kind == ON_INTERRUPT) == (kind == INTERRUPT)",
     ),
     Mutant(
         "a finalizer is skipped after success",
