@@ -17,7 +17,7 @@ all of it, and a queue counts what has ended.
 from __future__ import annotations
 
 import inspect
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from copy import deepcopy
 from functools import partial
 from typing import Any, Final, NamedTuple, TypeAlias, TypeGuard
@@ -54,6 +54,7 @@ from effactor.programs._program import (
     fail,
 )
 from effactor.programs._resources import bracket
+from effactor.programs._step_keys import PROGRAM_BODY, current_scope
 from effactor.programs._structure import FunctionValue, fields, is_program, slotted
 from effactor.programs._time_random_log import free_log
 
@@ -90,9 +91,9 @@ class WholeFlow(FunctionValue):
         return bracket(starter, lambda _: main, lambda fiber: fiber.interrupt())
 
 
-def _may_use_background(flow: AnyFlow) -> bool:
-    """Return whether a flow has a `notify` or `divert_to`, or a function that could return one."""
-    seen_ids: set[int] = set()  # one part may be used in many places of a flow
+def _nodes_in(flow: AnyFlow) -> Iterator[AnyFlow]:
+    """List the nodes of a flow, each once: one part may be used in many places."""
+    seen_ids: set[int] = set()
     stack: list[object] = [flow]
     while stack:
         part = stack.pop()
@@ -100,12 +101,28 @@ def _may_use_background(flow: AnyFlow) -> bool:
             stack.extend(part)
         elif is_flow(part) and id(part) not in seen_ids:
             seen_ids.add(id(part))
-            if isinstance(part, nodes.NotifyStep | nodes.DivertToStep):
-                return True
-            if isinstance(part, nodes.FlatMapStep) and not is_flow(part.next):
-                return True
+            yield part
             stack.extend(value for _, value in fields(part))
-    return False
+
+
+def _may_use_background(flow: AnyFlow) -> bool:
+    """Return whether a flow has a `notify` or `divert_to`, or a function that could return one."""
+    return any(
+        isinstance(part, nodes.NotifyStep | nodes.DivertToStep)
+        or (isinstance(part, nodes.FlatMapStep) and not is_flow(part.next))
+        for part in _nodes_in(flow)
+    )
+
+
+def _check_durable_retry(source: AnyFlow) -> None:
+    """Refuse several agents before the first begins. The run would notice only the second."""
+    if current_scope.get() is not PROGRAM_BODY:
+        return
+    if sum(isinstance(part, nodes.AgentStep) for part in _nodes_in(source)) > 1:
+        raise TypeError(
+            "retry: in a durable run, a retry repeats one agent with one key, but this flow has "
+            "several; give each its own, as in agent(Pay).retry(3).flat_map(agent(Ship).retry(3))"
+        )
 
 
 @program
@@ -119,7 +136,8 @@ def _start_all(background: Queue[FlowProgram]) -> Do[None]:
 def _all_done(main: FlowProgram, background: Queue[FlowProgram]) -> Do[Any, Exception]:
     # Not `attempt`: to fail with its result would declare the exception of an agent.
     try:
-        result = yield from main
+        # A durable run holds a bug back before a finalizer, and so before this wait.
+        result = yield from main.on_error(Pure(None))
     except Exception:
         yield from background.join()
         raise
@@ -180,6 +198,7 @@ class FlowContext(NamedTuple):
             case nodes.FallbackToStep(fallback=fallback):
                 return Lash(self.run(flow.source, given), lambda _: self.expand(fallback, given))
             case nodes.RetryStep():
+                _check_durable_retry(flow.source)
                 return Retry(self.run(flow.source, given), flow.schedule)
             case nodes.TimeoutStep():
                 shortest = flow.seconds if self.timeout is None else min(flow.seconds, self.timeout)

@@ -380,7 +380,8 @@ def step_key() -> str:
         raise RuntimeError(
             "step_key: this code runs in no step and no handler, so it has no key; inside of a "
             "step, start threads with asyncio.to_thread(function), because run_in_executor and "
-            "Thread pass no key on; in a unit test, write simulate(free_call(function, ...))"
+            "Thread pass no key on; in the body of a workflow, call it in a function of free_call; "
+            "in a unit test, write simulate(free_call(function, ...))"
         )
     if call is IN_HANDLER:
         return os.urandom(16).hex()

@@ -214,12 +214,12 @@ class _TransactionStep:
                 "run; call it in the durable workflow"
             )
         step = records.step
-        use = _KeyUse(current_call.get() or RunningCall())
+        use = _KeyUse(current_call.get() or RunningCall(), [args, kwargs])
         key = scope.key
         if getattr(step.operation, "function", None) is not self:
-            # A handler, or a `run_free` inside of a step, may run many under the key of that step.
+            # A handler, or a `run_free` inside of a step, may run several in that step.
             with self._counting:
-                key = self._inner_key(scope, args, kwargs, use)
+                key = self._inner_key(scope, use)
         origin = origin_of(step.key)
         try:
             yield DurableCall(RecordKey(as_key(key), origin.run, origin.seed), records)
@@ -227,16 +227,15 @@ class _TransactionStep:
             use.has_raised = True
             raise
 
-    def _inner_key(self, scope: KeyScope, args: object, kwargs: object, use: _KeyUse) -> str:
-        """Return the key that all equal calls in a scope have."""
-        identity = scope.work.digest(["transaction", self.__name__, args, kwargs])
+    def _inner_key(self, scope: KeyScope, use: _KeyUse) -> str:
+        """Return the one key that it has in a scope. A repeated step may pass other arguments."""
+        identity = scope.work.digest(["transaction", self.__name__])
         earlier = scope.calls.get(identity)
-        if isinstance(earlier, _KeyUse) and not earlier.is_repeated_by(use):
+        if isinstance(earlier, _KeyUse) and not earlier.is_repeated_by(use, scope.work.digest):
             raise RuntimeError(
-                f"{self.__name__}: one step of a durable run calls this @transaction twice with "
-                "equal arguments, and the second call may or may not be a repetition; make each "
-                f"call a step of the workflow, as in yield from {self.__name__}(...), or pass an "
-                "argument that tells them apart"
+                f"{self.__name__}: one step of a durable run calls this @transaction twice, and "
+                "after a crash nothing tells which call has committed; make each call a step of "
+                f"the workflow, as in yield from {self.__name__}(...), or put the loop into it"
             )
         scope.calls[identity] = use
         return f"{scope.key}/{scope.work.digest([scope.work.id, identity])}"
@@ -248,12 +247,15 @@ class _KeyUse:
     """The call that has a key inside of another step."""
 
     call: RunningCall
+    arguments: object
     has_raised: bool = False
 
-    def is_repeated_by(self, later: _KeyUse) -> bool:
-        """Tell whether its caller has got no result, although it may have committed."""
-        is_same_retry = bool(self.call.key) and self.call.key == later.call.key
-        return self.has_raised or self.call.is_cancelled or is_same_retry
+    def is_repeated_by(self, later: _KeyUse, digest: Callable[[object], str]) -> bool:
+        """Tell whether a later call is its next attempt. It may have committed nevertheless."""
+        if self.call.key and self.call.key == later.call.key:
+            return True  # both are of one `retry`
+        has_no_result = self.has_raised or self.call.is_cancelled
+        return has_no_result and digest(self.arguments) == digest(later.arguments)
 
 
 def _load(name: str) -> object:

@@ -7,13 +7,14 @@ import sys
 import threading
 from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass, field
-from functools import wraps
+from functools import partial, wraps
 from tempfile import TemporaryDirectory
 from typing import TYPE_CHECKING, Any, Final
 
 import pytest
 from every_engine import ENGINES, on_engines
 from lives import SERVICE, Book, BusyError, Engine, Knock, Note, Read, as_main, ticking, waits
+from typing_extensions import override
 from waiting import TIMEOUT, eventually, until
 
 from effactor import (
@@ -28,6 +29,7 @@ from effactor import (
     free_ask,
     free_call,
     free_log,
+    free_now,
     free_run,
     free_signal,
     free_sleep,
@@ -42,8 +44,10 @@ from effactor import (
     spaced,
     virtual,
 )
+from effactor.agents import AgentActor
 from effactor.coordination import Deferred, Limit, Semaphore
 from effactor.errors import Failed, HandlerFailed, RunCancelled, RunStuck
+from effactor.flow import agent
 from effactor.interpreters import Durable
 from effactor.programs import acquire_release, step_attempt, step_cancelled, step_key
 
@@ -503,6 +507,30 @@ async def test_sys_exit_in_a_thread_makes_only_its_run_stuck(engine: Engine) -> 
             await durable.run(main(), id=engine.id)
 
 
+async def test_so_does_one_in_a_thread_that_may_be_abandoned() -> None:
+    async with ActorSystem() as system:
+        with pytest.raises(RuntimeError, match=r"leave_python has called sys\.exit\(2\)"):
+            await system.run_free(free_call(asyncio.to_thread, leave_python))
+
+
+async def test_cancelling_all_tasks_does_not_end_the_wait_for_a_thread() -> None:
+    reset()
+    async with ActorSystem() as system:
+        before = asyncio.all_tasks()
+        order = asyncio.create_task(
+            system.run_free(free_thread(charge_slowly).on_error(step("refund")))
+        )
+        await until(has_begun)
+        for _ in range(2):
+            for task in asyncio.all_tasks() - before - {order}:
+                task.cancel()
+            order.cancel()
+            await asyncio.sleep(0)
+        await let_the_charge_end()
+        await until(lambda: "refund" in provider.calls)
+    assert provider.calls[-2:] == ["charge", "refund"]
+
+
 # ------------------------------------------------------------ 3. timeouts begin anew
 
 _SECONDS: Final = 4  # of each timeout here; the runs are stuck for longer
@@ -555,6 +583,27 @@ async def test_each_timeout_begins_anew_when_a_stuck_run_continues(engine: Engin
 
 
 @on("simulated")
+async def test_so_it_does_after_a_resume_of_a_run_that_is_stuck_at_no_exception(
+    engine: Engine,
+) -> None:
+    waiting = free_signal("go").timeout(3600)
+    old = as_main(step("charge").then(waiting))
+    async with engine.process(old) as durable:
+        await durable.start(old(), id=engine.id)
+        await until(lambda: provider.calls)
+    async with engine.process(as_main(step("other").then(waiting))) as durable:
+        await durable.signal(engine.id, "wake up")
+        await stuck(durable, engine.id)
+        await asyncio.sleep(7200)
+    async with ActorSystem() as system:
+        await Durable(system, "shop.db", []).resume(engine.id)
+    async with engine.process(old) as durable:
+        await asyncio.sleep(1800)
+        await durable.signal(engine.id, "go", "in time")
+        assert await durable.result(engine.id) == "in time"
+
+
+@on("simulated")
 async def test_the_timeout_of_a_parent_counts_on_while_its_child_is_stuck(engine: Engine) -> None:
     reset(charge=1)
     main = as_main(free_run(child()).timeout(60))
@@ -583,7 +632,8 @@ async def test_except_timeout_does_not_catch_one_of_or_defect(engine: Engine) ->
 
 @program
 def log_lines(error: Exception) -> Do[None]:
-    yield from free_log("info", "no label", error=repr(error))
+    now = yield from free_now()
+    yield from free_log("info", "no label", error=repr(error), at=now.isoformat())
 
 
 @program
@@ -653,6 +703,99 @@ async def test_a_group_of_exceptions_that_would_each_be_caught_is_a_new_one(engi
     async with engine.process(two_cards) as durable:
         with pytest.raises(RunStuck):
             await durable.run(two_cards(), id=engine.id)
+
+
+@program
+def alert_after_the_refund() -> Do[str]:
+    try:
+        return (yield from step("label").on_error(step("refund")))
+    except ConnectionError:
+        yield from free_sleep(0)
+        raise
+
+
+@on_each_engine
+async def test_resume_is_refused_after_a_finalizer_that_an_except_block_has_set_off(
+    engine: Engine,
+) -> None:
+    reset(label=1)
+    async with engine.process(alert_after_the_refund) as durable:
+        with pytest.raises(RunStuck, match="resume cannot repeat"):
+            await ticking(durable.run(alert_after_the_refund(), id=engine.id))
+
+
+@program
+def refund_with_a_bug() -> Do[None]:
+    carrier(None)
+    yield from step("refund")
+
+
+@on_each_engine
+async def test_fail_lets_one_exception_go_and_not_a_bug_of_the_cleanup(engine: Engine) -> None:
+    reset(label=2)
+    main = named(dict.fromkeys(("fixed", "failed"), step("label").on_error(refund_with_a_bug())))
+
+    async def reason(run: str) -> bool:
+        return "KeyError" in (await durable.status(run)).reason
+
+    async with engine.process(main) as durable:
+        for run in "fixed", "failed":
+            await durable.start(main(run), id=run)
+            await stuck(durable, run)
+            await durable.fail(run)
+            await eventually(partial(reason, run), expected=True)
+            await stuck(durable, run)
+        await durable.fail("failed")
+        with pytest.raises((KeyError, ConnectionError)):
+            await ticking(durable.result("failed"))
+    provider.is_fixed = True
+    async with engine.process(main) as durable:
+        await until(lambda: "refund" in provider.calls)
+        with pytest.raises(ConnectionError):
+            await ticking(durable.result("fixed"))
+    assert provider.calls == ["label", "label", "refund"]
+
+
+class Worker(AgentActor[str, str]):
+    @override
+    async def execute(self, input: str) -> str:
+        return act(input)
+
+
+class Mailer(AgentActor[str, str]):
+    @override
+    async def execute(self, input: str) -> str:
+        await until(lambda: provider.may_end)
+        return input
+
+
+@on("simulated", "sqlite")
+async def test_a_flow_with_notify_is_stuck_at_the_agent_that_has_raised(engine: Engine) -> None:
+    reset(label=1)
+    main = as_main(
+        agent(Worker)
+        .map(lambda _: "label")
+        .notify(agent(Mailer))
+        .flat_map(agent(Worker))
+        .to_program("charge")
+    )
+    async with engine.process(main) as durable:
+        with pytest.raises(RunStuck, match="fix the cause and resume"):
+            await ticking(durable.run(main(), id=engine.id))
+        provider.may_end = True
+        await durable.resume(engine.id)
+        assert await ticking(durable.result(engine.id)) == "label"
+
+
+@on("simulated", "sqlite")
+async def test_a_flow_with_several_agents_in_a_retry_is_refused_before_the_first(
+    engine: Engine,
+) -> None:
+    main = as_main(agent(Worker).flat_map(agent(Mailer)).retry(2).to_program("charge"))
+    async with engine.process(main) as durable:
+        with pytest.raises(RunStuck, match=r"agent\(Pay\)\.retry\(3\)"):
+            await durable.run(main(), id=engine.id)
+    assert not provider.calls
 
 
 class Clerk(Actor[str]):
@@ -752,6 +895,8 @@ async def test_a_fix_that_is_deployed_during_a_cleanup_lets_that_finish(engine: 
         for verb in ("cancel", "fail")
         for name, rest in AFTER_THE_BUG.items()
     }
+    in_a_branch = gather([step("charge").map(carrier), free_signal("never")]).on_error(refund)
+    bodies |= {f"{verb} in a branch": in_a_branch for verb in ("cancel", "fail")}
     main = named(bodies)
     async with engine.process(main) as durable:
         for run in bodies:
@@ -766,7 +911,7 @@ async def test_a_fix_that_is_deployed_during_a_cleanup_lets_that_finish(engine: 
             with suppress(RunCancelled, KeyError, Failed):
                 await ticking(durable.result(run))
         states = [(await durable.status(run)).state for run in bodies]
-    assert states == ["cancelled"] * len(AFTER_THE_BUG) + ["failed"] * len(AFTER_THE_BUG)
+    assert states == ["cancelled" if run.startswith("cancel") else "failed" for run in bodies]
     assert set(provider.calls) == {"charge", "refund", "refunded"}
     assert provider.calls.count("refunded") == len(bodies)
 

@@ -363,6 +363,31 @@ async def test_a_replica_that_has_lost_its_lease_joins_again(sim: Simulation) ->
 
 @pytest.mark.search
 @scripted
+async def test_a_replica_that_has_lost_its_lease_does_not_wait_for_a_step(sim: Simulation) -> None:
+    attempts: list[None] = []
+
+    async def stubborn_once() -> str:
+        attempts.append(None)
+        if len(attempts) == 1:
+            with suppress(asyncio.CancelledError):
+                await asyncio.sleep(2 * DAY)
+            await asyncio.sleep(DAY)
+        return "done"
+
+    main = as_main(free_call(stubborn_once))
+    async with two_replicas(main) as pair:
+        sim.kill_replica(pair.second_system)
+        await pair.first.start(main(), id="r")
+        await asyncio.sleep(1)
+        sim.pause_replica(pair.first_system)
+        await asyncio.sleep(2 * LEASE)
+        sim.resume_replica(pair.first_system)
+        await asyncio.sleep(2 * LEASE)
+        assert (await pair.second.status("r")).state == "succeeded"
+
+
+@pytest.mark.search
+@scripted
 async def test_an_actor_of_a_paused_replica_answers_when_that_continues(sim: Simulation) -> None:
     book = virtual(Book, "ada")
     async with two_replicas(as_main(free_sleep(1))) as pair:

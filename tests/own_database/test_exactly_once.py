@@ -97,22 +97,41 @@ async def test_a_step_that_is_repeated_after_a_crash_returns_its_first_result(
     assert await bank.cents() == 2
 
 
-async def test_transactions_inside_of_one_step_have_a_record_each(
+async def test_inside_of_a_step_it_commits_once_although_a_repetition_has_other_arguments(
     bank: Bank, journal: Path
 ) -> None:
     deposit = bank.transaction(add)
+    amounts = iter([1, 2])
 
-    async def deposit_twice() -> list[int]:
-        return [await in_a_system(deposit(1)), await in_a_system(deposit(2))]
+    async def deposit_some() -> int:
+        return await in_a_system(deposit(next(amounts)))
 
-    await crash_after_first_step(free_call(deposit_twice), journal)
-    assert await life(free_call(deposit_twice), path=journal) == [1, 3]
-    assert await bank.cents() == 3
+    await crash_after_first_step(free_call(deposit_some), journal)
+    assert await life(free_call(deposit_some), path=journal) == 1
+    assert await bank.cents() == 1
+
+
+@pytest.mark.parametrize("url", SQLITE, indirect=True)
+async def test_inside_of_a_step_a_retry_ignores_the_arguments(bank: Bank, journal: Path) -> None:
+    deposit = bank.transaction(add)
+    amounts = iter([1, 2])
+    lingering = iter([60, 0])
+
+    @program
+    def attempt() -> Do[None, Any]:
+        yield from deposit(next(amounts))
+        yield from free_sleep(next(lingering))
+
+    async def deposit_some() -> None:
+        await in_a_system(attempt().timeout(1).retry(1))
+
+    await life(free_call(deposit_some), path=journal)
+    assert await bank.cents() == 1
 
 
 @pytest.mark.parametrize("url", SQLITE, indirect=True)
 @pytest.mark.parametrize("loss", ["exception", "timeout", "timeout after its return"])
-async def test_inside_of_a_step_a_retry_commits_once_and_a_second_equal_call_is_refused(
+async def test_inside_of_a_step_a_retry_commits_once_and_a_second_call_is_refused(
     bank: Bank, journal: Path, loss: str
 ) -> None:
     commits: list[None] = []
@@ -136,7 +155,7 @@ async def test_inside_of_a_step_a_retry_commits_once_and_a_second_equal_call_is_
         assert await in_a_system(attempt.retry(9, on=(ConnectionError, TimeoutError))) == 1
         await in_a_system(step())
 
-    with pytest.raises(RunStuck, match="calls this @transaction twice with equal arguments"):
+    with pytest.raises(RunStuck, match="calls this @transaction twice"):
         await life(free_call(deposit_twice), path=journal)
     assert await bank.cents() == 1
 

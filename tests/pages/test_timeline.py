@@ -145,7 +145,7 @@ def test_a_row_has_its_beginning_also_if_that_is_on_an_earlier_page(
 def test_a_notebook_gets_the_timeline() -> None:
     formatter: Any = DisplayFormatter()
     picture = formatter.format(history_of(order()))[0]["text/html"]
-    assert "5 signal paid 450 2 d" in text_of(picture)
+    assert "6 signal paid 450 2 d" in text_of(picture)
 
 
 def test_without_jinja_a_notebook_gets_the_text(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -162,7 +162,7 @@ def everything(name: str, pace: float = 0.02) -> Do[list[str], Any, Any]:
         slow = free_call(outside, "slow", 2 * pace).timeout(pace)
         slow_answer = yield from slow.pipe(catch(Timeout)(lambda _: pure("too slow")))
         yield from note(slow_answer)
-        knocking = free_ask(ledger, Knock()).flat_map(_admitted)
+        knocking = free_ask(ledger, Knock()).bind(_admitted)
         yield from knocking.retry(exponential(pace / 4, jitter=0.5))
         knocks = yield from free_ask(ledger, Enter())
         price = yield from perform(Quote("tea"))

@@ -399,6 +399,22 @@ def test_it_passes_the_mended_twin(bug: Bug) -> None:
     assert verdict.ok, str(verdict)
 
 
+def test_an_error_that_the_policy_takes_for_a_refusal_is_no_lost_answer() -> None:
+    paid: list[None] = []
+
+    async def pay() -> None:
+        paid.append(None)
+
+    policy = spaced(1).while_(lambda error: isinstance(error, IndexError))
+
+    @program
+    def order() -> Do[None, KeyError | IndexError]:
+        yield from free_call(pay).refine(KeyError, IndexError).retry(policy)
+
+    verdict = crash_sweep(order(), lambda end: end == Succeeded(None), setup=paid.clear)
+    assert verdict.ok, str(verdict)
+
+
 def test_the_same_function_in_another_branch_is_no_retry_of_a_lost_answer() -> None:
     paid: set[str] = set()
     shipped: set[str] = set()
@@ -410,9 +426,9 @@ def test_the_same_function_in_another_branch_is_no_retry_of_a_lost_answer() -> N
         shipped.add(customer)
 
     @program
-    def order(customer: str) -> Do[None, KeyError]:
-        never = spaced(1).while_(lambda _: False)  # so it takes a KeyError for a refusal
-        yield from free_call(pay, customer).refine(KeyError).retry(never)
+    def order(customer: str) -> Do[None, OSError]:
+        never = spaced(1).while_(lambda _: False)
+        yield from free_call(pay, customer).refine(OSError).retry(never)
         yield from free_call(ship, customer)
 
     @program

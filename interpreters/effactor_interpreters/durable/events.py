@@ -127,7 +127,7 @@ class Reaction:
         set_aside: For the number of each signal that did not fit the type of its wait, the reason.
         attempts: For readers: the number of each attempt that a `retry` has begun, but its first.
         patches: The names for which `free_patched` has first answered True.
-        raises: Whether an operator has let the exceptions that nothing catches unwind the program.
+        raises: How many exceptions that nothing catches an operator has let unwind the program.
         interrupts: Whether a cancellation replaces such an exception.
         unwound_at: With either of these, at which of the judge's points that has happened, from 1.
         unwound_by: With *raises*, the exception that was raised there, encoded as an exit.
@@ -148,7 +148,7 @@ class Reaction:
     set_aside: dict[str, str] = field(default_factory=dict)  # pyright: ignore[reportUnknownVariableType]
     attempts: list[int] = field(default_factory=list)  # pyright: ignore[reportUnknownVariableType]
     patches: list[str] = field(default_factory=list)  # pyright: ignore[reportUnknownVariableType]
-    raises: bool = False
+    raises: int = 0
     interrupts: bool = False
     unwound_at: int = 0
     unwound_by: str = ""

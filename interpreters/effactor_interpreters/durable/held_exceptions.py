@@ -92,7 +92,7 @@ class HeldException(NamedTuple):
             return marked_as_held(event._replace(kind="set aside", detail=RESUMED, reaction="{}"))
         reaction = Reaction.loads(event.reaction)
         if answer == "fail":
-            reaction.raises = True
+            reaction.raises += 1
         elif answer == "cancel":
             reaction.interrupts = True
         elif self.retry_position:

@@ -142,8 +142,8 @@ class RequestOwner(Protocol):
     def refuse(self, reason: str) -> None:
         """Make the run stuck."""
 
-    def step_cancelled(self, operation: object) -> None:
-        """Learn that the program no longer waits for a step in flight."""
+    def cancels_step(self, operation: object) -> None:
+        """Learn that the program cancels a step in flight."""
 
     def child_ended(self, signal: JournalEvent, outcome: Any) -> object:
         """Learn that the program gets the decoded exit of a child; return what it is to get."""
@@ -476,7 +476,7 @@ class Requests:
         may_have_started = not self._recorder.is_new(position)
         self._note_cancelled(waiting.entry)
         if self._new_steps.pop(position, None) is None:
-            self._run.step_cancelled(waiting.request.operation)
+            self._run.cancels_step(waiting.request.operation)
         if may_have_started:
             self._stopping[position] = waiting
             self._cancelled_steps.append(position)

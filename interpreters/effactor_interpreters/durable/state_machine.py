@@ -696,8 +696,8 @@ class Machine:
         """Tell whether logs and spans are left out: an earlier process has written them."""
         return self._is_silent or self.event.is_settled
 
-    def step_cancelled(self, operation: object) -> None:
-        """Learn that the program no longer waits for a step in flight."""
+    def cancels_step(self, operation: object) -> None:
+        """Learn that the program cancels a step in flight."""
         if self.event.kind == "timeout" and not self.is_quiet():
             self._metrics.step_timed_out(operation)
 

@@ -9,12 +9,14 @@ Invariants:
 * Whatever would catch an exception under `run_free` catches it here.
 * `raise` never ends a run. An exception that is caught and raised again is held back like a new
   one, unless an operator has let it go. So is a group of exceptions.
+* Each `fail` of an operator lets one exception go. A bug in the cleanup is held back again.
 * Nothing is held back at a settled event. There the comparison with the journal decides.
 
 An operator may cancel or fail a run at an exception, and a fix may then remove that exception while
 the finalizers still run. So the judge counts *points* in each reaction: where something begins,
-where a finalizer is entered or left, and where it rules. It stores at which one the run began to
-unwind, and fixed code unwinds from the same one. The comparison with the journal checks the result.
+where a finalizer is entered or left, where a branch ends, and where it rules. It stores at which
+one the run began to unwind, and fixed code unwinds from the same one. The comparison with the
+journal checks the result.
 
 Rejected:
 
@@ -55,7 +57,7 @@ class _Mark(NamedTuple):
 
     judge: int
     standing: _Standing
-    event: int  # at which it has got that standing, or was caught
+    event: int  # at which it has first got a standing
 
 
 class Uncaught(NamedTuple):
@@ -135,6 +137,7 @@ class Judge:
         self._retry_positions: dict[int, str] = {}  # by the id of a defect of this reaction
         self._points = 0  # that this reaction has passed
         self._is_unwinding = False  # by the verb of an operator, in this reaction
+        self._failed = 0  # exceptions of this reaction that `fail` has let go
         self._is_holding = False
 
     def begin_reaction(self, event: JournalEvent) -> None:
@@ -145,6 +148,7 @@ class Judge:
         self._answers.clear()
         self._retry_positions.clear()
         self._points = 0
+        self._failed = 0
         self._is_unwinding = False
 
     # ------------------------------------------------------------ the standing of an exception
@@ -158,7 +162,8 @@ class Judge:
         return None if mark is None else mark.standing
 
     def _set_standing(self, error: BaseException, standing: _Standing) -> None:
-        vars(error)[_MARK] = _Mark(self._number, standing, self._event)
+        mark = self._mark_of(error) or _Mark(self._number, standing, self._event)
+        vars(error)[_MARK] = mark._replace(standing=standing)
 
     def is_known(self, error: BaseException) -> bool:
         """Tell whether the program has caught an exception, or is known to catch it."""
@@ -196,9 +201,8 @@ class Judge:
 
     def raised(self, error: BaseException) -> None:
         """Learn that code has raised an exception, perhaps one that it has caught before."""
-        mark = self._mark_of(error)
-        if mark is not None and mark.standing == "caught":
-            vars(error)[_MARK] = mark._replace(standing="raised again")
+        if self._standing_of(error) == "caught":
+            self._set_standing(error, "raised again")
 
     def made_defect(self, defect: BaseException, position: str) -> None:
         """Learn of a defect of `or_defect` or `retry`. It is held back although it was caught."""
@@ -263,11 +267,12 @@ class Judge:
         if reaction.interrupts and uncaught.is_interruptible:
             self._store_point("")
             return self._replace_by_interrupt(fiber)
-        if not self._is_settled and not reaction.raises:
+        self._failed += 1
+        if not self._is_settled and self._failed > reaction.raises:
             if self._run.hold(uncaught):
                 self._is_holding = True
                 return "hold"
-            reaction.raises = True
+            reaction.raises += 1
         self._store_point(self._run.dumps_exception(error))
         self._is_unwinding = True
         self.let_go(error)

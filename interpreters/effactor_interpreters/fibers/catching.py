@@ -5,19 +5,23 @@ boundary, because nobody knows yet who will wait for it. The forks of a stream a
 
 Only a do-block itself knows whether it catches an exception. To ask, the exception is thrown into
 it, which spoils the block. So that is done only in a replayed copy of the run. A block that
-only writes log lines before it raises the exception again has not caught it.
+only writes log lines before it raises the exception again has not caught it. It may read the clock
+for them. Nor has a flow, which only waits for its notifications.
 """
 
 from __future__ import annotations
 
+from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from uuid import UUID
 
 from effactor._undeclared import is_undeclared_failure, unwrapped
+from effactor.coordination._queue import QueueJoin
 from effactor.errors import is_one_of
 from effactor.programs._exits import Succeeded
 from effactor.programs._program import FailWith
 from effactor.programs._runs import ReportProgress
-from effactor.programs._time_random_log import Log
+from effactor.programs._time_random_log import Log, Now, Uuid
 from effactor_interpreters.fibers import frames as kinds
 from effactor_interpreters.fibers.fiber import Fiber
 from effactor_interpreters.fibers.outcomes import DEFECT, FAILURE, INTERRUPT
@@ -25,7 +29,7 @@ from effactor_interpreters.fibers.parallel import AllExits, EnoughSuccesses, gro
 from effactor_interpreters.fibers.synchronous import VirtualOwner
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Callable, Iterator
     from types import GeneratorType
 
     from effactor.programs._exits import Exit
@@ -33,11 +37,18 @@ if TYPE_CHECKING:
 _TAKE_ANY_FAILURE: Final = frozenset({kinds.ATTEMPT, kinds.LASH})
 
 
-def _skip(_operation: object, _fiber: Fiber) -> None:
-    """Answer an operation without running it."""
+def _answer(value: object) -> Callable[[object, Fiber], object]:
+    return lambda _operation, _fiber: value
 
 
-_LOG_LINES: Final[dict[type[Any], Any]] = {Log: _skip, ReportProgress: _skip}
+_LOG_LINES: Final[dict[type[Any], Any]] = {
+    Log: _answer(None),
+    ReportProgress: _answer(None),
+    QueueJoin: _answer(None),
+    Now: _answer(datetime.fromtimestamp(0, UTC)),
+    Uuid: _answer(UUID(int=0)),
+}
+"""The copy only has to get past these, so any answer does."""
 
 
 class _Error(NamedTuple):

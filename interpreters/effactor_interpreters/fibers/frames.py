@@ -506,7 +506,7 @@ def _is_granted_an_attempt(fiber: Fiber) -> bool:
 
 
 def _granted_attempt(retry: Retry[Any, Any, Any] | RetryAttempt[Any, Any, Any]) -> AnyProgram:
-    return RetryAttempt(retry.source, end_with_error, _LATER_ATTEMPT, retry.on)
+    return RetryAttempt(retry.source, end_with_error, _LATER_ATTEMPT, retry.on, retry.schedule)
 
 
 def _as_defect(fiber: Fiber, source: AnyProgram, failure: object) -> BaseException:

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any
 import pytest
 from by_hand import stepping, virtual
 from effort import scaled
+from hypothesis import assume
 from hypothesis import strategies as st
 from law_suite.interpreter import Interpreter
 from law_suite.law import Law
@@ -15,6 +16,7 @@ from lives import as_main, process
 from worlds import ONE_OF_EACH
 
 from effactor import Program, free_call, free_log, free_now, free_random, free_self
+from effactor.errors import RunStuck
 from effactor.interpreters import simulate
 from effactor.programs import Exit
 from effactor_interpreters.durable.interpreter import observe
@@ -64,7 +66,10 @@ def durable(program: Program[Any, Any]) -> Exit[Any, Any]:
             observe(engine, AnswersFail())
             await engine.run(main(), id="r")
 
-    assert simulate(scenario, jitter=0).error is None
+    error = simulate(scenario, jitter=0).error
+    # A durable run refuses such a program, so no law speaks of it there.
+    assume(not (isinstance(error, RunStuck) and "a retry repeats one step" in error.reason))
+    assert error is None
     return exits[0]
 
 

@@ -85,10 +85,10 @@ ONCE_MISSED: Final = {
     for family, seeds_of_family in {
         "handlers": (1021,),  # the numbers of ephemeral actors
         "mailboxes": (2002, 2014, 2132),  # a canceled ask leaves its room in the mailbox
-        "restarts": (111,),
+        "restarts": (111, 20197),  # the second: an ask is refused, and then its asker is canceled
         "shutdowns": (186,),
-        "stops": (2113,),  # a tell to a stopped actor
-        "streams": (153, 2016, 10247),
+        "stops": (2113, 20108),  # a tell to a stopped actor; a join that closes a circle
+        "streams": (153, 2016, 10247),  # the last: the wait for an item closes a circle
         "virtual actors": (172, 10210),  # the second: a circle while `b` handles earlier messages
     }.items()
     for seed in seeds_of_family

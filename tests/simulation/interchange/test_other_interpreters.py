@@ -71,7 +71,7 @@ def drawn(random: Random, name: str, depth: int) -> AnyProgram:
             first.attempt().map(repr).bind(lambda one: second.map(lambda other: (one, other))),
             first.lash(lambda _: second),
             first.ensure(second.attempt()),
-            first.retry(1),
+            drawn(random, name, 0).retry(1),  # a durable run repeats only one step
             first.timeout(HOUR),
             never().timeout(2).lash(lambda _: first),
             race(first, never()),

@@ -40,7 +40,7 @@ from effactor_interpreters.runtime.asking.ask import (
     send_ask,
     tell_in_envelope,
 )
-from effactor_interpreters.runtime.asking.asker import time_to_wait
+from effactor_interpreters.runtime.asking.asker import Asker, time_to_wait
 from effactor_interpreters.runtime.asking.from_threads import ask_from_thread, tell_from_thread
 from effactor_interpreters.runtime.asking.reply_consumers import ask_stream
 from effactor_interpreters.runtime.handling.driver import UNFINISHED
@@ -327,6 +327,7 @@ class ActorCell(Cell):
                 system.world.record_found_closed(self)
             return
         check_here(system, "ref.join")
+        Asker(system).check_join(self)
         await join(self)
 
 

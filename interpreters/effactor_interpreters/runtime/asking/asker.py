@@ -9,6 +9,7 @@ from effactor._arguments import Duration, waiting_time
 from effactor.actors._checks import check_options
 from effactor_interpreters.runtime.asking import deadlocks
 from effactor_interpreters.runtime.state.cell import Cell
+from effactor_interpreters.runtime.state.replies import END_OF
 
 if TYPE_CHECKING:
     from effactor.actors._envelope import SendOptions
@@ -101,3 +102,11 @@ class Asker:
         if deadlock is None or cell.system.world.breaks_circle_later(blocked, cell, deadlock):
             return None
         return deadlock
+
+    def check_join(self, cell: Cell) -> None:
+        """Raise `Deadlock` if another actor, for whose end it is about to wait, waits for it."""
+        # An urgent stop may be about to end the wait of that actor.
+        if self.cell is not None and self.cell.front is not cell and not cell.closed:
+            deadlock = self.deadlock(cell, END_OF)
+            if deadlock is not None:
+                raise deadlock

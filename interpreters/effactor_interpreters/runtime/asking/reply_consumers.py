@@ -194,12 +194,12 @@ class _ItemWait(Wait):
 
     def __init__(self, stream: StreamedReply, target: Cell, message: object) -> None:
         super().__init__(target, message)
-        self._stream = stream
+        self.stream = stream
 
     @override
     def link(self) -> Link | None:
         """Return the ask without whose reply the waiter can never continue, if there is one."""
-        return None if self._stream.is_coming else super().link()
+        return None if self.stream.is_coming else super().link()
 
 
 def wait_for_item(

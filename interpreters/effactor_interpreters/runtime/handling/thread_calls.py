@@ -19,6 +19,7 @@ from __future__ import annotations
 
 import asyncio
 from collections import Counter
+from contextlib import suppress
 from contextvars import copy_context
 from inspect import isawaitable, iscoroutine
 from typing import TYPE_CHECKING, Final, final
@@ -27,6 +28,7 @@ from typing_extensions import override
 
 from effactor._quoting import error_text, quoted
 from effactor.programs._exits import Died, Succeeded
+from effactor.programs._names import name_of_function
 from effactor.programs._step_keys import current_scope
 from effactor.programs._structure import is_program
 from effactor_interpreters.runtime.handling.dispatchers import FREE_THREAD, dispatchers_of
@@ -73,7 +75,7 @@ class ThreadCalls(Part):
             else:
                 # In its context, which has the key and the trace of the step.
                 future.add_done_callback(lambda _: context.run(self._log_late_end, name, future))
-                await asyncio.wrap_future(future)
+                await _despite_cancellations(asyncio.wrap_future(future))
             raise
         del self._unfinished[future]
         if isinstance(outcome, Died):
@@ -143,11 +145,30 @@ def _outcome_of(name: str, function: Callable[[], object]) -> _Outcome:
     try:
         return Succeeded(_checked(name, function()))
     except BaseException as error:
-        # A thread that calls `sys.exit` ends only itself. A subclass is the crash of a sweep.
-        if type(error) is SystemExit:
-            defect = RuntimeError(f"{name} has called sys.exit({quoted(error.code)})")
-            return Died(defect.with_traceback(error.__traceback__))
-        return Died(error)
+        return Died(_without_exit(name, error))
+
+
+def _without_exit(name: str, error: BaseException) -> BaseException:
+    """A thread that calls `sys.exit` ends only itself. A subclass is the crash of a sweep."""
+    if type(error) is not SystemExit:
+        return error
+    defect = RuntimeError(f"{name} has called sys.exit({quoted(error.code)})")
+    return defect.with_traceback(error.__traceback__)
+
+
+def exit_as_error(function: Callable[..., object], /, *args: object, **kwargs: object) -> object:
+    """Call the function of `free_call(asyncio.to_thread, ...)`."""
+    try:
+        return function(*args, **kwargs)
+    except SystemExit as error:
+        raise _without_exit(name_of_function(function), error) from None
+
+
+async def _despite_cancellations(future: asyncio.Future[_Outcome]) -> None:
+    """Whoever cancels all tasks cancels this one twice: directly, and through its program."""
+    while not future.done():
+        with suppress(asyncio.CancelledError):
+            await asyncio.wait([future])
 
 
 def _checked(name: str, result: object) -> object:

@@ -55,7 +55,7 @@ class _FiberItemWait(FiberWait):
 
     def __init__(self, stream: StreamedReply, fiber: Fiber, target: Cell, message: object) -> None:
         super().__init__(fiber, target, message)
-        self._stream = stream
+        self.stream = stream
 
     @override
     def set_result(self, value: object) -> None:
@@ -64,7 +64,7 @@ class _FiberItemWait(FiberWait):
         if fiber is None:
             return
         try:
-            item = _take_item(self._stream)
+            item = _take_item(self.stream)
         except OperationFailed as failed:
             fiber.resume_failed(failed.error)
         else:
@@ -73,7 +73,7 @@ class _FiberItemWait(FiberWait):
     @override
     def link(self) -> Link | None:
         """Return the ask without whose reply the program can never continue, if it is one."""
-        return None if self._stream.is_coming else super().link()
+        return None if self.stream.is_coming else super().link()
 
 
 def _next_reply(operation: NextReply[Any, Any], fiber: Fiber) -> object:

@@ -23,7 +23,6 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Final, cast
 
-from effactor_interpreters.fibers.body_io import USES_CONNECTION
 from effactor_interpreters.simulation.drivers.sqlite_attempts import (
     DatabaseLocked,
     Statement,
@@ -35,6 +34,7 @@ from effactor_interpreters.simulation.drivers.sqlite_attempts import (
 )
 from effactor_interpreters.simulation.events.events import short
 from effactor_interpreters.simulation.internals.patches import Patches
+from effactor_interpreters.simulation.sandbox.body_frames import USES_CONNECTION
 from effactor_interpreters.simulation.sandbox.io_of_bodies import refuse_in_body
 from effactor_interpreters.simulation.sandbox.threads.calls import ThreadWait
 from effactor_interpreters.simulation.sandbox.threads.scheduler import current_threads

@@ -81,7 +81,8 @@ def victims_of(
         link = cast("Link", cell.link())
         if type(link) is Asked:  # from an actor to the last of its handlers, which is no ask
             continue
-        if not is_just_sent(link) or link in outlasted:
+        reply: object = getattr(link, "stream", link)  # the wait for an item is no reply object
+        if not is_just_sent(reply) or link in outlasted:
             break
         waiting = deadlock.waiting[number:] + deadlock.waiting[:number]
         victims.append(Victim(circle, cell, link.target, Deadlock(waiting, full=deadlock.full)))

@@ -8,9 +8,9 @@ import os
 import sys
 from typing import TYPE_CHECKING, Final
 
-from effactor_interpreters.fibers.body_io import body_frame, module_of
 from effactor_interpreters.fibers.source_lines import is_users
 from effactor_interpreters.simulation.internals.current import is_simulated
+from effactor_interpreters.simulation.sandbox.body_frames import body_frame, module_of
 from effactor_interpreters.simulation.sandbox.escapes import escape
 
 if TYPE_CHECKING:

@@ -48,13 +48,13 @@ from socket import AF_INET, AF_INET6, SO_RCVBUF, SO_SNDBUF, SOCK_STREAM, SOL_SOC
 from typing import TYPE_CHECKING, Any, Final, Protocol
 from weakref import WeakValueDictionary
 
-from effactor_interpreters.fibers.body_io import OPENS_CONNECTION, USES_CONNECTION
 from effactor_interpreters.simulation.events.events import SCENARIO
 from effactor_interpreters.simulation.internals.asyncio_internals import (
     abandon_transport,
     run_handle,
 )
 from effactor_interpreters.simulation.internals.current import Current
+from effactor_interpreters.simulation.sandbox.body_frames import OPENS_CONNECTION, USES_CONNECTION
 from effactor_interpreters.simulation.sandbox.escapes import escape
 from effactor_interpreters.simulation.sandbox.io_of_bodies import refuse_in_body
 from effactor_interpreters.simulation.sandbox.threads.calls import ThreadWait

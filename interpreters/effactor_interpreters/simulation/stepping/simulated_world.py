@@ -648,11 +648,13 @@ class SimulatedWorld:
         self.scheduler.give_turn(interrupt, interrupt, cell.ref.path, cell.system)
 
     def _may_be_on_stack(self, cell: Cell, wait: object) -> bool:
-        """Tell whether the code that runs is a cell's handler, or may be called by its ask."""
+        """Tell whether a cell's handler runs, may have called what runs, or has its reply live."""
         current = self.participants.current_task()
         if current is cell:
             return True
         waits = innermost_waits([wait.fiber], sys.maxsize) if type(wait) is ProgramWait else [wait]
+        if any(map(self.is_reply_under_way, waits)):
+            return True
         return isinstance(current, Cell) and any(map(self._has_just_begun, waits))
 
     def _has_just_begun(self, reply: object) -> bool:

@@ -25,38 +25,51 @@ _TEXT: Final = "crash_sweep has lost the answer of this step"
 
 
 def loss_of(step: DurableStep, waiting: Fiber) -> Loss | None:
-    """Return what a step gets instead of its answer; None if no `retry` would then repeat it."""
-    loss: Loss | None = None
+    """Return what a step gets instead of its answer; None if no `retry` would then repeat it.
+
+    An error of the user's that the policy does not repeat, such as a declined card, does not follow
+    an effect. A broken connection and a timeout may, whatever the policy says.
+    """
+    losses: list[Loss] = []
     operation = step.operation
     if isinstance(operation, Ask):
-        loss = FailedWith(AskTimeout(operation.ref.path, _TEXT, 0.0))
+        losses = [FailedWith(AskTimeout(operation.ref.path, _TEXT, 0.0))]
     elif isinstance(operation, AskEphemeral):
-        loss = FailedWith(AskTimeout("a new actor", _TEXT, 0.0))
+        losses = [FailedWith(AskTimeout("a new actor", _TEXT, 0.0))]
     for fiber in outwards(waiting):
-        if loss is None and isinstance(fiber.pending, TimeoutWait):
-            loss = "silence"
+        if not losses and isinstance(fiber.pending, TimeoutWait):
+            losses = ["silence"]
         for kind, payload in frames_of(fiber):
-            if loss is None and kind == frames.REFINE:
-                loss = Died(_error_of(payload))
+            if not losses and kind == frames.REFINE:
+                losses = [Died(error) for error in _errors_of(payload)]
             elif kind == frames.RETRY:
-                if loss is not None and _is_retried(loss, payload):
-                    return loss
-                if payload.on and isinstance(operation, Call):
-                    return Died(_error_of(payload.on))
+                retried = [loss for loss in losses if _is_retried(loss, payload)]
+                errors = _errors_of(payload.on) if isinstance(operation, Call) else []
+                retried += [Died(e) for e in errors if _is_expected(payload, e, is_defect=True)]
+                if retried:
+                    return retried[0]
     return None
 
 
 def _is_retried(loss: Loss, attempt: RetryAttempt[Any, Any, Any]) -> bool:
     if isinstance(loss, Died):  # `refine` has made a failure of it
-        return attempt.takes(loss.defect, is_defect=False)
-    if isinstance(loss, FailedWith):
-        return attempt.takes(loss.error, is_defect=False)
-    return attempt.takes(Timeout(0.0, _TEXT), is_defect=False)
+        return _is_expected(attempt, loss.defect, is_defect=False)
+    error = loss.error if isinstance(loss, FailedWith) else Timeout(0.0, _TEXT)
+    return _is_expected(attempt, error, is_defect=False)
 
 
-def _error_of(classes: tuple[type[BaseException], ...]) -> BaseException:
-    """Make an exception that `refine` or `retry` names, if possible one of a connection."""
-    if issubclass(ConnectionError, classes):
-        return ConnectionError(_TEXT)
-    likeliest = next((cls for cls in classes if issubclass(cls, OSError)), classes[0])
-    return put_together(ExceptionParts(likeliest, [_TEXT], {}), text=_TEXT)
+def _is_expected(attempt: RetryAttempt[Any, Any, Any], error: object, *, is_defect: bool) -> bool:
+    if not attempt.takes(error, is_defect=is_defect):
+        return False
+    schedule = attempt.schedule
+    try:
+        return isinstance(error, OSError) or bool(schedule.decide(schedule.begin(), error, 0, 0))
+    except Exception:  # a condition of the policy reads what our error lacks, such as a status
+        return False
+
+
+def _errors_of(classes: tuple[type[BaseException], ...]) -> list[BaseException]:
+    """Make exceptions that `refine` or `retry` names, first those of a connection."""
+    likeliest = sorted(classes, key=lambda cls: not issubclass(cls, OSError))
+    errors = [put_together(ExceptionParts(cls, [_TEXT], {}), text=_TEXT) for cls in likeliest]
+    return [ConnectionError(_TEXT), *errors] if issubclass(ConnectionError, classes) else errors
