@@ -230,11 +230,14 @@ async def test_a_timeout_rejects_no_result(engine: Engine) -> None:
     def linger(_: object) -> Program[None]:
         return free_sleep(60 if len(provider.calls) == 1 else 0)
 
-    attempt = step("charge").bind(linger).timeout(2)
-    async with runner_of(engine, {"late": attempt.retry(3)}) as runner:
-        await runner.run("late")
-    assert len(provider.calls) >= 2
-    assert provider.count_keys() == 1
+    charges = {"plain": step("charge"), "retried": step("charge").retry(1)}
+    bodies = {name: charge.bind(linger).timeout(2).retry(3) for name, charge in charges.items()}
+    async with runner_of(engine, bodies) as runner:
+        for name in bodies:
+            reset()
+            await runner.run(name)
+            assert len(provider.calls) >= 2
+            assert provider.count_keys() == 1, name
 
 
 @also_under_run_free
@@ -331,6 +334,13 @@ async def test_run_free_gives_new_keys_to_an_attempt_with_more_than_a_step(name:
         await system.run_free(body.bind(lose_the_next_answers).retry(2, on=OSError).exit())
     assert provider.calls.count("charge") >= 3
     assert provider.count_keys() == len(provider.keys)
+
+
+async def test_so_it_does_to_the_attempts_of_a_retry_around_that_one() -> None:
+    reset(ship=1)
+    async with ActorSystem() as system:
+        await system.run_free(SECOND_STEPS["call"].retry(0).retry(1, on=ConnectionError))
+    assert provider.count_keys() == len(provider.keys) == 4
 
 
 async def test_under_run_free_a_retry_of_one_step_keeps_its_key_inside_of_any_other() -> None:

@@ -1,0 +1,313 @@
+"""The rulings of `Judge`, on bare fibers. The scenarios are in `test_money` and `test_stuck*`."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any
+
+import pytest
+
+from effactor import Failed
+from effactor.errors import HandlerFailed
+from effactor_interpreters.durable import uncaught
+from effactor_interpreters.durable.events import JournalEvent, Reaction
+from effactor_interpreters.durable.journal_comparison import ReactionRecorder
+from effactor_interpreters.durable.uncaught import Judge, Question, Uncaught
+from effactor_interpreters.fibers.fiber import Fiber
+from effactor_interpreters.fibers.outcomes import DEFECT, FAILURE, Interruption
+from effactor_interpreters.fibers.synchronous import VirtualOwner
+
+if TYPE_CHECKING:
+    from effactor_interpreters.fibers.durable_branches import Ruling
+
+
+def bare_fiber(parent: Fiber | None = None) -> Fiber:
+    fiber = Fiber({}, VirtualOwner())
+    fiber.parent = parent
+    return fiber
+
+
+class Run:
+    """A run with one fork, whose copies give *answers*. It is at event 0."""
+
+    def __init__(self, *answers: bool, question: Question | None = None) -> None:
+        self.answers = list(answers)
+        self.questions: list[Question] = []
+        self.held: list[Uncaught] = []
+        self.can_be_stuck = True
+        self.root = bare_fiber()
+        self.fiber = bare_fiber(self.root)
+        self.recorder = ReactionRecorder([JournalEvent(0, 0, "start")])
+        self.judge = Judge(self, self.recorder, question)
+        self.react(0)
+
+    def react(self, number: int, *, is_settled: bool = False, **stored: Any) -> Reaction:
+        reaction = Reaction(**stored).dumps()
+        event = JournalEvent(number, 0, "step", reaction=reaction, is_settled=is_settled)
+        self.judge.begin_reaction(event)
+        self.recorder.start(event)
+        return self.recorder.found
+
+    def rule(self, error: object, kind: int = DEFECT) -> Ruling:
+        return self.judge.rule(self.fiber, kind, error)
+
+    def pass_point(self) -> None:
+        self.judge.pass_point(self.fiber)
+
+    def ask_copy(self, question: Question) -> bool:
+        self.questions.append(question)
+        return self.answers.pop(0)
+
+    def hold(self, uncaught: Uncaught) -> bool:
+        self.held.append(uncaught)
+        return self.can_be_stuck
+
+    def dumps_exception(self, error: BaseException) -> str:
+        return str(error)
+
+    def loads_exception(self, body: str) -> BaseException:
+        return OSError(body)
+
+
+@pytest.fixture
+def block_ahead(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Put a do-block in the way, which catches the defect `OSError`."""
+
+    def is_caught(fiber: Fiber, kind: int, error: BaseException, *, may_spoil: bool) -> bool | None:
+        assert fiber.parent is not None
+        return kind == DEFECT and isinstance(error, OSError) if may_spoil else None
+
+    monkeypatch.setattr(uncaught, "is_caught", is_caught)
+
+
+def handler_failed(cause: BaseException | None = None) -> HandlerFailed:
+    return HandlerFailed("/shop", "order", cause or OSError())
+
+
+# ------------------------------------------------------------ what is held back
+
+
+def test_after_one_exception_is_held_back_nothing_unwinds() -> None:
+    run = Run()
+    error = OSError()
+    assert run.rule("declared", FAILURE) == "pass"
+    assert run.judge.first_raised is None
+    assert run.rule(error) == "hold"
+    assert run.rule("declared", FAILURE) == "hold"
+    assert run.held == [Uncaught(error, run.fiber, "")]
+    assert run.judge.first_raised is error
+
+
+@pytest.mark.parametrize(
+    ("reports", "kind", "ruling"),
+    [
+        ([], FAILURE, "hold"),
+        (["raised"], FAILURE, "hold"),
+        (["caught"], FAILURE, "pass"),
+        (["caught"], DEFECT, "hold"),
+        (["caught", "raised"], FAILURE, "hold"),
+        (["caught", "raised", "caught"], FAILURE, "pass"),
+        (["let_go"], DEFECT, "pass"),
+        (["let_go", "caught", "raised"], DEFECT, "pass"),
+    ],
+)
+def test_the_standing_of_an_exception(reports: list[str], kind: int, ruling: str) -> None:
+    run = Run()
+    error = handler_failed()
+    for report in reports:
+        getattr(run.judge, report)(error)
+    assert run.judge.is_known(error) == (reports not in ([], ["raised"]))
+    assert run.rule(error, kind) == ruling
+
+
+def test_what_one_run_has_let_go_is_new_to_another() -> None:
+    error = OSError()
+    Run().judge.let_go(error)
+    assert Run().rule(error) == "hold"
+
+
+def test_a_group_passes_only_if_each_of_its_exceptions_was_let_go() -> None:
+    run = Run()
+    cause = OSError()
+    failure = handler_failed(cause)
+    run.judge.let_go(failure)
+    assert run.rule(ExceptionGroup("", [failure, ExceptionGroup("", [cause])])) == "pass"
+    assert run.rule(ExceptionGroup("", [failure, KeyError()])) == "hold"
+
+
+def test_a_defect_of_a_retry_is_held_back_with_its_position() -> None:
+    defect = Failed("no")
+    for later_events, position in (0, "3"), (1, ""):
+        run = Run()
+        run.judge.let_go(defect)
+        run.judge.made_defect(defect, "3")
+        if later_events:
+            run.react(later_events)
+        assert run.rule(defect) == "hold"
+        assert run.held[0].retry_position == position
+
+
+def test_a_granted_attempt_is_used_once() -> None:
+    run = Run()
+    found = run.react(1, granted_retries=["3"])
+    assert [run.judge.repeats_attempt(position) for position in "233"] == [False, True, False]
+    assert found.granted_retries == ["3"]
+
+
+def test_an_exception_was_caught_earlier_only_if_an_event_has_come_since() -> None:
+    run = Run()
+    foreseen = KeyError()
+    run.react(1, is_settled=True)
+    assert run.rule(foreseen) == "pass"
+    cause = OSError()
+    run.judge.caught(cause)
+    assert not run.judge.was_caught_earlier(cause)
+    run.react(2)
+    run.judge.raised(cause)
+    assert run.judge.was_caught_earlier(cause)
+    assert run.judge.was_caught_earlier(handler_failed(cause))
+    assert not run.judge.was_caught_earlier(foreseen)
+    assert not run.judge.was_caught_earlier(KeyError())
+
+
+def test_the_first_exception_of_a_reaction_is_one_that_is_new() -> None:
+    run = Run()
+    old = KeyError()
+    new = OSError()
+    run.react(1, is_settled=True)
+    run.rule(old)
+    run.react(2, is_settled=True)
+    assert [run.rule(error) for error in (old, new, KeyError())] == ["pass"] * 3
+    assert run.judge.first_raised is new
+
+
+# ------------------------------------------------------------ the verbs of an operator
+
+
+def test_each_fail_lets_one_exception_go_and_the_first_point_is_stored() -> None:
+    run = Run()
+    for event in 1, 2:
+        found = run.react(event, raises=2)
+        run.pass_point()
+        assert [run.rule(OSError(text)) for text in ("first", "second")] == ["pass", "pass"]
+        assert found == Reaction(raises=2, unwound_at=2, unwound_by="first")
+    assert run.rule(OSError()) == "hold"
+
+
+def test_an_observer_that_answers_fail_counts_as_an_operator() -> None:
+    run = Run()
+    run.can_be_stuck = False
+    found = run.react(1)
+    error = OSError("first")
+    assert [run.rule(each) for each in (error, error, OSError())] == ["pass"] * 3
+    assert found == Reaction(raises=2, unwound_at=1, unwound_by="first")
+
+
+@pytest.mark.parametrize(
+    ("verb", "ruling"), [({"raises": 1}, "pass"), ({"interrupts": True}, "interrupt")]
+)
+def test_a_settled_event_holds_nothing_back_and_gets_no_point(
+    verb: dict[str, Any], ruling: str
+) -> None:
+    run = Run()
+    found = run.react(1, is_settled=True, **verb)
+    error = OSError()
+    assert run.rule(error) == ruling
+    assert run.rule(OSError()) == "pass"
+    assert found == Reaction(**verb)
+    run.react(2)
+    assert run.rule(error) == ("pass" if "raises" in verb else "hold")
+
+
+def test_the_exception_of_a_tell_has_no_point() -> None:
+    run = Run()
+    found = run.react(1, raises=1)
+    assert run.judge.rule_on_uncaught(run.fiber, OSError("tell")) == "pass"
+    assert found == Reaction(raises=1)
+
+
+def test_a_cancellation_replaces_the_first_exception_and_not_one_of_the_cleanup() -> None:
+    run = Run()
+    found = run.react(1, interrupts=True)
+    assert run.rule(OSError()) == "interrupt"
+    assert run.root.interrupted
+    assert run.fiber.interrupted
+    assert found == Reaction(interrupts=True, unwound_at=1)
+    found.raises = 1
+    assert run.rule(OSError("cleanup")) == "pass"
+    assert found == Reaction(interrupts=True, raises=1, unwound_at=1)
+    assert run.rule(OSError()) == "hold"
+
+
+@pytest.mark.parametrize("masked", range(3))
+def test_a_cancellation_reaches_no_branch_of_a_finalizer(masked: int) -> None:
+    run = Run()
+    run.react(1, interrupts=True)
+    fibers = [run.root, run.fiber, bare_fiber(run.fiber)]
+    fibers[masked].masked = 1
+    assert run.judge.rule(fibers[-1], DEFECT, OSError()) == "hold"
+
+
+def test_a_cancellation_reaches_a_branch_that_has_lost_its_race() -> None:
+    run = Run()
+    run.react(1, interrupts=True)
+    run.fiber.interrupted = True
+    assert run.judge.rule(bare_fiber(run.fiber), DEFECT, OSError()) == "interrupt"
+
+
+def test_fixed_code_is_cancelled_at_the_same_point() -> None:
+    run = Run()
+    run.react(1, is_settled=True, interrupts=True, unwound_at=2)
+    run.pass_point()
+    with pytest.raises(Interruption):
+        run.pass_point()
+    assert run.root.interrupted
+    run.pass_point()
+    run.react(2, is_settled=True, interrupts=True, unwound_at=1)
+    assert run.rule("declared", FAILURE) == "interrupt"
+
+
+def test_fixed_code_fails_at_the_same_point_with_the_stored_exception() -> None:
+    run = Run()
+    found = run.react(1, raises=1, unwound_at=1, unwound_by="stored")
+    with pytest.raises(OSError, match="stored") as raised:
+        run.pass_point()
+    assert run.rule(raised.value) == "pass"
+    run.rule(OSError("cleanup"))
+    assert found == Reaction(raises=1, unwound_at=1, unwound_by="stored")
+    assert not run.root.interrupted
+
+
+def test_code_that_raises_before_the_stored_point_unwinds_once() -> None:
+    run = Run()
+    run.react(1, is_settled=True, raises=1, unwound_at=2, unwound_by="stored")
+    assert run.rule(OSError()) == "pass"
+    run.pass_point()
+
+
+# ------------------------------------------------------------ questions to a copy
+
+
+@pytest.mark.usefixtures("block_ahead")
+def test_a_copy_is_asked_once_for_each_exception_and_gets_the_earlier_answers() -> None:
+    run = Run(True, True, False)
+    foreseen = OSError()
+    run.react(1)
+    assert [run.rule(error) for error in (foreseen, foreseen, OSError())] == ["pass"] * 3
+    run.react(2)
+    assert run.rule(KeyError()) == "hold"
+    assert run.questions == [Question(1, []), Question(1, [True]), Question(2, [])]
+    assert run.judge.answer is None
+
+
+@pytest.mark.usefixtures("block_ahead")
+@pytest.mark.parametrize(("error", "answer"), [(OSError(), True), (KeyError(), False)])
+def test_a_copy_throws_only_the_exception_of_its_question(error: Exception, answer: bool) -> None:
+    copy = Run(True, question=Question(2, [True, False]))
+    assert copy.rule(KeyError()) == "pass"
+    copy.react(2, raises=1)
+    assert [copy.rule(KeyError()), copy.rule(OSError())] == ["pass", "pass"]
+    assert copy.rule(error) == "hold"
+    assert copy.rule("declared", FAILURE) == "hold"
+    assert copy.judge.answer is answer
+    assert copy.questions == [Question(0, [])]
+    assert copy.held == []
