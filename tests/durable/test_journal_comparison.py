@@ -126,6 +126,7 @@ def test_a_new_step_is_compared_with_what_the_journal_has_in_its_branch() -> Non
     ("kind", "positions", "branches", "has_moved"),
     [
         ("step", ("0.0.0", "0.1.0"), ("ab", "ab"), False),
+        ("step", ("0.0.0", "0.1.0"), ("aa", "aa"), False),
         ("step", ("0.0.0", "0.1.0"), ("ab", "xy"), False),
         ("step", ("0.0.0", "0.1.0"), ("ab", "ba"), True),
         ("step", ("0.0.0", "0.1.0"), ("ab", "bx"), True),

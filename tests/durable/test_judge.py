@@ -74,7 +74,9 @@ def block_ahead(monkeypatch: pytest.MonkeyPatch) -> None:
 
     def is_caught(fiber: Fiber, kind: int, error: BaseException, *, may_spoil: bool) -> bool | None:
         assert fiber.parent is not None
-        return kind == DEFECT and isinstance(error, OSError) if may_spoil else None
+        assert kind == DEFECT
+        assert isinstance(error, Exception)
+        return isinstance(error, OSError) if may_spoil else None
 
     monkeypatch.setattr(uncaught, "is_caught", is_caught)
 
@@ -89,6 +91,7 @@ def handler_failed(cause: BaseException | None = None) -> HandlerFailed:
 def test_after_one_exception_is_held_back_nothing_unwinds() -> None:
     run = Run()
     error = OSError()
+    run.judge.caught("declared")
     assert run.rule("declared", FAILURE) == "pass"
     assert run.judge.first_raised is None
     assert run.rule(error) == "hold"
@@ -138,6 +141,7 @@ def test_a_defect_of_a_retry_is_held_back_with_its_position() -> None:
     defect = Failed("no")
     for later_events, position in (0, "3"), (1, ""):
         run = Run()
+        run.judge.made_defect(defect, "2")
         run.judge.let_go(defect)
         run.judge.made_defect(defect, "3")
         if later_events:
@@ -198,7 +202,9 @@ def test_an_observer_that_answers_fail_counts_as_an_operator() -> None:
     run.can_be_stuck = False
     found = run.react(1)
     error = OSError("first")
-    assert [run.rule(each) for each in (error, error, OSError())] == ["pass"] * 3
+    assert [run.rule(error), run.rule(error)] == ["pass", "pass"]
+    assert found.raises == 1
+    assert run.rule(OSError()) == "pass"
     assert found == Reaction(raises=2, unwound_at=1, unwound_by="first")
 
 
@@ -272,14 +278,15 @@ def test_fixed_code_fails_at_the_same_point_with_the_stored_exception() -> None:
     with pytest.raises(OSError, match="stored") as raised:
         run.pass_point()
     assert run.rule(raised.value) == "pass"
-    run.rule(OSError("cleanup"))
+    assert run.rule(OSError("cleanup")) == "hold"
     assert found == Reaction(raises=1, unwound_at=1, unwound_by="stored")
     assert not run.root.interrupted
 
 
-def test_code_that_raises_before_the_stored_point_unwinds_once() -> None:
+@pytest.mark.parametrize("point", [1, 2])
+def test_code_that_raises_at_or_before_the_stored_point_unwinds_once(point: int) -> None:
     run = Run()
-    run.react(1, is_settled=True, raises=1, unwound_at=2, unwound_by="stored")
+    run.react(1, is_settled=True, raises=1, unwound_at=point, unwound_by="stored")
     assert run.rule(OSError()) == "pass"
     run.pass_point()
 

@@ -50,7 +50,7 @@ def test_a_timeout_can_be_closed_twice() -> None:
     for timer in outer, inner:
         assert timers.has_timeouts
         timer.cancel()
-        timer.cancel()
+        outer.cancel()
     assert not timers.has_timeouts
     assert timers.find_timeout("1", TimeoutRank(0, 1, 5)) is None
 

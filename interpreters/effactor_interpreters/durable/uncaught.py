@@ -227,6 +227,7 @@ class Judge:
             _interrupt(fiber)
             raise Interruption
         error = self._run.loads_exception(body)
+        self._failed += 1
         self.let_go(error)
         raise error
 
