@@ -216,6 +216,7 @@ def test_the_verbs_of_an_operator_are_carried_into_the_replay() -> None:
         "raises": 2,
         "interrupts": True,
         "unwound_at": 3,
+        "unwound_in": "1.0.",
         "unwound_by": "error",
         "was_held": True,
         "continued_at": 4.0,

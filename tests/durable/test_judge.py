@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
+from unittest.mock import Mock
 
 import pytest
 
@@ -11,6 +12,7 @@ from effactor.errors import HandlerFailed
 from effactor_interpreters.durable import uncaught
 from effactor_interpreters.durable.events import JournalEvent, Reaction
 from effactor_interpreters.durable.journal_comparison import ReactionRecorder
+from effactor_interpreters.durable.positions import NumberedBranch
 from effactor_interpreters.durable.uncaught import Judge, Question, Uncaught
 from effactor_interpreters.fibers.fiber import Fiber
 from effactor_interpreters.fibers.outcomes import DEFECT, FAILURE, Interruption
@@ -20,8 +22,9 @@ if TYPE_CHECKING:
     from effactor_interpreters.fibers.durable_branches import Ruling
 
 
-def bare_fiber(parent: Fiber | None = None) -> Fiber:
+def bare_fiber(parent: Fiber | None = None, path: str = "") -> Fiber:
     fiber = Fiber({}, VirtualOwner())
+    fiber.branch = NumberedBranch(Mock(), path)
     fiber.parent = parent
     return fiber
 
@@ -270,6 +273,19 @@ def test_fixed_code_is_cancelled_at_the_same_point() -> None:
     run.pass_point()
     run.react(2, is_settled=True, interrupts=True, unwound_at=1)
     assert run.rule("declared", FAILURE) == "interrupt"
+
+
+def test_each_branch_counts_its_own_points() -> None:
+    run = Run()
+    branch = bare_fiber(run.root, "0.1.")
+    found = run.react(1, raises=1)
+    run.pass_point()
+    run.judge.rule(branch, DEFECT, OSError("stored"))
+    assert found == Reaction(raises=1, unwound_at=1, unwound_in="0.1.", unwound_by="stored")
+    run.react(1, is_settled=True, raises=1, unwound_at=1, unwound_in="0.1.", unwound_by="stored")
+    run.pass_point()
+    with pytest.raises(OSError, match="stored"):
+        run.judge.pass_point(branch)
 
 
 def test_fixed_code_fails_at_the_same_point_with_the_stored_exception() -> None:

@@ -138,7 +138,10 @@ def test_no_simulated_order_ends_wrongly(first: int, shops: int, tmp_path: Path)
         assert simulate_shop(first + seed, tmp_path).wrong == [], f"the shop {first + seed}"
 
 
-ONCE_WRONG: Final = {238: "an interrupt replaces the error of an attempt while its permit returns"}
+ONCE_WRONG: Final = {
+    238: "an interrupt replaces the error of an attempt while its permit returns",
+    700540: "after a fix, the stored exception is raised in another branch",
+}
 
 
 @pytest.mark.search
@@ -231,7 +234,8 @@ async def test_no_order_ends_wrongly_while_real_workers_are_killed(
 
     where = postgres_url
     if kind == "temporal":
-        where = request.getfixturevalue("temporal_server").url_in_new_namespace()
+        server = request.getfixturevalue("temporal_server")
+        where = await asyncio.to_thread(server.url_in_new_namespace)
     engine = use_database(postgres_url)
     request.addfinalizer(engine.dispose)
     create_bookings(engine)

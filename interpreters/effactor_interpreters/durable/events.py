@@ -130,6 +130,7 @@ class Reaction:
         raises: How many exceptions that nothing catches an operator has let unwind the program.
         interrupts: Whether a cancellation replaces such an exception.
         unwound_at: With either of these, at which of the judge's points that has happened, from 1.
+        unwound_in: The path of the branch whose points these are.
         unwound_by: With *raises*, the exception that was raised there, encoded as an exit.
         granted_retries: The positions at which an operator has granted a `retry` one more attempt.
         was_held: Whether the run has been stuck here.
@@ -151,6 +152,7 @@ class Reaction:
     raises: int = 0
     interrupts: bool = False
     unwound_at: int = 0
+    unwound_in: str = ""
     unwound_by: str = ""
     granted_retries: list[str] = field(default_factory=list)  # pyright: ignore[reportUnknownVariableType]
     was_held: bool = False
@@ -173,6 +175,7 @@ class Reaction:
             "raises": self.raises,
             "interrupts": self.interrupts,
             "unwound_at": self.unwound_at,
+            "unwound_in": self.unwound_in,
             "unwound_by": self.unwound_by,
             "granted_retries": self.granted_retries,
             "was_held": self.was_held,

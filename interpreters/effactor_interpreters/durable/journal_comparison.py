@@ -131,6 +131,7 @@ class ReactionRecorder:
             raises=stored.raises,
             interrupts=stored.interrupts,
             unwound_at=stored.unwound_at,
+            unwound_in=stored.unwound_in,
             unwound_by=stored.unwound_by,
             was_held=stored.was_held,
             continued_at=stored.continued_at,

@@ -82,6 +82,11 @@ class NumberedBranch:
         self._marks: dict[str, int] = {}  # how often each was used since the last number
 
     @property
+    def path(self) -> str:
+        """What all its positions begin with."""
+        return self._path
+
+    @property
     def next_position(self) -> str:
         """The position that the next numbered thing will have."""
         return f"{self._path}{self._number}"

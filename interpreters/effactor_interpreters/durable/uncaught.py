@@ -15,8 +15,9 @@ Invariants:
 An operator may cancel or fail a run at an exception, and a fix may then remove that exception while
 the finalizers still run. So the judge counts *points* in each reaction: where something begins,
 where a finalizer is entered or left, where a branch ends, and where it rules. It stores at which
-one the run began to unwind, and fixed code unwinds from the same one. The comparison with the
-journal checks the result.
+one the run began to unwind, and fixed code unwinds from the same one. Each branch has a count of
+its own, because a fix changes how the branches take turns. The comparison with the journal checks
+the result.
 
 Rejected:
 
@@ -135,7 +136,7 @@ class Judge:
         self._is_settled = False
         self._answers: list[bool] = []  # of copies, in this reaction
         self._retry_positions: dict[int, str] = {}  # by the id of a defect of this reaction
-        self._points = 0  # that this reaction has passed
+        self._points: dict[str, int] = {}  # that each branch has passed in this reaction
         self._is_unwinding = False  # by the verb of an operator, in this reaction
         self._failed = 0  # exceptions of this reaction that `fail` has let go
         self._is_holding = False
@@ -147,7 +148,7 @@ class Judge:
         self._is_settled = event.is_settled
         self._answers.clear()
         self._retry_positions.clear()
-        self._points = 0
+        self._points.clear()
         self._failed = 0
         self._is_unwinding = False
 
@@ -219,7 +220,7 @@ class Judge:
 
     def pass_point(self, fiber: Fiber) -> None:
         """Count a point. If earlier code has begun to unwind here, raise what has unwound that."""
-        if not self._comes_to_unwinding():
+        if not self._comes_to_unwinding(fiber):
             return
         self._is_unwinding = True
         body = self._recorder.found.unwound_by
@@ -231,16 +232,19 @@ class Judge:
         self.let_go(error)
         raise error
 
-    def _comes_to_unwinding(self) -> bool:
-        self._points += 1
-        return self._points == self._recorder.found.unwound_at and not self._is_unwinding
+    def _comes_to_unwinding(self, fiber: Fiber) -> bool:
+        path = _path_of(fiber)
+        points = self._points[path] = self._points.get(path, 0) + 1
+        reaction = self._recorder.found
+        is_stored = points == reaction.unwound_at and path == reaction.unwound_in
+        return is_stored and not self._is_unwinding
 
     def rule(self, fiber: Fiber, kind: int, error: object) -> Ruling:
         """Decide about a failure or defect that is about to start a finalizer, or end a branch."""
         if self._is_holding:
             return "hold"
         reaction = self._recorder.found
-        if self._comes_to_unwinding() and not reaction.unwound_by:
+        if self._comes_to_unwinding(fiber) and not reaction.unwound_by:
             return self._replace_by_interrupt(fiber)
         if not is_undeclared(kind, error):
             return "pass"
@@ -266,7 +270,7 @@ class Judge:
         reaction = self._recorder.found
         uncaught = Uncaught(error, fiber, self._retry_positions.get(id(error), ""))
         if reaction.interrupts and uncaught.is_interruptible:
-            self._store_point("")
+            self._store_point(fiber, "")
             return self._replace_by_interrupt(fiber)
         self._failed += 1
         if not self._is_settled and self._failed > reaction.raises:
@@ -274,16 +278,17 @@ class Judge:
                 self._is_holding = True
                 return "hold"
             reaction.raises += 1
-        self._store_point(self._run.dumps_exception(error))
+        self._store_point(fiber, self._run.dumps_exception(error))
         self._is_unwinding = True
         self.let_go(error)
         return "pass"
 
-    def _store_point(self, exception: str) -> None:
+    def _store_point(self, fiber: Fiber, exception: str) -> None:
         reaction = self._recorder.found
         # The exception of a tell comes before the first point, and does not depend on the code.
         if self._points and not self._is_settled and not self._is_unwinding:
-            reaction.unwound_at = self._points
+            reaction.unwound_in = _path_of(fiber)
+            reaction.unwound_at = self._points[reaction.unwound_in]
             reaction.unwound_by = exception
 
     def _replace_by_interrupt(self, fiber: Fiber) -> Ruling:
@@ -309,6 +314,11 @@ class Judge:
         if answer:
             self._set_standing(error, "foreseen")
         return answer
+
+
+def _path_of(fiber: Fiber) -> str:
+    assert fiber.branch is not None
+    return fiber.branch.path
 
 
 def _interrupt(fiber: Fiber) -> None:

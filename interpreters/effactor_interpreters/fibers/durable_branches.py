@@ -56,6 +56,11 @@ class DurableBranch(Protocol):
         ...
 
     @property
+    def path(self) -> str:
+        """What tells it from the other branches of its run."""
+        ...
+
+    @property
     def next_position(self) -> str:
         """The position of the next thing that it begins."""
         ...

@@ -43,7 +43,7 @@ def loss_of(step: DurableStep, waiting: Fiber) -> Loss | None:
             if not losses and kind == frames.REFINE:
                 losses = [Died(error) for error in _errors_of(payload)]
             elif kind == frames.RETRY:
-                retried = [loss for loss in losses if _is_retried(loss, payload)]
+                retried: list[Loss] = [loss for loss in losses if _is_retried(loss, payload)]
                 errors = _errors_of(payload.on) if isinstance(operation, Call) else []
                 retried += [Died(e) for e in errors if _is_expected(payload, e, is_defect=True)]
                 if retried:
