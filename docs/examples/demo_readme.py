@@ -109,7 +109,7 @@ def main() -> None:
     call("pytest -q budget.py", prints="1 passed")
 
     announce("3. Find a race in a FastAPI service, from a test that sends one request.")
-    call("pytest -q --races=sqlite:///bank.db test_bank.py", prints="70 at once", status=1)
+    call("pytest -q --races test_bank.py", prints="70 at once", status=1)
 
     announce("4. Kill a durable workflow, send its webhook meanwhile, and start it again.")
     kill_and_resume()

@@ -27,10 +27,18 @@ StepKind: TypeAlias = Literal[
 
 
 class SourceLine(NamedTuple):
-    """A line of the user's code: where it is, such as `bank.py:12`, and its text."""
+    """A line of the user's code.
+
+    Attributes:
+        place: Where it is, such as `bank.py:12`.
+        file: The whole path of its file.
+        endpoint: If it sends a statement for an endpoint that is another function, the line there.
+    """
 
     place: str
     text: str
+    file: str = ""
+    endpoint: SourceLine | None = None
 
 
 @dataclass(slots=True, eq=False)

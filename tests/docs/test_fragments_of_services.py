@@ -471,7 +471,7 @@ def output_of_marked_tests(tmp_path_factory: pytest.TempPathFactory) -> str:
         "test_blog.py": file_of("testing/ci.md", "test_blog.py") + kept,
         "test_shop.py": LAST_ITEM + marked,
     }
-    options = "--races=sqlite:///blog.db", "-k", "no_race or test_shop.py"
+    options = "--races", "-k", "no_race or test_shop.py"
     return output_of_pytest(tmp_path_factory.mktemp("marked"), files, *options)
 
 

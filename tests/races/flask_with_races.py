@@ -98,15 +98,14 @@ def creates_a_table() -> str:
     return withdraw("FOR UPDATE")
 
 
-@app.post("/unraced/static")
+@app.post("/right/static")
 def with_one_connection() -> str:
     with static.begin() as db:
         db.execute(text("UPDATE counter SET n = n + 1"))
     return ""
 
 
-@app.post("/unraced/held", defaults={"file": FILE})
-@app.post("/unraced/unnamed", defaults={"file": "other.db"})
+@app.post("/right/held", defaults={"file": FILE})
 @app.post("/unraced/memory", defaults={"file": ":memory:"})
 def in_sqlite(file: Path | str) -> str:
     with closing(sqlite3.connect(file)) as db, db:
@@ -140,8 +139,7 @@ def holder() -> Iterator[sqlite3.Connection]:
     "route",
     [
         *("right/locked", "right/lock-in-redis", "wrong/psycopg2", "wrong/redis"),
-        *("unraced/closing", "unraced/creating", "unraced/static"),
-        *("unraced/unnamed", "unraced/memory"),
+        *("unraced/closing", "unraced/creating", "unraced/memory", "right/static"),
     ],
 )
 def test_route(client: FlaskClient, route: str) -> None:
@@ -171,7 +169,7 @@ def test_dying(client: FlaskClient) -> None:
 
 
 def test_a_transaction_stays_open(client: FlaskClient, holder: sqlite3.Connection) -> None:
-    assert client.post("/unraced/held").status_code == 200
+    assert client.post("/right/held").status_code == 200
     holder.execute("DELETE FROM counter")
 
 

@@ -1,6 +1,6 @@
 """A service with right and wrong routes, and its sequential tests. Sessions of pytest run these."""
 
-# ruff: noqa: S608, PT014 - its own SQL; one route is tested twice on purpose
+# ruff: noqa: S608 - its own SQL
 
 import os
 import secrets
@@ -20,9 +20,9 @@ from sqlalchemy.orm import Session
 engine = create_engine(os.environ["SHOP_DATABASE"].replace("postgresql:", "postgresql+psycopg:"))
 async_engine = create_async_engine(engine.url.set(drivername="postgresql+asyncpg"))
 app = FastAPI()
-shared_session = Session(engine)
 calls = count()
 
+PYTEST = os.getpid()
 SCHEMA = """
 CREATE TABLE account (id int PRIMARY KEY, balance int, password text, changed timestamptz);
 CREATE TABLE entry (
@@ -115,15 +115,15 @@ def deleted() -> None:
 
 @app.post("/unraced/limited")
 async def limited() -> None:
-    if next(calls) >= 2:
+    if next(calls) >= 1:
         raise HTTPException(429)
     await locked()
 
 
-@app.post("/unraced/shared")
-def shared() -> None:
-    withdraw(shared_session)
-    shared_session.commit()
+@app.post("/unraced/elsewhere")
+def writes_elsewhere_when_sent_again() -> None:
+    with engine.begin() as db:
+        db.execute(text(f"INSERT INTO {'line' if os.getpid() == PYTEST else 'tag'} DEFAULT VALUES"))
 
 
 @app.post("/unraced/blocking")
@@ -165,14 +165,14 @@ def test_deleted(client: TestClient) -> None:
     assert client.delete("/wrong/deleted").is_success
 
 
-@pytest.mark.parametrize("route", ["limited", "limited", "shared", "blocking"])
+@pytest.mark.parametrize("route", ["limited", "elsewhere", "blocking"])
 def test_unraced(client: TestClient, route: str) -> None:
     assert client.post(f"/unraced/{route}").is_success
 
 
 def test_the_database_is_as_the_tests_left_it(client: TestClient) -> None:
     with engine.begin() as db:
-        assert db.scalar(text("SELECT balance FROM account")) == 93
+        assert db.scalar(text("SELECT balance FROM account")) == 95
         assert db.scalars(text("SELECT name FROM tag")).all() == ["new", "once"]
-        assert db.scalars(text("SELECT entry FROM line")).all() == [None, 1, 2]
+        assert db.scalars(text("SELECT entry FROM line")).all() == [None, 1, 2, None]
         assert db.scalar(text("SELECT nextval('tag_id_seq')")) == 4

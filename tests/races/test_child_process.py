@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import fcntl
 import os
 import signal
 import socket
@@ -10,24 +11,23 @@ from contextlib import closing
 from pathlib import Path
 
 import pytest
+from waiting import TIMEOUT
 
-from effactor_interpreters.testing.races import child_process
 from effactor_interpreters.testing.races.child_process import ChildFailed, ChildProcess
 
 pytestmark = pytest.mark.process
 
 
-def test_a_child_that_hangs_and_ignores_signals_is_killed(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_child_that_hangs_and_ignores_signals_is_killed() -> None:
     def hang(_: None, send: Callable[[int], None]) -> None:
         signal.signal(signal.SIGTERM, signal.SIG_IGN)
         send(os.getpid())
         signal.pause()
 
-    with closing(ChildProcess(hang)) as child:
+    with closing(ChildProcess(hang, TIMEOUT)) as child:
         messages = child.run(None)
         pid = next(messages)
-        monkeypatch.setattr(child_process, "_SILENCE", 0.01)
-        monkeypatch.setattr(child_process, "_GRACE_PERIOD", 0.01)
+        child._silence = 0.01
         with pytest.raises(ChildFailed, match="did not end within"):
             next(messages)
     with pytest.raises(ProcessLookupError):
@@ -37,10 +37,18 @@ def test_a_child_that_hangs_and_ignores_signals_is_killed(monkeypatch: pytest.Mo
 def test_a_child_cannot_write_to_a_socket_of_its_parent() -> None:
     ours, theirs = socket.socketpair()
     with ours, theirs:
-        with closing(ChildProcess(lambda *_: os.write(ours.fileno(), b"child"))) as child:
+        with closing(ChildProcess(lambda *_: os.write(ours.fileno(), b"child"), TIMEOUT)) as child:
             list(child.run(None))
         ours.send(b"parent")
         assert theirs.recv(100) == b"parent"
+
+
+def test_a_child_keeps_no_lock_of_its_parent(tmp_path: Path) -> None:
+    with (tmp_path / "lock").open("w") as first:
+        fcntl.flock(first, fcntl.LOCK_EX)
+        child = ChildProcess[None, None](lambda *_: None, TIMEOUT)
+    with closing(child), (tmp_path / "lock").open("w") as second:
+        fcntl.flock(second, fcntl.LOCK_EX | fcntl.LOCK_NB)
 
 
 def test_a_child_that_is_interrupted_as_it_exits_does_not_return_into_pytest(
@@ -57,7 +65,7 @@ def test_a_child_that_is_interrupted_as_it_exits_does_not_return_into_pytest(
         monkeypatch.setattr(os, "_exit", interrupted)
 
     try:
-        child = ChildProcess(work)
+        child = ChildProcess(work, TIMEOUT)
     except KeyboardInterrupt:
         (tmp_path / "returned").touch()
         real_exit(0)

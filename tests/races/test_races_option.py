@@ -8,7 +8,6 @@ import re
 import shutil
 import signal
 import subprocess
-import sys
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
@@ -17,8 +16,8 @@ from typing import TYPE_CHECKING, Final
 
 import asyncpg  # noqa: F401 - pytester would unload it after a session, which it does not survive
 import pytest
-from plugin_sessions import AUTO
-from sessions import ENVIRONMENT, plugin_options
+from race_sessions import command, kinds_in, output_of, report_on
+from sessions import ENVIRONMENT
 from waiting import block_until
 
 if TYPE_CHECKING:
@@ -71,37 +70,6 @@ PAY: Final = """
 def test_pay(client):
     assert client.post("/accounts/ann/payments", json={"amount": 30}).status_code == 200
 """
-
-
-def command(*arguments: str) -> list[str]:
-    options = "-c", os.devnull, "--rootdir=.", "--confcutdir=.", *plugin_options(), *AUTO
-    return [sys.executable, "-m", "pytest", *options, *arguments]
-
-
-def output_of(folder: Path, *arguments: str, **variables: str) -> str:
-    result = subprocess.run(
-        command(*arguments),
-        cwd=folder,
-        # In CI, pytest would repeat each report in its short summary.
-        env=os.environ | ENVIRONMENT | {"CI": "", "BUILD_NUMBER": ""} | variables,
-        capture_output=True,
-        text=True,
-        check=False,
-    )
-    print(result.stdout, result.stderr)  # noqa: T201 - for the report of a failure
-    return f"{result.stdout}{result.stderr}exit status {result.returncode}"
-
-
-def kinds_in(output: str, only: str = "", *, without: str = "^$") -> dict[str, str]:
-    """Read the table of routes. The two patterns select among its rows."""
-    rows = re.findall(
-        r"^(data|error|accepted|response|ok) +(.+?)  +\d+ order", output, re.MULTILINE
-    )
-    return {
-        routes: kind
-        for kind, routes in rows
-        if re.search(only, routes) and not re.search(without, routes)
-    }
 
 
 # ---------------------------------------------------------------- Postgres
@@ -162,8 +130,8 @@ def test_no_secret_is_printed(shop: str) -> None:
 @pytest.mark.parametrize(
     ("route", "reason"),
     [
-        ("limited", "429 when it was sent again; the cause may be a rate limiter"),
-        ("shared", "a Session that the test shares"),
+        ("limited", "it gave 200 in its test, and 429 when it was sent again"),
+        ("elsewhere", r"it changed \+line in its test, and not when it was sent again"),
         ("blocking", "never interleaved"),
     ],
 )
@@ -226,7 +194,7 @@ def test_django_is_raced_with_each_client_with_and_without_a_rollback(django: st
 
 def test_in_django_only_the_findings_fail(django: str) -> None:
     """Django would warn if a connection kept it from dropping its database."""
-    assert "3 failed, 9 passed, 3 errors in" in django
+    assert "12 passed, 1 error in" in django
 
 
 def test_the_printed_method_of_a_test_case_repeats_the_finding(django: str) -> None:
@@ -242,8 +210,8 @@ def test_a_request_is_sent_again_with_the_settings_that_it_had(django: str) -> N
         "POST /block/{wallet_id} twice": "ok",
         "POST /early/{wallet_id} twice": "data",
         "POST /late/{wallet_id} twice": "ok",
+        "POST /early/{wallet_id} with POST /late/{wallet_id}": "ok",
     }
-    assert re.search("not raced: .* LOCKS_ROWS .*\n +POST /early/.* with POST /late/", django)
 
 
 def test_who_names_the_database_without_djangos_prefix_learns_of_the_right_one(
@@ -268,7 +236,7 @@ def flask(
     (folder / "conftest.py").write_text(REPEATING, encoding="utf-8")
     shutil.copy(SHOP.with_name("flask_with_races.py"), folder / "test_flask.py")
     urls = {"SHOP_DATABASE": postgres_server.new_database(), "SHOP_REDIS": f"{redis_server.url}/9"}
-    options = [f"--races={url}" for url in (*urls.values(), "sqlite:///files")]
+    options = [f"--races={url}" for url in urls.values()]
     ours, theirs = pty.openpty()
     environment = os.environ | ENVIRONMENT | urls | {"COLUMNS": "120"}
     arguments = command(*options, "--color=no")
@@ -287,8 +255,11 @@ def test_flask_is_raced_with_psycopg2_and_redis(flask: str) -> None:
     assert kinds_in(flask) == {
         "POST /right/locked twice": "ok",
         "POST /right/lock-in-redis twice": "ok",
+        "POST /right/static twice": "ok",
+        "POST /right/held twice": "ok",
         "POST /wrong/psycopg2 twice": "data",
-        "POST /wrong/redis twice": "data",
+        "POST /wrong/redis [+redis:visits] twice": "data",
+        "POST /wrong/redis [value] twice": "data",
     }
 
 
@@ -298,7 +269,7 @@ def test_a_forked_process_harms_no_later_test_and_no_repetition_hides_a_race(fla
         "test_route[wrong/psycopg2]",
         "test_route[wrong/redis]",
     ]
-    assert "2 failed, 11 passed, 1 skipped, 1 xfailed" in flask
+    assert "2 failed, 10 passed, 1 skipped, 1 xfailed" in flask
 
 
 @pytest.mark.parametrize(
@@ -306,13 +277,10 @@ def test_a_forked_process_harms_no_later_test_and_no_repetition_hides_a_race(fla
     [
         ("closing", "made outside of this run"),
         ("creating", "was created, changed or dropped"),
-        ("static", "StaticPool"),
         ("dying/{name}", "has died"),
         ("after-dying", "has died"),
-        ("held", "database is locked"),
-        ("unnamed", "other.db, and --races does not name it"),
-        ("memory", "SQLite in memory.*In SQLAlchemy.*in Django"),
-        ("uncommitted", "a transaction that is rolled back"),
+        ("memory", "it changed no row"),
+        ("uncommitted", "a transaction that is still open"),
     ],
 )
 def test_what_is_not_raced_in_flask_has_a_reason(flask: str, route: str, reason: str) -> None:
@@ -431,22 +399,16 @@ def test_a_server_that_cannot_be_used_is_refused_before_the_first_test(
     assert "hunter2" not in refusal
 
 
-def test_the_option_without_a_url_is_refused_with_an_example(session: Session) -> None:
-    result = session("def test_never(): assert False", "--races", "-q")
-    assert result.ret == pytest.ExitCode.USAGE_ERROR
-    assert "as in --races=sqlite:///test.db" in result.stderr.str()
-
-
-@pytest.mark.process
-def test_xdist_is_refused_with_the_reason(session: Session) -> None:
-    assert "other workers may be using" in refusal_of(session, "sqlite://", "-n2")
+def test_a_line_of_the_accepted_races_that_cannot_be_read_is_refused(session: Session) -> None:
+    refusal = refusal_of(session, "", "-oeffactor_accepted_races=POST /votes")
+    assert "as in POST /votes poll.count; got 'POST /votes'" in refusal
 
 
 def test_without_fork_it_is_refused_with_the_way_out(
     session: Session, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.delattr(os, "fork")
-    assert "run pytest in WSL" in refusal_of(session, "sqlite://")
+    assert "run pytest in WSL" in refusal_of(session, "")
 
 
 # ---------------------------------------------------------------- SQLite
@@ -455,14 +417,14 @@ def test_without_fork_it_is_refused_with_the_way_out(
 def test_the_wallet_loses_an_update_on_sqlite_which_has_no_row_locks(tmp_path: Path) -> None:
     for name in ("wallet.py", "test_wallet.py"):
         shutil.copy(WALLET / name, tmp_path)
-    output = output_of(tmp_path, "--races=sqlite://", WALLET_LOCKS_ROWS="yes")
+    output = output_of(tmp_path, "--races", WALLET_LOCKS_ROWS="yes")
     assert LOST in output
     assert re.search(r"wallet.py:\d+: wallet = await session.get", output)
     assert "1 failed, 1 passed" in output
 
 
 def test_a_session_that_has_raced_nothing_fails_and_says_why(session: Session) -> None:
-    result = session("def test_nothing(): pass", "--races=sqlite://")
+    result = session("def test_nothing(): pass", "--races")
     assert result.ret == pytest.ExitCode.TESTS_FAILED
     result.stdout.fnmatch_lines(["nothing was raced: no test that passed has sent a request*"])
 
@@ -530,20 +492,6 @@ def limit_the_rate():
         return {}, 429
 """
 
-BAD_INPUT: Final = """
-@pytest.fixture(scope="module", autouse=True)
-def as_in_a_test_case_of_django():
-    with pytest.MonkeyPatch.context() as patch:
-        name = "effactor_interpreters.testing.races.session.django_transactions"
-        patch.setattr(name, lambda: ["open"])
-        yield
-
-@pytest.mark.parametrize("tools", [["a", "b", "unknown"], "abcde"])
-def test_waiting(client, tools):
-    for tool in tools:
-        client.post(f"/loans/{tool}")
-"""
-
 MARKED: Final = """
 @app.post("/spend")
 def spend():
@@ -601,7 +549,7 @@ def output_of_apps(folder: Path, *arguments: str, **apps: str) -> str:
     """
     for name, source in apps.items():
         (folder / f"test_{name}.py").write_text(source, encoding="utf-8")
-    return output_of(folder, "--races=sqlite:///bank.db", "-v", *arguments)
+    return output_of(folder, "--races", "-v", *arguments)
 
 
 @pytest.fixture(scope="module")
@@ -609,20 +557,13 @@ def findings(tmp_path_factory: pytest.TempPathFactory) -> str:
     """The output of one session on the apps that may have a finding."""
     return output_of_apps(
         tmp_path_factory.mktemp("findings"),
-        bad_input=FLASK + loans_at("waiting", BAD_INPUT),
         bank=FLASK + PAY,
         limit=FLASK + loans_at("loans", UNKNOWN_TOOL, OVER_THE_LIMIT),
-        marked=FLASK + MARKED,
+        marked=(FLASK + MARKED).replace("balance", "credit"),
         mocked=FLASK + MOCKED,
         rate_limiter=FLASK + loans_at("limited", OVER_THE_LIMIT, RATE_LIMITER),
         slash=FLASK.replace("/accounts", "/cards") + PAY.replace("/accounts", "cards"),
     )
-
-
-def report_on(routes: str, output: str) -> str:
-    _, title, rest = output.partition(f"\nrace (data): {routes}\n")
-    assert title
-    return re.split(r"\n(?:race \(|_+ |=+ )", rest)[0]
 
 
 def printed_test(routes: str, output: str) -> str:
@@ -669,7 +610,7 @@ def test_a_finding_in_flask_can_be_accepted_and_the_printed_test_repeats_it(
 
 @pytest.mark.process
 def test_no_service_outside_of_the_test_is_called_again(no_findings: str) -> None:
-    assert re.search(r"not raced: it connects to 127.0.0.1:\d+, which is outside", no_findings)
+    assert re.search(r"not raced: .*; it could not connect to 127.0.0.1:\d+", no_findings)
     assert "test_pay PASSED" in no_findings
     assert "test_one_call PASSED" in no_findings
 
@@ -699,18 +640,13 @@ def test_a_limit_that_holds_is_ok(no_findings: str) -> None:
 def test_a_request_that_is_refused_in_any_order_has_no_line(no_findings: str) -> None:
     assert kinds_in(no_findings, "/tools/") == {"POST /tools/{tool} twice": "ok"}
     assert refusal_at("tools") not in no_findings
-    assert "4 pairs raced: 4 ok, 1 not raced\n" in no_findings
+    assert "4 pairs raced: 4 ok, 1 not raced (2 of 3 operations)\n" in no_findings
 
 
 @pytest.mark.process
 def test_a_limit_that_cannot_be_raced_has_a_line_with_the_reason(findings: str) -> None:
     refusal = re.escape(refusal_at("limited"))
     assert re.search(f"not raced: it gave 201 .*, and 429.*\n +{refusal}", findings)
-
-
-@pytest.mark.process
-def test_bad_input_does_not_hide_a_limit_in_the_same_transaction(findings: str) -> None:
-    assert kinds_in(findings).get(refusal_at("waiting")) == "data"
 
 
 @pytest.mark.process
@@ -726,4 +662,5 @@ def test_a_request_is_sent_again_with_the_mocks_that_it_had(findings: str) -> No
         "POST /a twice": "ok",
         "POST /b twice": "ok",
         "POST /c twice": "data",
+        "POST /b with POST /c": "data",
     }

@@ -3,22 +3,15 @@
 from __future__ import annotations
 
 import signal
-import sqlite3
-from collections.abc import Callable
 from contextlib import closing
-from pathlib import Path
-from types import SimpleNamespace
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Final
 
 import pytest
-from waiting import block_until
 
 from effactor_interpreters.simulation.choices.servers import real_servers
-from effactor_interpreters.testing.races.child_process import ChildProcess, uninterrupted
-from effactor_interpreters.testing.races.databases import Database, database_at
+from effactor_interpreters.testing.races.child_process import uninterrupted
+from effactor_interpreters.testing.races.databases import ServerDatabase, server_database_at
 from effactor_interpreters.testing.races.named_databases import NamedDatabases
-from effactor_interpreters.testing.races.pairs import Rewriting
-from effactor_interpreters.testing.races.session import _restoring
 
 if TYPE_CHECKING:
     from postgres_node import PostgresNode
@@ -42,13 +35,8 @@ CREATE TRIGGER noted AFTER INSERT OR DELETE ON part FOR EACH ROW EXECUTE FUNCTIO
 """
 
 
-def postgres_at(url: str) -> Database:
-    return database_at(real_servers("", [url], None).urls[0])
-
-
-def sqlite(file: Path, statement: str) -> list[Any]:
-    with closing(sqlite3.connect(file, isolation_level=None)) as db:
-        return db.execute(statement).fetchall()
+def postgres_at(url: str) -> ServerDatabase:
+    return server_database_at(real_servers("", [url], None).urls[0])
 
 
 def test_postgres_gets_back_each_type_and_fires_no_trigger(
@@ -81,54 +69,14 @@ def test_a_later_test_reads_its_rows_in_the_usual_order(
     assert sql("TABLE item") == ["1", "2"]
 
 
-def test_sqlite_keeps_its_triggers_and_its_ids_and_fires_no_trigger(tmp_path: Path) -> None:
-    file = tmp_path / "shop.db"
-    sqlite(file, "CREATE TABLE item (id INTEGER PRIMARY KEY AUTOINCREMENT)")
-    sqlite(file, "CREATE TABLE log (item)")
-    sqlite(file, "CREATE TRIGGER t AFTER INSERT ON item BEGIN INSERT INTO log VALUES (new.id); END")
-    sqlite(file, "INSERT INTO item DEFAULT VALUES")
-    snapshot = database_at(file).read()
-    sqlite(file, "INSERT INTO item DEFAULT VALUES")
-    sqlite(file, "DELETE FROM log WHERE item = 2")
-    database_at(file).restore(snapshot)
-    sqlite(file, "INSERT INTO item DEFAULT VALUES")
-    assert sqlite(file, "SELECT * FROM log") == [(1,), (2,)]
-
-
 def test_the_url_of_a_server_names_no_database_that_was_there_before(
-    postgres_server: PostgresNode, tmp_path: Path
+    postgres_server: PostgresNode,
 ) -> None:
     postgres_server.new_database()
-    named = NamedDatabases([postgres_server.url_of("")], tmp_path, lambda: tmp_path)
+    named = NamedDatabases([postgres_server.url_of("")])
     named.check()
     new = postgres_server.new_database()
     assert [postgres_server.url_of(each.database) for each in named.on_servers()] == [new]
-
-
-@pytest.mark.process
-@pytest.mark.parametrize("is_before_a_refusal", [False, True])
-def test_ctrl_c_restores_a_database_of_which_the_parent_has_not_heard_yet(
-    tmp_path: Path, *, is_before_a_refusal: bool
-) -> None:
-    file = tmp_path / "shop.db"
-    sqlite(file, "CREATE TABLE counter AS SELECT 1 AS n")
-
-    def work(_: None, send: Callable[[object], None]) -> None:
-        send("the only message that is read")
-        send(Rewriting(file))
-        sqlite(file, "UPDATE counter SET n = 2")
-        signal.pause()
-
-    request = SimpleNamespace(
-        refused_after=None, before={file: database_at(file).read()}, written={}
-    )
-    if is_before_a_refusal:  # the refused request itself has not used the database
-        request = SimpleNamespace(refused_after=request, before={}, written={})
-    job: Any = SimpleNamespace(requests=[request], child=ChildProcess(work))
-    with _restoring(job):
-        next(job.child.run(None))
-        block_until(lambda: sqlite(file, "SELECT n FROM counter") == [(2,)])
-    assert sqlite(file, "SELECT n FROM counter") == [(1,)]
 
 
 def test_a_second_ctrl_c_waits_until_the_rows_are_back() -> None:

@@ -9,6 +9,7 @@ HERE = Path(__file__).parent
 PAGES = Path("build/wallet").resolve()
 URL = os.environ["EFFACTOR_STORE"]
 SERVER = URL.rpartition("/")[0]
+FINDING = "balance is 70 at once, and 40 one after", "fix:     let the database calculate"
 OPTIONS = (
     *("-q", "-c", os.devnull, "--rootdir=.", "--confcutdir=.", f"-ocache_dir={PAGES}"),
     *("--asyncio-mode=auto", "-oasyncio_default_fixture_loop_scope=function"),
@@ -27,7 +28,7 @@ def passes(title: str, *arguments: str, locks_rows: bool) -> bool:
         command, cwd=HERE, env=environment, stdout=subprocess.PIPE, text=True, check=False
     )
     print(result.stdout)
-    if result.returncode and "balance is 70 at once, and 40 one after" not in result.stdout:
+    if result.returncode and not all(line in result.stdout for line in FINDING):
         sys.exit("the demo did not end as it should")
     return result.returncode == 0
 

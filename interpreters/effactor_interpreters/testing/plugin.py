@@ -47,18 +47,37 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     parser.getgroup("effactor").addoption(
         "--races",
         action="append",
-        nargs="?",  # only so that a missing URL gets an error with an example
+        nargs="?",
         const="",
         metavar="URL",
         help="send the requests of each test again, two at once, and report those that end as they "
-        "would not one after the other; this rewrites rows in the database at URL, and restores "
-        "them; may be given again",
+        "would not one after the other; SQLite needs no URL; for Postgres or Redis, this rewrites "
+        "the database at URL, and restores it; may be given again",
     )
     parser.addini(
         "effactor_accepted_races",
-        "known findings of --races, each as: METHOD /route table.column",
+        "known findings of --races, each as table.column or as METHOD /route table.column",
         type="linelist",
     )
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_load_initial_conftests(early_config: pytest.Config, args: list[str]) -> None:
+    """Prepare `--races` before a `conftest.py` connects to SQLite."""
+    if getattr(early_config.known_args_namespace, "races", None):
+        from effactor_interpreters.testing.races.start import before_conftests
+
+        before_conftests(early_config, args)
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_cmdline_main(config: pytest.Config) -> Generator[None, object, object]:
+    """Keep pytest-xdist from starting workers for `--races`."""
+    if config.getoption("races"):
+        from effactor_interpreters.testing.races.start import without_workers
+
+        without_workers(config)
+    return (yield)
 
 
 def pytest_configure(config: pytest.Config) -> None:
@@ -137,7 +156,7 @@ def pytest_collection_finish(session: pytest.Session) -> None:
 def pytest_runtest_setup(item: pytest.Item) -> None:
     """Run explored tests in the simulator, instead of pytest-asyncio and similar plugins."""
     if item.get_closest_marker("effactor_races") and not item.config.getoption("races"):
-        pytest.skip("it repeats a race, which needs --races=URL")
+        pytest.skip("it repeats a race, which needs --races")
     if not isinstance(item, pytest.Function) or not _asks_for_simulator(item):
         return
     from effactor_interpreters.testing.explore_marker import ExploredItem

@@ -46,7 +46,7 @@ def install_sqlalchemy(patches: Patches, sqlalchemy: Foreign) -> None:
     PerRun(
         sqlalchemy.engine.Engine,
         "pool",
-        _new_pool,
+        lambda _engine, used: new_pool(used),
         close=_dispose,
         is_shared=_holds_database,
         is_indivisible=_is_in_memory,
@@ -63,7 +63,8 @@ def _forget_user(record: Foreign) -> None:
         record.fairy_ref = None
 
 
-def _new_pool(_engine: Foreign, used: Foreign) -> Foreign:
+def new_pool(used: Foreign) -> Foreign:
+    """Make a pool like one of SQLAlchemy's, without its connections."""
     pool = used.recreate()
     if pool._dialect.is_async:
         # Early releases of 2.0 forget this, and the first connections then block the loop's thread.

@@ -9,7 +9,8 @@ from __future__ import annotations
 import sqlite3
 from collections.abc import Callable, Generator
 from contextlib import closing, contextmanager
-from time import perf_counter  # the real clock: the library's own modules keep it
+from functools import partial
+from time import perf_counter
 from typing import Final, TypeAlias
 
 from effactor_interpreters.simulation.sandbox.escapes import escape
@@ -17,6 +18,9 @@ from effactor_interpreters.simulation.sandbox.escapes import escape
 Statement: TypeAlias = Callable[[], object]
 
 _REAL_EXECUTE: Final = sqlite3.Cursor.execute
+
+_real_clock: Final = partial(perf_counter)
+"""freezegun replaces the names that modules have for a clock, but not a function inside of this."""
 
 _PROBE_MILLISECONDS: Final = 1
 """The real timeout of an attempt."""
@@ -68,11 +72,11 @@ def attempt(connection: sqlite3.Connection, statement: Statement) -> object:
     with waiting_for(connection, _PROBE_MILLISECONDS):
         probes_left = _PROBES
         while True:
-            began = perf_counter()
+            began = _real_clock()
             try:
                 return statement()
             except sqlite3.OperationalError as error:
-                has_slept = perf_counter() - began >= _PROBE_MILLISECONDS / 1000
+                has_slept = _real_clock() - began >= _PROBE_MILLISECONDS / 1000
                 if not (_is_busy(error) and has_slept):
                     raise
                 probes_left -= 1

@@ -12,9 +12,9 @@ from __future__ import annotations
 
 import ast
 import asyncio
-import linecache
 import re
 import sys
+import traceback
 from collections import Counter
 from contextlib import suppress
 from dataclasses import dataclass, field
@@ -26,7 +26,7 @@ from typing_extensions import override
 
 from effactor import actors, programs
 from effactor._declared import declared_fields
-from effactor._quoting import class_of, one_line, repr_fields
+from effactor._quoting import class_of, repr_fields
 from effactor.actors._actor import Actor
 from effactor.traces._snapshot import (
     ABSENT,
@@ -38,10 +38,15 @@ from effactor.traces._snapshot import (
     words,
 )
 from effactor.traces._steps import SourceLine
-from effactor_interpreters.fibers.source_lines import is_users, line_of
+from effactor_interpreters.fibers.source_lines import frames_of, is_users
 from effactor_interpreters.simulation.events.events import Firing, MessageArrival, TakingFromInbox
 from effactor_interpreters.simulation.events.turns import branch_in
 from effactor_interpreters.simulation.reports.accesses import Accesses, MemoryPlace, places
+from effactor_interpreters.simulation.reports.statement_lines import (
+    is_written_by_user,
+    source_line,
+    statement_line,
+)
 from effactor_interpreters.simulation.servers.requests import DatabaseRequest
 from effactor_interpreters.simulation.stepping.simulated_world import current_world
 from effactor_interpreters.simulation.stepping.stepper import Stepper
@@ -53,7 +58,6 @@ if TYPE_CHECKING:
     from effactor_interpreters.simulation.stepping.simulated_world import SimulatedWorld
 
 _WORK: Final = 100_000  # parts of values that are copied; that takes about a second
-_LINE: Final = 200  # characters
 _RECORDS: Final = RecordEntry.__init__.__code__
 _STEPS: Final = Stepper.run.__code__
 _BUILDERS: Final = {
@@ -182,12 +186,12 @@ class StepObserver(Accesses):
             return None
         if self._stops():
             return None
-        if _is_written_by_user(code):
+        if is_written_by_user(code):
             self._enter(world, frame)
             return super()._called(frame, _event, _arg)
         caller = frame.f_back
-        if caller is not None and _is_written_by_user(caller.f_code) and _is_senders(caller, world):
-            self._note_site(world, frame, _source_line(caller))
+        if caller is not None and is_written_by_user(caller.f_code) and _is_senders(caller, world):
+            self._note_site(world, frame, source_line(caller))
         # The simulator's own functions are recognized by their code, so they need no hooks.
         if code is _RECORDS:
             self._note_entry(world, frame)
@@ -224,7 +228,7 @@ class StepObserver(Accesses):
             number += 1  # it has the number of the event before it
         line = self.last_line(given["source"], number)
         if isinstance(subject, DatabaseRequest):
-            line = _line_of_thread(world, subject.sender) or line
+            line = statement_line(_stack_of(world, subject.sender)) or line
         if line is None or given["source"] in world.participants.clients.durable_steps:
             # The body of a durable workflow only builds a step, and another task performs it.
             built = given["subject"].function if given["kind"] == "call" else subject
@@ -314,7 +318,7 @@ class StepObserver(Accesses):
         if is_code or is_private:
             return
         old = value if isinstance(value, ValueSnapshot) else self._copy(value)
-        use = VariableUse(path, place, _source_line(frame), old, old)
+        use = VariableUse(path, place, source_line(frame), old, old)
         self._latest.uses.append(use)
         if place.writes:
             self._write = _OpenWrite(use, frame)
@@ -363,24 +367,18 @@ def _add_changes(known: list[ValueChange], more: Iterator[ValueChange]) -> None:
     known[:] = by_path.values()
 
 
-def _is_written_by_user(code: CodeType) -> bool:
-    """It is not if a library has generated it, as the `__init__` of a dataclass is."""
-    file = code.co_filename
-    is_generated = file == "<string>" or (file.startswith("<") and " generated " in file)
-    return is_users(file) and not is_generated
-
-
-def _line_of_thread(world: SimulatedWorld, path: str) -> SourceLine | None:
-    """Find where a thread waits for its statement. The tracer sees only the loop's thread."""
+def _stack_of(world: SimulatedWorld, path: str) -> list[FrameType]:
+    """List the frames of a thread or task that waits for its statement, the innermost last."""
     frames = sys._current_frames()  # noqa: SLF001  # pyright: ignore[reportPrivateUsage]
     for call in world.threads.calls:
-        if call.path == path and call.thread is not None:
-            frame = frames.get(call.thread.ident or 0)
-            while frame is not None and not _is_written_by_user(frame.f_code):
-                frame = frame.f_back
-            if frame is not None:
-                return _source_line(frame)
-    return None
+        if call.path == path and call.thread is not None and call.thread.ident in frames:
+            stack = [frame for frame, _ in traceback.walk_stack(frames[call.thread.ident])]
+            if any(is_written_by_user(frame.f_code) for frame in stack):
+                return stack[::-1]
+    for task in world.loop().unfinished():
+        if task.effactor_path == path and task is not world.participants.current_task():
+            return list(frames_of(task.get_coro()))
+    return []
 
 
 def _is_senders(frame: FrameType, world: SimulatedWorld) -> bool:
@@ -400,11 +398,6 @@ def _is_setting_up(frame: FrameType | None) -> bool:
             return True
         frame = frame.f_back
     return False
-
-
-def _source_line(frame: FrameType) -> SourceLine:
-    text = linecache.getline(frame.f_code.co_filename, frame.f_lineno or 0).strip()
-    return SourceLine(line_of(frame), one_line(text, _LINE))
 
 
 def _is_hidden(place: MemoryPlace) -> bool:

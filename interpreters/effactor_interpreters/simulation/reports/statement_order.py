@@ -14,11 +14,11 @@ from __future__ import annotations
 import re
 from collections import Counter
 from itertools import pairwise
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeAlias
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol, TypeAlias
 
 from effactor_interpreters.simulation.events.events import SCENARIO, Firing, is_cancellation, short
 from effactor_interpreters.simulation.reports.facts import RacingStatement
-from effactor_interpreters.simulation.scenario.run import has_passed
+from effactor_interpreters.simulation.scenario.run import EndedRun, has_passed
 from effactor_interpreters.simulation.servers.requests import (
     DATABASES,
     DatabaseRequest,
@@ -27,7 +27,7 @@ from effactor_interpreters.simulation.servers.requests import (
 )
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Hashable, Iterator, Sequence
+    from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
 
     from effactor.traces._record import TraceRecord
     from effactor_interpreters.simulation.choices.script import Chooser
@@ -47,6 +47,29 @@ _TRANSPORT: Final = re.compile(
 
 OTHER_ORDER_PASSES: Final = "; in the other order, nothing goes wrong"
 """Ends the sentence on two statements."""
+
+
+_WRITTEN_TABLE: Final = re.compile(r"(?i)(?:insert\b.*?\binto|update|delete from|merge into) (\S+)")
+_WORD: Final = re.compile(r"\w+")
+
+
+class StatementRun(EndedRun, Protocol):
+    """What the search for a cause needs of a `Run`. `--races` gets that from another process."""
+
+    @property
+    def trace(self) -> Iterable[TraceRecord]:
+        """Its records; at least those of databases."""
+        ...
+
+    @property
+    def clients(self) -> Mapping[str, str]:
+        """Readable names of tasks, by path."""
+        ...
+
+    @property
+    def token(self) -> str:
+        """Replays it."""
+        ...
 
 
 class _StatementId(NamedTuple):
@@ -97,7 +120,7 @@ def _is_ordered(subject: object) -> bool:
     return isinstance(subject, DatabaseRequest) and subject.role is not RequestRole.ROUTINE
 
 
-def _statements(run: Run[Any]) -> dict[_StatementId, TraceRecord]:
+def _statements(run: StatementRun | Run[Any]) -> dict[_StatementId, TraceRecord]:
     """Find the statements of a run, in their order."""
     ids = _Ids()
     return {ids.take(each.subject): each for each in run.trace if _is_ordered(each.subject)}
@@ -154,7 +177,7 @@ def _swapped(order: _Order, swaps: Sequence[int]) -> _Order:
 
 
 def statement_cause(
-    failing: Run[Any], rerun: Callable[[Chooser], Run[Any]]
+    failing: StatementRun, rerun: Callable[[Chooser], StatementRun]
 ) -> StatementCause | None:
     """Find the two statements whose order decides a failure; None if that is not what does."""
     statements = _statements(failing)
@@ -174,7 +197,7 @@ def statement_cause(
         swap = _deciding_swap(order, swaps, again, rerun) if swaps else None
         if swap is not None:
             pair = (swap.earlier, swap.later)
-            racing = tuple(_as_racing(swap.failing, each) for each in pair)
+            racing = (_as_racing(swap.failing, *pair), _as_racing(swap.failing, *reversed(pair)))
             earlier, later = (
                 f"{short(each.task)} {statement.verb} `{statement.text}`"
                 for each, statement in zip(pair, racing, strict=True)
@@ -190,12 +213,15 @@ class _Swap(NamedTuple):
 
     earlier: _StatementId
     later: _StatementId
-    failing: Run[Any]
-    passing: Run[Any]
+    failing: StatementRun
+    passing: StatementRun
 
 
 def _deciding_swap(
-    order: _Order, swaps: Sequence[int], failing: Run[Any], rerun: Callable[[Chooser], Run[Any]]
+    order: _Order,
+    swaps: Sequence[int],
+    failing: StatementRun,
+    rerun: Callable[[Chooser], StatementRun],
 ) -> _Swap | None:
     passing = rerun(_InOrder(_swapped(order, swaps)))
     if not has_passed(passing):
@@ -219,26 +245,47 @@ def _deciding_swap(
     return _Swap(earlier, later, failing, passing)
 
 
-def _precedes(one: _StatementId, other: _StatementId, run: Run[Any]) -> bool:
+def _precedes(one: _StatementId, other: _StatementId, run: StatementRun) -> bool:
     statements = _statements(run)
     return {one, other} <= statements.keys() and statements[one].step < statements[other].step
 
 
-def _as_racing(run: Run[Any], statement: _StatementId) -> RacingStatement:
-    """Describe a statement; and of a commit, which says little, what it makes visible."""
+def _as_racing(run: StatementRun, statement: _StatementId, other: _StatementId) -> RacingStatement:
+    """Describe a statement; and of a commit, which says little, the write that conflicts."""
     statements = _statements(run)
     record = statements[statement]
     if record.subject.role is RequestRole.IMPLICIT_COMMIT:
         return RacingStatement(record.subject.text, is_commit=True)
-    if record.subject.text.upper() == "COMMIT":
-        own = [each for each in statements.values() if each.source == record.source]
-        for before in reversed(own[: own.index(record)]):
-            text: str = before.subject.text
-            if text.upper().startswith(WRITING_STATEMENTS):
-                return RacingStatement(text, is_commit=True)
-            if text.upper().startswith(("BEGIN", "COMMIT", "ROLLBACK")):
-                break
-    return RacingStatement(record.subject.text, is_commit=False)
+    writes = _committed_by(record, statements.values())
+    if not writes:
+        return RacingStatement(record.subject.text, is_commit=False)
+    opposed = _committed_by(statements[other], statements.values()) or [statements[other].subject]
+    words = {word for each in opposed for word in _WORD.findall((each.sql or each.text).lower())}
+    conflicting = [each for each in writes if written_table(each.text) in words]
+    return RacingStatement((conflicting or writes)[-1].text, is_commit=True)
+
+
+def _committed_by(commit: TraceRecord, records: Iterable[TraceRecord]) -> list[DatabaseRequest]:
+    """List the writes of the transaction that a record ends; none if it is no COMMIT."""
+    writes: list[DatabaseRequest] = []
+    if commit.subject.text.upper() != "COMMIT":
+        return writes
+    for record in records:
+        text: str = record.subject.text.upper()
+        if record.source != commit.source or record.step >= commit.step:
+            continue
+        if text.startswith(WRITING_STATEMENTS):
+            writes.append(record.subject)
+        elif text.startswith(("BEGIN", "COMMIT", "ROLLBACK")) and " TO " not in text:
+            writes.clear()
+    return writes
+
+
+def written_table(statement: str) -> str:
+    """Name the table that a statement writes, in lower case; empty if it is no write."""
+    found = _WRITTEN_TABLE.match(statement)
+    name = "" if found is None else found[1].partition("(")[0]
+    return name.rpartition(".")[2].strip('"').lower()
 
 
 def with_statements(run: Run[Any], relevant: tuple[int, ...]) -> tuple[int, ...]:

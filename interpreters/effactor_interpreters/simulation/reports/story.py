@@ -8,7 +8,7 @@ happened, and in which order; where no kind fits, the reports use the words of t
 from __future__ import annotations
 
 import re
-from itertools import combinations
+from itertools import chain, combinations
 from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias
 
 from effactor.errors import Deadlock
@@ -17,6 +17,7 @@ from effactor_interpreters.simulation.reports.accesses import name_in
 from effactor_interpreters.simulation.reports.statement_order import (
     OTHER_ORDER_PASSES,
     WRITING_STATEMENTS,
+    written_table,
 )
 from effactor_interpreters.simulation.sandbox.call_sites import place
 
@@ -311,15 +312,20 @@ def _statements(failure: FailureFacts, steps: Sequence[DiagramStep]) -> Story | 
         return None
     parts: list[SentencePart] = []
     chosen: list[DiagramStep | None] = [*pair]
+    tables = {written_table(statement.text) for statement in statements}
     for step, statement in zip(pair, statements, strict=True):
         own = [other for other in steps if other.source == step.source]
         at = own.index(step)
         parts += [Participant(step.source), " "]
         if statement.is_commit:
-            write = _last(filter(_is_write, own[:at]))
+            writes = list(filter(_is_write, own[:at]))
+            named = (each for each in writes if each.label.head == statement.text)
+            write = _last(named) or _last(writes)
             parts += [Mention(step, ""), "committed ", Mention(write or step, statement.text)]
         else:
-            write = next(filter(_is_write, own[at:]), None)
+            writes = list(filter(_is_write, own[at:]))
+            named = (each for each in writes if written_table(each.label.head) in tables)
+            write = next(chain(named, writes), None)
             parts += ["ran ", Mention(step, statement.text)]
         parts.append(" before " if step is pair[0] else OTHER_ORDER_PASSES)
         # In a lost update, both have made the same read.

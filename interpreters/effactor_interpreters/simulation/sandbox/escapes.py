@@ -12,7 +12,7 @@ from effactor_interpreters.simulation.world.record import current_record
 AWAIT_IT: Final = "the event loop already runs; make the scenario `async def` and await main()"
 """What to do instead of running a loop."""
 
-_LOOP_IN_THREAD: Final = (
+LOOP_IN_THREAD: Final = (
     "a second event loop cannot be simulated; make the test `async def` and await main(), or use "
     "a fake in the test"
 )
@@ -32,7 +32,7 @@ def escape(call: str, advice: str = "") -> EscapedEffect:
         if not advice and not participants.is_in_program:
             advice = "use a fake in the test instead"
         if advice is AWAIT_IT and participants.thread_caller is not None:
-            advice = _LOOP_IN_THREAD
+            advice = LOOP_IN_THREAD
     error = EscapedEffect(call, call_site(), advice)
     record = current_record.latest()
     if record is not None:

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import warnings
-from collections.abc import Callable, Coroutine, Sequence
+from collections.abc import Callable, Coroutine, Mapping, Sequence
 from contextlib import suppress
 from contextvars import copy_context
 from dataclasses import replace
 from functools import cached_property
 from pathlib import Path
-from typing import Any, Generic, NamedTuple, TypeAlias, overload
+from typing import Any, Generic, NamedTuple, Protocol, TypeAlias, overload
 
 from typing_extensions import override
 
@@ -215,9 +215,23 @@ class Run(Generic[A]):
         return f"<Run {how}{missed} steps={self.steps} token={quoted(self.token)}>"
 
 
-def has_passed(run: Run[Any]) -> bool:
+class EndedRun(Protocol):
+    """A `Run`, or what another process has reported of one."""
+
+    @property
+    def error(self) -> BaseException | None:
+        """The exception that it raised."""
+        ...
+
+    @property
+    def allowed(self) -> Mapping[str, int]:
+        """The exceptions that were allowed."""
+        ...
+
+
+def has_passed(run: EndedRun) -> bool:
     """Tell whether a run has come to its end without an error, and not only been excused."""
-    return run.ok and EARLY_TIMEOUT not in run.allowed
+    return run.error is None and EARLY_TIMEOUT not in run.allowed
 
 
 def repeatable_trace(run: Run[Any]) -> Trace:

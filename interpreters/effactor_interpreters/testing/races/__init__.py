@@ -4,12 +4,15 @@ That is the oracle of Line-Up (Burckhardt et al., PLDI 2010). From the top:
 
 `pytest --races`
 
-* `session`: the hooks; what has been tried; the table at the end
-* `recording`, `requests`: the requests of a test with the rows before each; ASGI and WSGI
-* `overrides`: the mocks and settings that a request had
-* `pairs`, `report`: which requests are raced, from which state; a finding as text
-* `named_databases`: what `--races` may rewrite
-* `child_process`: the copy of pytest's process in which requests are sent again
+* `start`, `session`: the hooks; when a process is forked, and when it gets its turn
+* `requests`, `routes`: ASGI and WSGI; the route of a path
+* `recording`, `operations`: the requests of a test, the rows before each, and what each changes
+* `shared_connections`, `own_connections`: what fixtures share; a connection for each request
+* `sqlite_copies`, `named_databases`: SQLite in private files; which servers may be rewritten
+* `pairs`: which requests are raced, from which state
+* `pair_race`, `child_process`: the race of one pair, with a copy of the process for each run
+* `findings`, `ledger`: one finding for each cause; what has been tried
+* `report`, `fixes`, `summary`: a finding as text; its usual fix; the table at the end
 
 The oracle, which needs no pytest
 
@@ -20,7 +23,7 @@ The oracle, which needs no pytest
 * `serial_outcomes`: the kinds of findings
 * `generated`: which values are generated, and outcomes without them
 * `outcomes`: results and rows as plain data
-* `databases`: read and restore Postgres, SQLite and Redis
+* `databases`: read Postgres, SQLite and Redis, and restore the servers
 
 Does not belong here: how a statement becomes a step (that is in `simulation.servers`).
 """

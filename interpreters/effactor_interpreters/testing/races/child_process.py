@@ -1,13 +1,14 @@
 """`ChildProcess`: a copy of this process, which does some work and reports by a pipe.
 
 Requests that are sent again change more than rows: rate limiters, caches, counters, and the calls
-that a mock has recorded. In a copy of the process, none of that reaches a later test. The copy also
-keeps the fixtures of a test alive while it waits for the rollback of that test's transaction.
+that a mock has recorded. In a copy of the process, none of that reaches a later test or run. The
+copy also keeps the mocks and settings of a moment alive, while it waits for its test to end.
 
 Invariants:
 
 * The child never returns into pytest, runs no finalizer of the parent, and prints nothing.
-* It cannot reach a socket, a pipe or an event loop of the parent, not even from C.
+* It cannot reach a socket, a pipe or an event loop of the parent, not even from C. It keeps no
+  lock of a file alive.
 * When `close` returns, the child has ended, and so has sent its last statement.
 
 Rejected: racing in pytest's own process, with another client address for each request. That only
@@ -17,7 +18,6 @@ helps against one kind of rate limiter.
 from __future__ import annotations
 
 import gc
-import logging
 import os
 import signal
 import stat
@@ -26,6 +26,7 @@ import traceback
 import warnings
 from collections.abc import Callable, Generator, Iterator
 from contextlib import contextmanager, redirect_stderr, redirect_stdout, suppress
+from functools import partial
 from multiprocessing import Pipe
 from typing import TYPE_CHECKING, Generic, TypeVar
 
@@ -35,11 +36,8 @@ if TYPE_CHECKING:
 Given = TypeVar("Given")
 Message = TypeVar("Message")
 
-_SILENCE = 120.0
-"""Seconds without a message after which the child is taken to hang."""
-
-_GRACE_PERIOD = 10.0
-"""Seconds in which it may close its connections, before it is killed."""
+_GRACE_SHARE = 0.05
+"""Of the time for a message, a child gets this share to end. So its own child gets less."""
 
 _FILES = frozenset((stat.S_IFREG, stat.S_IFDIR, stat.S_IFCHR))
 
@@ -56,9 +54,17 @@ class _End:
 
 
 class ChildProcess(Generic[Given, Message]):
-    """Forks at once. *work* begins with `run`; it gets what that is given, and sends messages."""
+    """Forks at once, and waits.
 
-    def __init__(self, work: Callable[[Given, Callable[[Message], None]], None]) -> None:
+    Args:
+        work: Is called in the child for each `run`. It gets what that is given, and sends messages.
+        silence: Seconds without a message after which the child is taken to hang.
+    """
+
+    def __init__(
+        self, work: Callable[[Given, Callable[[Message], None]], None], silence: float
+    ) -> None:
+        self._silence = silence
         self._pipe, theirs = Pipe()
         with theirs, uninterrupted(), warnings.catch_warnings():
             # The child has none of the other threads, and the simulator gives it new ones.
@@ -69,6 +75,9 @@ class ChildProcess(Generic[Given, Message]):
                     _serve(theirs, work)
                 finally:
                     os._exit(0)  # if the one SIGTERM has come just before the exit in `_serve`
+        with suppress(EOFError, OSError):  # `run` is going to report that
+            if self._pipe.poll(silence):
+                self._pipe.recv()  # it has let go of what it has inherited
 
     def run(self, given: Given) -> Iterator[Message]:
         """Begin the work, and yield its messages.
@@ -78,7 +87,7 @@ class ChildProcess(Generic[Given, Message]):
         """
         try:
             self._pipe.send(given)
-            while self._pipe.poll(_SILENCE):
+            while self._pipe.poll(self._silence):
                 message: Message | _End = self._pipe.recv()
                 if not isinstance(message, _End):
                     yield message
@@ -88,19 +97,18 @@ class ChildProcess(Generic[Given, Message]):
                     return
         except (EOFError, OSError):
             raise ChildFailed("the process that sent requests again has died") from None
-        raise ChildFailed(f"a request that was sent again did not end within {_SILENCE:g} s")
+        seconds = f"{self._silence:g} s"
+        raise ChildFailed(f"a request that was sent again did not end within {seconds}")
 
-    def close(self) -> list[object]:
-        """End it, and wait for that. Return the messages that nobody has read."""
-        unread: list[object] = []
+    def close(self) -> None:
+        """End it, and wait for that. It gets a moment to end its own child, and its connections."""
         os.kill(self._pid, signal.SIGTERM)
-        with suppress(Exception):  # the end of the pipe, also in the middle of a message
-            while self._pipe.poll(_GRACE_PERIOD):
-                unread.append(self._pipe.recv())
+        with suppress(EOFError, OSError):  # the end of the pipe, also in the middle of a message
+            while self._pipe.poll(self._silence * _GRACE_SHARE):
+                self._pipe.recv_bytes()
         os.kill(self._pid, signal.SIGKILL)
         os.waitpid(self._pid, 0)
         self._pipe.close()
-        return unread
 
 
 def _serve(pipe: Connection, work: Callable[[Given, Callable[[Message], None]], None]) -> None:
@@ -110,28 +118,48 @@ def _serve(pipe: Connection, work: Callable[[Given, Callable[[Message], None]], 
         signal.signal(signal.SIGTERM, signal.default_int_handler)
         signal.set_wakeup_fd(-1)
         nowhere = os.open(os.devnull, os.O_RDWR)
-        for descriptor in {1, 2, *_shared_channels()} - {pipe.fileno()}:
-            os.dup2(nowhere, descriptor)
-        logging.disable()
+        kinds = dict(_open_descriptors())
+        for descriptor in kinds.keys() - {pipe.fileno()}:
+            # A driver that closes a connection says goodbye, which ends it for the parent too.
+            if descriptor in {1, 2} or kinds[descriptor] not in _FILES:
+                os.dup2(nowhere, descriptor)
+            elif kinds[descriptor] == stat.S_IFREG:
+                _open_anew(descriptor)
+        pipe.send(None)
         warnings.simplefilter("ignore")
         with redirect_stdout(os.fdopen(nowhere, "w")) as text, redirect_stderr(text):
-            work(pipe.recv(), pipe.send)
-        pipe.send(_End(""))
-    except Exception:
-        pipe.send(_End(f"effactor has failed:\n{traceback.format_exc()}"))
+            while True:  # until the parent ends it, or is gone
+                given = pipe.recv()
+                pipe.send(_end_of(partial(work, given, pipe.send)))
     finally:
         os._exit(0)
 
 
-def _shared_channels() -> Iterator[int]:
-    """List the open sockets, pipes and selectors.
+def _end_of(work: Callable[[], None]) -> _End:
+    try:
+        work()
+    except Exception:
+        return _End(f"effactor has failed:\n{traceback.format_exc()}")
+    return _End("")
 
-    A driver that closes such a connection says goodbye to the server, which ends it for the parent.
-    """
+
+def _open_descriptors() -> Iterator[tuple[int, int]]:
+    """List them, each with its type of file."""
     for descriptor in map(int, os.listdir("/dev/fd")):  # noqa: PTH208 - only the names count
         with suppress(OSError):  # that of the listing itself
-            if stat.S_IFMT(os.fstat(descriptor).st_mode) not in _FILES:
-                yield descriptor
+            yield descriptor, stat.S_IFMT(os.fstat(descriptor).st_mode)
+
+
+def _open_anew(descriptor: int) -> None:
+    """An inherited descriptor would keep the parent's `flock`, and share its position."""
+    import fcntl  # Windows has none, and must get as far as the refusal
+
+    with suppress(OSError):  # its permissions have changed
+        access = fcntl.fcntl(descriptor, fcntl.F_GETFL) & os.O_ACCMODE
+        own = os.open(f"/dev/fd/{descriptor}", access | os.O_APPEND)
+        os.lseek(own, os.lseek(descriptor, 0, os.SEEK_CUR), os.SEEK_SET)
+        os.dup2(own, descriptor)
+        os.close(own)
 
 
 @contextmanager

@@ -1,4 +1,4 @@
-"""Read all rows and keys of a small database, and put them back: Postgres, SQLite and Redis.
+"""Read all rows and keys of a small database; and for Postgres and Redis, put them back.
 
 Each class has a connection of its own, which it opens when it is first needed. Its methods work in
 a simulation and under a running event loop, and block until the server has answered.
@@ -85,13 +85,11 @@ class Snapshot:
     Attributes:
         tables: What is compared.
         sequences: Those of Postgres, by their quoted names.
-        stored: The rows of SQLite as they are restored: with their rowid, and with its own tables.
         keys: Those of Redis as they are restored.
     """
 
     tables: Mapping[str, Table]
     sequences: Mapping[str, _Counter] = field(default_factory=dict[str, _Counter])
-    stored: Mapping[str, Table] = field(default_factory=dict[str, Table])
     keys: Sequence[_RedisKey] = field(default=(), repr=False)
 
 
@@ -105,6 +103,23 @@ class Database(ABC):
     def read(self, through: Fetch | None = None) -> Snapshot:
         """Read everything; *through* the connection of a test, to see what it has not committed."""
 
+    def move_sequences(self, snapshot: Snapshot, variant: int) -> None:  # noqa: B027 - optional
+        """Let new ids differ from those of other variants and of other tables; 0 puts them back."""
+
+    def close(self) -> None:  # noqa: B027 - optional
+        """Close its connection. It may be used again, and then assumes the same schema."""
+
+    def _check_size(self, rows: int) -> None:
+        if rows > MAX_ROWS:
+            raise DatabaseTrouble(
+                f"{self.name} has more than {MAX_ROWS:,} rows or keys, which is too large for the "
+                "database of a test; use one that holds only the data of your tests"
+            )
+
+
+class ServerDatabase(Database):
+    """One that `--races` rewrites in place."""
+
     @abstractmethod
     def restore(self, snapshot: Snapshot) -> None:
         """Make it hold what it held then."""
@@ -116,19 +131,6 @@ class Database(ABC):
     @abstractmethod
     def check_rights(self) -> None:
         """Make sure that `restore` is permitted, without any change."""
-
-    def move_sequences(self, snapshot: Snapshot, variant: int) -> None:  # noqa: B027 - optional
-        """Let new ids differ from those of other variants and of other tables; 0 puts them back."""
-
-    def close(self) -> None:  # noqa: B027 - optional
-        """Close its connection, and forget the schema. It may be used again."""
-
-    def _check_size(self, rows: int) -> None:
-        if rows > MAX_ROWS:
-            raise DatabaseTrouble(
-                f"{self.name} has more than {MAX_ROWS:,} rows or keys, which is too large for the "
-                "database of a test; use one that holds only the data of your tests"
-            )
 
     def _check_schema(self, present: Mapping[str, Table], wanted: Mapping[str, Table]) -> None:
         for name in sorted({*present, *wanted}):
@@ -149,9 +151,12 @@ def name_of(location: Location) -> str:
 
 def database_at(location: Location) -> Database:
     """Make the class for a location. That does not connect."""
-    if isinstance(location, Path):
-        return SqliteDatabase(location)
-    return PostgresDatabase(location) if location.kind == "Postgres" else RedisDatabase(location)
+    return SqliteDatabase(location) if isinstance(location, Path) else server_database_at(location)
+
+
+def server_database_at(url: ServerUrl) -> ServerDatabase:
+    """The same for a server."""
+    return PostgresDatabase(url) if url.kind == "Postgres" else RedisDatabase(url)
 
 
 # ---------------------------------------------------------------- Postgres
@@ -206,7 +211,8 @@ SELECT name FROM own WHERE NOT CASE relkind
 END ORDER BY name
 """
 _UNCOMMITTED: Final = """
-SELECT FROM pg_stat_activity WHERE datname = current_database() AND backend_xid IS NOT NULL
+SELECT FROM pg_stat_activity
+WHERE datname = current_database() AND backend_xid IS NOT NULL AND backend_type = 'client backend'
 """
 _SET_SEQUENCES: Final = """
 SELECT setval(name::regclass, value, is_called)
@@ -273,7 +279,7 @@ class _Relation(NamedTuple):
         return table if key is None else replace(table, key=key.name, is_numbered=key.is_numbered)
 
 
-class PostgresDatabase(Database):
+class PostgresDatabase(ServerDatabase):
     """A database of Postgres."""
 
     def __init__(self, url: ServerUrl) -> None:
@@ -406,7 +412,6 @@ class PostgresDatabase(Database):
 
     @override
     def close(self) -> None:
-        self._relations = None
         if self._loop is None:
             return
         with outside_simulation(), closing(self._loop) as loop:
@@ -426,17 +431,21 @@ class PostgresDatabase(Database):
 _EXECUTE: Final = sqlite3.Cursor.execute
 """The real one, which no simulation and no `watching_sqlite` sees."""
 
-_SQLITE_TABLES: Final = """
-SELECT name, sql LIKE '%WITHOUT ROWID%' FROM sqlite_master
-WHERE type = 'table' AND rootpage > 0 ORDER BY name = 'sqlite_sequence', name
+_SQLITE_TABLES: Final = r"""
+SELECT name FROM sqlite_master
+WHERE type = 'table' AND rootpage > 0 AND name NOT LIKE 'sqlite\_%' ESCAPE '\' ORDER BY name
 """
-"""A virtual table has no page: its data is in other tables. Inserts change `sqlite_sequence`."""
+"""A virtual table has no page: its data is in other tables."""
 
 
-def _fetch_from_sqlite(connection: sqlite3.Connection, query: str, *values: object) -> list[Any]:
+class Reader(sqlite3.Connection):
+    """A connection by which effactor itself reads rows."""
+
+
+def fetch_from_sqlite(connection: sqlite3.Connection, query: str) -> list[Any]:
     """Run a statement with the real cursor, and return its rows."""
     with closing(sqlite3.Cursor(connection)) as cursor:
-        return _EXECUTE(cursor, query, values).fetchall()
+        return _EXECUTE(cursor, query).fetchall()
 
 
 def _quoted(name: str) -> str:
@@ -450,37 +459,26 @@ class SqliteDatabase(Database):
         super().__init__(path)
         self._path = path
 
-    @contextmanager
-    def _connected(self) -> Generator[sqlite3.Connection]:
-        uri = f"{self._path.as_uri()}?mode=rw"
-        try:
-            connection = sqlite3.connect(uri, _LOCK_TIMEOUT, isolation_level=None, uri=True)
-            with closing(connection):
-                yield connection
-        except sqlite3.Error as error:
-            raise DatabaseTrouble(f"{self.name} cannot be used: {error}") from None
-
     @override
     def read(self, through: Fetch | None = None) -> Snapshot:
         if through is None:
-            with self._connected() as connection:
-                return self.read(partial(_fetch_from_sqlite, connection))
+            return self._read_file()
         tables: dict[str, Table] = {}
-        stored: dict[str, Table] = {}
-        for name, lacks_rowid in through(_SQLITE_TABLES):
+        for (name,) in through(_SQLITE_TABLES):
             table = self._without_rows(through, name)
-            columns = list(table.columns)
-            if not lacks_rowid and not table.is_numbered:
-                columns.append(Column("_rowid_"))
-            # With a plus, a value is an expression, to which a connection applies no converter.
-            names = ", ".join(f"+{_quoted(column.name)}" for column in columns)
+            names = ", ".join(_quoted(column.name) for column in table.columns)
             rows = through(f"SELECT {names} FROM {_quoted(name)} NOT INDEXED LIMIT {MAX_ROWS + 1}")
-            stored[name] = Table(name, columns, tuple(map(tuple, rows)))
-            if not name.startswith("sqlite_"):
-                compared = tuple(tuple(row[: len(table.columns)]) for row in rows)
-                tables[name] = replace(table, rows=compared)
+            tables[name] = replace(table, rows=tuple(map(tuple, rows)))
         self._check_size(sum(len(table.rows) for table in tables.values()))
-        return Snapshot(tables, stored=stored)
+        return Snapshot(tables)
+
+    def _read_file(self) -> Snapshot:
+        uri = f"{self._path.as_uri()}?mode=rw"
+        try:
+            with closing(Reader(uri, _LOCK_TIMEOUT, uri=True)) as connection:
+                return self.read(partial(fetch_from_sqlite, connection))
+        except sqlite3.Error as error:
+            raise DatabaseTrouble(f"{self.name} cannot be used: {error}") from None
 
     def _without_rows(self, fetch: Fetch, name: str) -> Table:
         references = fetch(f"PRAGMA foreign_key_list({_quoted(name)})")
@@ -493,45 +491,18 @@ class SqliteDatabase(Database):
         key, kind = keys.popitem()
         return Table(name, columns, (), key, is_numbered=kind.upper() == "INTEGER")
 
-    @override
-    def restore(self, snapshot: Snapshot) -> None:
-        with self._connected() as connection:
-            run = partial(_fetch_from_sqlite, connection)
-            present = self.read(run).stored
-            self._check_schema(present, snapshot.stored)
-            if present == snapshot.stored:
-                return  # without the lock, which a transaction of the test may hold
-            run("PRAGMA foreign_keys = OFF")
-            run("BEGIN IMMEDIATE")
-            triggers = run("SELECT name, sql FROM sqlite_master WHERE type = 'trigger'")
-            for name, _ in triggers:
-                run(f"DROP TRIGGER {_quoted(name)}")
-            for name, table in snapshot.stored.items():
-                if table != present[name] or name == "sqlite_sequence":
-                    run(f"DELETE FROM {_quoted(name)}")
-                    names = ", ".join(_quoted(column.name) for column in table.columns)
-                    marks = ", ".join("?" * len(table.columns))
-                    for row in table.rows:
-                        run(f"INSERT INTO {_quoted(name)} ({names}) VALUES ({marks})", *row)
-            for _, definition in triggers:
-                run(definition)
-            run("COMMIT")
-
-    @override
-    def check_rights(self) -> None:
-        if not os.access(self._path, os.W_OK):
-            raise DatabaseTrouble(f"{self.name} cannot be restored, because it is read-only")
-
 
 @contextmanager
-def watching_sqlite(before_statement: Callable[[Path | None], None]) -> Generator[None]:
+def watching_sqlite(
+    before_statement: Callable[[sqlite3.Connection, Path | None], None],
+) -> Generator[None]:
     """Call a function before each statement of `sqlite3`, with its file or None for memory."""
 
     def watched(name: str, run: Callable[..., object]) -> Callable[..., object]:
         def method(target: sqlite3.Connection | sqlite3.Cursor, *args: object) -> object:
             connection = target.connection if isinstance(target, sqlite3.Cursor) else target
             for file in _files_of(connection):
-                before_statement(file)
+                before_statement(connection, file)
             return run(target, *args)
 
         method.__name__ = name
@@ -551,10 +522,10 @@ def _files_of(connection: sqlite3.Connection) -> list[Path | None]:
     if type(connection) is FileConnection:
         return []  # a store of effactor, which a simulation keeps in memory
     try:
-        found = _fetch_from_sqlite(connection, "PRAGMA database_list")
+        found = fetch_from_sqlite(connection, "PRAGMA database_list")
         files: list[Path | None] = [Path(os.fsdecode(file)) for _, _, file in found if file]
         # Libraries use empty databases in memory to learn what SQLite can do.
-        if not files and _fetch_from_sqlite(connection, "SELECT 1 FROM sqlite_master LIMIT 1"):
+        if not files and fetch_from_sqlite(connection, "SELECT 1 FROM sqlite_master LIMIT 1"):
             return [None]
     except sqlite3.Error:
         return []  # the statement itself is going to raise that
@@ -607,7 +578,7 @@ def _redis_value(kind: str, value: Any) -> object:
     return json.dumps(_with_numbers(value))
 
 
-class RedisDatabase(Database):
+class RedisDatabase(ServerDatabase):
     """A database of Redis. Keys that differ only in their numbers are the rows of one table."""
 
     def __init__(self, url: ServerUrl) -> None:

@@ -14,6 +14,8 @@ from decimal import Decimal
 from functools import cached_property
 from typing import Any, Final, NamedTuple, TypeAlias
 
+from typing_extensions import override
+
 from effactor._quoting import class_of, repr_fields, without_addresses
 
 Place: TypeAlias = tuple[str, ...]
@@ -33,6 +35,22 @@ _SERVER_ERRORS: Final = frozenset((500, 501, 502, 504))
 _DEPTH: Final = 8
 _VARIABLE: Final = re.compile(r"[\w-]*\d[\w-]*|[\w-]{32,}|(?=[\w-]*[A-Z])[\w-]{20,}")
 """A word with a digit; or a long one, because one token of 20 characters in 30 has no digit."""
+
+
+class Response(NamedTuple):
+    """All that `--races` compares of a response. Bodies are full of ids and times.
+
+    Attributes:
+        location: The path of its `Location`, without ids. A form is answered with 302 whether it
+            was accepted or not.
+    """
+
+    status_code: int
+    location: str = ""
+
+    @override
+    def __str__(self) -> str:
+        return f"{self.status_code} to {self.location}" if self.location else str(self.status_code)
 
 
 class Leaf(NamedTuple):
@@ -163,7 +181,7 @@ class OperationResult:
     """How an operation has ended.
 
     Attributes:
-        leaves: Its result; for a response of HTTP, nothing but the status counts.
+        leaves: Its result; of a response of HTTP, at most its `Location`.
         error: The name of the class of its exception; empty if it has returned.
         status: The status of HTTP that its result or its exception has or is; None for none.
         text: It in a report.
@@ -178,6 +196,10 @@ class OperationResult:
     @classmethod
     def of_value(cls, value: object, text: str) -> OperationResult:
         """Describe what an operation has returned."""
+        if isinstance(value, Response):
+            return cls(
+                (Leaf((RESULT,), value.location),), status=value.status_code, text=str(value)
+            )
         status = _status_of(value)
         if status is not None:
             return cls(status=status, text=str(status))

@@ -1,60 +1,94 @@
-"""A finding of `pytest --races` as text: the requests, what differs, why, and a test for it."""
+"""A finding of `pytest --races` as text: the requests, what differs, why, the fix, and a test."""
 
 from __future__ import annotations
 
 import ast
 import inspect
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from functools import cache, partial
 from pathlib import Path
 from textwrap import dedent, indent
-from typing import TYPE_CHECKING, Any
+from traceback import FrameSummary, extract_tb
+from typing import TYPE_CHECKING, Any, NamedTuple
+from zlib import crc32
 
 from effactor._quoting import text_of
 from effactor.errors import RaceFound
+from effactor_interpreters.fibers.source_lines import is_users
 from effactor_interpreters.simulation.exploration.explore import Failure, failure_of
-from effactor_interpreters.simulation.exploration.trials import without_gc
 from effactor_interpreters.simulation.exploration.watching import observe
 from effactor_interpreters.simulation.reports.failure_page import compare_runs
-from effactor_interpreters.simulation.reports.statement_order import statement_cause
-from effactor_interpreters.simulation.sandbox.call_sites import place
+from effactor_interpreters.simulation.scenario.run import MAX_STEPS, Run
 from effactor_interpreters.simulation.servers.requests import RequestOutcome
+from effactor_interpreters.testing.races.fixes import usual_fix
 from effactor_interpreters.testing.races.serial_outcomes import NAMES
 from effactor_interpreters.testing.server_options import without_passwords
 
 if TYPE_CHECKING:
     import pytest
 
-    from effactor_interpreters.simulation.exploration.trials import Trials
-    from effactor_interpreters.simulation.scenario.run import Run
+    from effactor.traces._steps import SourceLine
+    from effactor_interpreters.simulation.choices.servers import RealServers
+    from effactor_interpreters.simulation.reports.statement_order import StatementCause
+    from effactor_interpreters.simulation.scenario.simulation import Simulation
+    from effactor_interpreters.testing.races.findings import Finding
+    from effactor_interpreters.testing.races.pairs import PairName, Start
+
+
+class ReportOptions(NamedTuple):
+    """Where reports are written.
+
+    Attributes:
+        root: Paths are relative to it. A test may have changed the working directory.
+        pages: Returns the folder for the pages.
+        command: Repeats a finding.
+    """
+
+    root: Path
+    pages: Callable[[], Path]
+    command: str
+
+
+class FoundRun(NamedTuple):
+    """A run that has failed, and the two statements that decide that, if they are known."""
+
+    scenario: Callable[[Simulation], object]
+    servers: RealServers
+    token: str
+    cause: StatementCause | None
+
+
+def routes_in_words(routes: Sequence[str]) -> str:
+    """Name a pair."""
+    return f"{routes[0]} twice" if len(routes) == 1 else " with ".join(routes)
 
 
 def finding_in_words(
-    requests: Sequence[str], trials: Trials, failing: Run[Any], page: Path, command: str
+    finding: Finding,
+    name: PairName,
+    start: Start,
+    found: FoundRun,
+    options: ReportOptions,
 ) -> str:
-    """Explain a run that has failed, and write its page. That takes some more runs."""
-    failure = replace(_explained(trials, failing), command=command)
-    lines = [_labelled(name, text) for name, text in zip(NAMES, requests, strict=False)]
+    """Explain a run that has failed, and write its page. That takes two more runs."""
+    observed = cache(partial(observe, found.scenario, found.servers, MAX_STEPS))
+    failing = observed(found.token).run
+    lines = [
+        _labelled(each, request.sent.shown) for each, request in zip(NAMES, start, strict=False)
+    ]
     lines.append("")
-    error = failure.error
-    if isinstance(error, RaceFound):
-        lines += [_labelled("differs", text) for text in error.differences]
-        results = f"{error.results} at once; {error.serial_results} one after the other"
-        lines.append(_labelled("status", results))
-        if error.kind == "error":
-            lines += _errors(failing, error)
-    else:
-        lines.append(_labelled("error", text_of(error)))
-    lines += _cause(failure)
-    try:
-        failure.html(page, redact=without_passwords)
-    except OSError as trouble:
-        lines.append(_labelled("page", f"not written: {trouble}"))
-    else:
-        shown = page.relative_to(Path.cwd()) if page.is_relative_to(Path.cwd()) else page
-        lines.append(_labelled("page", str(shown)))
+    if failing.error is None:
+        return "\n".join([*lines, _labelled("differs", f"{finding.detail}, in some runs")])
+    failure = _with_cause(failure_of(failing, found.scenario), found.cause)
+    failure = replace(failure, observe=observed, command=options.command)
+    failed = _failed_statements(failing) if finding.kind == "error" else []
+    lines += _what_differs(failure.error, failed, options.root)
+    lines += _cause(failure, options.root)
+    fix = usual_fix(finding, name, failed)
+    lines += [_labelled("fix", fix.text), _labelled("see", fix.link)]
+    lines.append(_labelled("page", _written_page(failure, repr((name, finding)), name, options)))
     return without_passwords("\n".join(lines))
 
 
@@ -62,12 +96,8 @@ def _labelled(label: str, text: str) -> str:
     return f"  {label + ':':9}{text}"
 
 
-def _explained(trials: Trials, failing: Run[Any]) -> Failure:
-    """Find the two statements. The schedule has the fewest switches, and so needs no shrinking."""
-    observed = cache(partial(observe, trials.scenario, failing.servers, trials.max_steps))
-    failure = replace(failure_of(failing, trials.scenario), observe=observed)
-    with without_gc():
-        cause = statement_cause(failing, partial(trials.once, draw=0))
+def _with_cause(failure: Failure, cause: StatementCause | None) -> Failure:
+    """The schedule has the fewest switches, and so needs no shrinking."""
     if cause is None:
         return failure
     return replace(
@@ -79,16 +109,42 @@ def _explained(trials: Trials, failing: Run[Any]) -> Failure:
     )
 
 
-def _errors(failing: Run[Any], race: RaceFound) -> Iterator[str]:
-    for record in failing.trace:
-        if isinstance(record.subject, RequestOutcome) and record.subject.kind == "failed":
-            yield _labelled("failed", record.subject.text.removeprefix("failed: "))
-    where = "" if race.__cause__ is None else place(race.__cause__)
-    if where and not where.startswith("<"):  # a library has generated that code
-        yield _labelled("raised", where)
+def _failed_statements(failing: Run[Any]) -> list[str]:
+    outcomes = [each.subject for each in failing.trace if isinstance(each.subject, RequestOutcome)]
+    return [each.text.removeprefix("failed: ") for each in outcomes if each.kind == "failed"]
 
 
-def _cause(failure: Failure) -> Iterator[str]:
+def _what_differs(error: BaseException, failed: Sequence[str], root: Path) -> Iterator[str]:
+    if not isinstance(error, RaceFound):
+        yield _labelled("error", text_of(error))
+        return
+    yield from (_labelled("differs", text) for text in error.differences)
+    yield _labelled(
+        "status", f"{error.results} at once; {error.serial_results} one after the other"
+    )
+    yield from (_labelled("failed", text) for text in failed)
+    raised = error.__cause__
+    if error.kind == "error" and raised is not None:
+        frame = next(iter(frames_from_user(raised)), None)
+        where = ""
+        if frame is not None and is_own_file(frame.filename):
+            where = f" at {_shown_path(Path(frame.filename), root)}:{frame.lineno}: {frame.line}"
+        yield _labelled("raised", f"{type(raised).__name__}{where}")
+
+
+def is_own_file(file: str) -> bool:
+    """Tell whether a file is the user's, and no code that a library has generated."""
+    return is_users(file) and not file.startswith("<")
+
+
+def frames_from_user(error: BaseException) -> list[FrameSummary]:
+    """List the end of a traceback, from the user's innermost line on; all, if it has none."""
+    frames = extract_tb(error.__traceback__)
+    own = [index for index, frame in enumerate(frames) if is_own_file(frame.filename)]
+    return frames[own[-1] if own else 0 :]
+
+
+def _cause(failure: Failure, root: Path) -> Iterator[str]:
     assert failure.observe is not None
     story = compare_runs(failure, failure.observe).story
     if story is None:
@@ -97,7 +153,28 @@ def _cause(failure: Failure) -> Iterator[str]:
     yield _labelled("cause", story.sentence())
     for step in story.steps:
         if step.line is not None and step.kind == "statement":
-            yield f"           {step.source:7} {step.line.place}: {step.line.text}"
+            yield f"           {step.source:7} {_place(step.line, root)}"
+            if step.line.endpoint is not None:
+                yield f"           {'':7}   from {_place(step.line.endpoint, root)}"
+
+
+def _place(line: SourceLine, root: Path) -> str:
+    number = line.place.rpartition(":")[2]
+    return f"{_shown_path(Path(line.file), root)}:{number}: {line.text}"
+
+
+def _shown_path(path: Path, root: Path) -> Path:
+    return path.relative_to(root) if path.is_relative_to(root) else path
+
+
+def _written_page(failure: Failure, identity: str, name: PairName, options: ReportOptions) -> str:
+    words = re.sub(r"\W+", "_", routes_in_words(name.routes), flags=re.ASCII)[:60].strip("_")
+    try:
+        page = options.pages() / f"{words}-{crc32(identity.encode(errors='replace')):08x}.html"
+        failure.html(page, redact=without_passwords)
+    except OSError as trouble:
+        return f"not written: {trouble}"
+    return str(_shown_path(page, options.root))
 
 
 def test_for(item: pytest.Item, routes: Sequence[str]) -> str:

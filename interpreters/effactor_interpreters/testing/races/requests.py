@@ -13,22 +13,33 @@ import copy
 import json
 import re
 import sys
-from collections.abc import Awaitable, Callable, Generator, Iterable, Mapping
-from contextlib import contextmanager, suppress
+from collections.abc import Awaitable, Callable, Generator, Iterable
+from contextlib import asynccontextmanager, contextmanager, suppress
 from contextvars import ContextVar
 from functools import partial
 from http import HTTPStatus
 from importlib import import_module
 from io import BytesIO
-from typing import Any, Final, NamedTuple, Protocol, TypeAlias
-from urllib.parse import parse_qsl
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol, TypeAlias
+from urllib.parse import parse_qsl, quote
 
 from effactor._quoting import one_line
 from effactor_interpreters.simulation.internals.current import is_simulated
 from effactor_interpreters.simulation.internals.patches import Patches
 from effactor_interpreters.simulation.servers.sql_text import names_secret
-from effactor_interpreters.testing.races.outcomes import leaves_of
+from effactor_interpreters.testing.races.outcomes import Response, leaves_of
+from effactor_interpreters.testing.races.routes import (
+    Match,
+    location_pattern,
+    match_in_django,
+    match_in_flask,
+    match_in_starlette,
+    parameter_names,
+)
 from effactor_interpreters.testing.races.scenario import in_thread
+
+if TYPE_CHECKING:
+    from collections.abc import AsyncGenerator
 
 _Foreign: TypeAlias = Any
 """An object of a framework. The library depends on none of them."""
@@ -39,76 +50,91 @@ _Message: TypeAlias = dict[str, Any]
 _SAFE_METHODS: Final = frozenset(("GET", "HEAD", "OPTIONS", "TRACE"))
 _NUMBER: Final = re.compile(r"-?\d{1,9}(?:\.\d+)?")
 _WIDTH: Final = 100
+_NO_RESPONSE: Final = Response(int(HTTPStatus.INTERNAL_SERVER_ERROR))
 
 _is_inside: Final = ContextVar("effactor_request", default=False)
 """Whether an application is handling a request: one that is mounted in it gets the same again."""
 
 
-class Response(NamedTuple):
-    """All that is compared of a response. Bodies are full of ids and times."""
+class Content(NamedTuple):
+    """What a request asks for. Its other headers say who asks."""
 
-    status_code: int
+    method: str
+    path: str
+    query: str
+    content_type: str
+    body: bytes = b""
+
+
+Client: TypeAlias = Callable[[Content], Awaitable[Response]]
+"""Sends to the application of a recorded request, with that request's cookies and other headers."""
 
 
 class SentRequest(NamedTuple):
     """A request that an application has answered.
 
     Attributes:
-        route: Its method, and its path with names in place of the parameters.
-        shown: It in a report, with no values but numbers.
-        send: Sends it again, in a simulation.
+        parameters: The names of the segments of its path that are parameters, by their index.
+        client: Sends it again, in a simulation.
     """
 
-    route: str
-    shown: str
-    status: int
-    send: Callable[[], Awaitable[Response]]
+    content: Content
+    parameters: dict[int, str]
+    response: Response
+    client: Client
+
+    @property
+    def route(self) -> str:
+        """Its method, and its path with names in place of the parameters."""
+        return self._with_names(self.parameters)
+
+    @property
+    def shown(self) -> str:
+        """It in a report, with no values but numbers."""
+        segments = self.content.path.split("/")
+        hidden = {
+            index: name
+            for index, name in self.parameters.items()
+            if names_secret(name) or not _NUMBER.fullmatch(segments[index])
+        }
+        values = ", ".join(_numbers_in(self.content.query, self.content.body))
+        return one_line(self._with_names(hidden) + (f" ({values})" if values else ""), _WIDTH)
+
+    def _with_names(self, names: dict[int, str]) -> str:
+        segments = enumerate(self.content.path.split("/"))
+        path = "/".join(f"{{{names[n]}}}" if n in names else segment for n, segment in segments)
+        return f"{self.content.method} {path}"
+
+
+class OpenRequest(Protocol):
+    """A request that is being recorded."""
+
+    def end(self, sent: SentRequest | None) -> None:
+        """Learn that it was answered; None if it has raised."""
+
+    async def end_in_loop(self, sent: SentRequest | None) -> None:
+        """The same, where the connections of the test may be asynchronous."""
 
 
 class RequestListener(Protocol):
     """Learns of each request that may write."""
 
-    def begin(self) -> Callable[[SentRequest | None], None]:
-        """Return what to call at its end; with None if it has raised."""
+    def begin(self) -> OpenRequest:
+        """Learn that one begins."""
         ...
 
 
 class _Exchange:
     """One request, while it is handled."""
 
-    def __init__(self, method: str, path: str, query: str) -> None:
-        self.method = method
-        self.path = "/" + path.removeprefix("/")  # Flask's client and router need no first slash
-        self.query = query
-        self.body = b""
-        self.status = int(HTTPStatus.INTERNAL_SERVER_ERROR)
-        self.parameters: Mapping[str, object] | None = None  # None if no router has told them
-        self.send: Callable[[], Awaitable[Response]] | None = None
+    def __init__(self, content: Content) -> None:
+        self.content = content
+        self.response = _NO_RESPONSE
+        self.sent: SentRequest | None = None
 
-    def sent(self) -> SentRequest | None:
-        if self.send is None:
-            return None
-        segments = self.path.split("/")
-        pattern = self._pattern()
-        path = "/".join(
-            segment if _NUMBER.fullmatch(segment) and not names_secret(name) else name
-            for segment, name in zip(segments, pattern, strict=True)
-        )
-        values = ", ".join(_numbers_in(self.query, self.body))
-        shown = one_line(f"{self.method} {path}" + (f" ({values})" if values else ""), _WIDTH)
-        return SentRequest(f"{self.method} {'/'.join(pattern)}", shown, self.status, self.send)
-
-    def _pattern(self) -> list[str]:
-        left = {name: str(value) for name, value in (self.parameters or {}).items()}
-        pattern: list[str] = []
-        for segment in self.path.split("/"):
-            name = next((name for name, value in left.items() if value == segment), None)
-            if name is not None:
-                del left[name]
-            pattern.append(segment if name is None else f"{{{name}}}")
-        if self.parameters is None or left:
-            return ["{id}" if re.search(r"^\d|\d.*\d", each) else each for each in pattern]
-        return pattern
+    def answered(self, match: Match | None, client: Client) -> None:
+        names = parameter_names(self.content.path, match)
+        self.sent = SentRequest(self.content, names, self.response, client)
 
 
 def _numbers_in(query: str, body: bytes) -> list[str]:
@@ -127,27 +153,60 @@ def _numbers_in(query: str, body: bytes) -> list[str]:
 
 
 @contextmanager
-def _recorded(listener: RequestListener, exchange: _Exchange) -> Generator[None]:
-    end = listener.begin()
+def _inside() -> Generator[None]:
     token = _is_inside.set(True)
     try:
         yield
     finally:
         _is_inside.reset(token)
-        end(exchange.sent())
+
+
+@contextmanager
+def _recorded(listener: RequestListener, exchange: _Exchange) -> Generator[None]:
+    request = listener.begin()
+    try:
+        with _inside():
+            yield
+    finally:
+        request.end(exchange.sent)
+
+
+@asynccontextmanager
+async def _recorded_in_loop(listener: RequestListener, exchange: _Exchange) -> AsyncGenerator[None]:
+    request = listener.begin()
+    try:
+        with _inside():
+            yield
+    finally:
+        await request.end_in_loop(exchange.sent)
 
 
 def _is_of_interest(method: str) -> bool:
     return method not in _SAFE_METHODS and not _is_inside.get() and not is_simulated()
 
 
+def _text(value: bytes | str) -> str:
+    return value if isinstance(value, str) else value.decode("latin-1")
+
+
+def _header(headers: Iterable[tuple[bytes | str, bytes | str]], name: str) -> str:
+    return next((_text(value) for key, value in headers if _text(key).lower() == name), "")
+
+
+def _response(status: int, headers: Iterable[tuple[bytes | str, bytes | str]]) -> Response:
+    try:
+        return Response(int(status), location_pattern(_header(headers, "location")))
+    except ValueError:  # it is no URL
+        return Response(int(status))
+
+
 # ---------------------------------------------------------------- ASGI
 
 
-def _exchange_of_scope(scope: _Message) -> _Exchange:
-    query: bytes | str = scope.get("query_string", b"")
-    text = query if isinstance(query, str) else query.decode(errors="replace")
-    return _Exchange(scope["method"], scope["path"], text)
+def _content_of_scope(scope: _Message) -> Content:
+    content_type = _header(scope.get("headers", ()), "content-type")
+    query = _text(scope.get("query_string", b""))
+    return Content(scope["method"], scope["path"], query, content_type)
 
 
 def _copied(scope: _Message) -> _Message:
@@ -157,35 +216,50 @@ def _copied(scope: _Message) -> _Message:
     }
 
 
+def _scope_with(scope: _Message, content: Content) -> _Message:
+    own = {b"content-type": content.content_type, b"content-length": str(len(content.body))}
+    headers = [(name, value) for name, value in scope.get("headers", ()) if name not in own]
+    headers += [(name, value.encode("latin-1")) for name, value in own.items() if value]
+    return _copied(scope) | {
+        "method": content.method,
+        "path": content.path,
+        "raw_path": quote(content.path).encode(),
+        "query_string": content.query.encode("latin-1", "replace"),
+        "headers": headers,
+    }
+
+
 def _asgi(listener: RequestListener, real: _Foreign) -> _Foreign:
     async def call(app: _Foreign, scope: _Message, receive: _Foreign, send: _Foreign) -> None:
         if scope["type"] != "http" or not _is_of_interest(scope["method"]):
             await real(app, scope, receive, send)
             return
         original = _copied(scope)
-        exchange = _exchange_of_scope(scope)
+        exchange = _Exchange(_content_of_scope(scope))
 
         async def listen() -> _Message:
             message: _Message = await receive()
-            exchange.body += message.get("body", b"")
+            body = exchange.content.body + message.get("body", b"")
+            exchange.content = exchange.content._replace(body=body)
             return message
 
         async def tell(message: _Message) -> None:
-            exchange.status = message.get("status", exchange.status)
+            if message["type"] == "http.response.start":
+                exchange.response = _response(message["status"], message.get("headers", ()))
             await send(message)
 
-        with _recorded(listener, exchange):
+        async with _recorded_in_loop(listener, exchange):
             await real(app, scope, listen, tell)
             is_django = type(app).__module__.startswith("django.")
-            exchange.parameters = _in_django(exchange) if is_django else scope.get("path_params")
-            exchange.send = partial(_send_asgi, app, original, exchange.body)
+            match = match_in_django(original["path"]) if is_django else match_in_starlette(scope)
+            exchange.answered(match, partial(_send_asgi, app, original))
 
     return call
 
 
-async def _send_asgi(app: _Foreign, scope: _Message, body: bytes) -> Response:
-    messages: list[_Message] = [{"type": "http.request", "body": body, "more_body": False}]
-    statuses = [int(HTTPStatus.INTERNAL_SERVER_ERROR)]
+async def _send_asgi(app: _Foreign, scope: _Message, content: Content) -> Response:
+    messages: list[_Message] = [{"type": "http.request", "body": content.body, "more_body": False}]
+    responses = [_NO_RESPONSE]
     is_answered = asyncio.Event()
 
     async def receive() -> _Message:
@@ -196,92 +270,86 @@ async def _send_asgi(app: _Foreign, scope: _Message, body: bytes) -> Response:
 
     async def send(message: _Message) -> None:
         if message["type"] == "http.response.start":
-            statuses.append(message["status"])
+            responses.append(_response(message["status"], message.get("headers", ())))
         elif message["type"] == "http.response.body" and not message.get("more_body"):
             is_answered.set()
 
-    await app(_copied(scope), receive, send)
-    return Response(statuses[-1])
+    await app(_scope_with(scope, content), receive, send)
+    return responses[-1]
 
 
 # ---------------------------------------------------------------- WSGI
 
 
-def _exchange_of_environ(environ: _Message) -> _Exchange:
+def _content_of_environ(environ: _Message) -> Content:
     """Read the body, and leave a copy for the application."""
-    query = environ.get("QUERY_STRING", "")
-    exchange = _Exchange(environ["REQUEST_METHOD"], environ.get("PATH_INFO", ""), query)
+    body = b""
     length = str(environ.get("CONTENT_LENGTH", ""))
     if length.isdigit():
         with suppress(AssertionError):  # Django's client, if the test lies about the length
-            exchange.body = environ["wsgi.input"].read(int(length))
-            environ["wsgi.input"] = BytesIO(exchange.body)
-    return exchange
+            body = environ["wsgi.input"].read(int(length))
+            environ["wsgi.input"] = BytesIO(body)
+    # Flask's client and router need no first slash.
+    path = "/" + environ.get("PATH_INFO", "").removeprefix("/")
+    query = environ.get("QUERY_STRING", "")
+    return Content(environ["REQUEST_METHOD"], path, query, environ.get("CONTENT_TYPE", ""), body)
 
 
-def _fresh(environ: _Message, body: bytes) -> _Message:
+def _environ_with(environ: _Message, content: Content) -> _Message:
     # Flask's test client keeps the context of a request alive with an entry of werkzeug.
     own = {name: value for name, value in environ.items() if not name.startswith("werkzeug.")}
-    return own | {"wsgi.input": BytesIO(body)}
+    return own | {
+        "REQUEST_METHOD": content.method,
+        "PATH_INFO": content.path,
+        "QUERY_STRING": content.query,
+        "CONTENT_TYPE": content.content_type,
+        "CONTENT_LENGTH": str(len(content.body)),
+        "wsgi.input": BytesIO(content.body),
+    }
 
 
 def _wsgi(listener: RequestListener, real: _Foreign) -> _Foreign:
     def call(app: _Foreign, environ: _Message, start_response: _Foreign) -> object:
         if not _is_of_interest(environ["REQUEST_METHOD"]):
             return real(app, environ, start_response)
-        exchange = _exchange_of_environ(environ)
+        exchange = _Exchange(_content_of_environ(environ))
         original = dict(environ)
 
-        def start(status: str, *rest: object, **options: object) -> object:
-            exchange.status = int(status[:3])
-            return start_response(status, *rest, **options)
+        def start(status: str, headers: Any, *rest: object, **options: object) -> object:
+            exchange.response = _response(int(status[:3]), headers)
+            return start_response(status, headers, *rest, **options)
 
         with _recorded(listener, exchange):
             body = real(app, environ, start)
             is_flask = hasattr(app, "url_map")
-            exchange.parameters = _in_flask(app, original) if is_flask else _in_django(exchange)
-            exchange.send = partial(_blocking, partial(_send_wsgi, app, original, exchange.body))
+            path = exchange.content.path
+            match = match_in_flask(app, original) if is_flask else match_in_django(path)
+            exchange.answered(match, _blocking(partial(_send_wsgi, app, original)))
         return body
 
     return call
 
 
-async def _blocking(send: Callable[[], int]) -> Response:
-    return Response(await in_thread(send))
+def _blocking(send: Callable[[Content], Response]) -> Client:
+    return lambda content: in_thread(partial(send, content))
 
 
-def _send_wsgi(app: _Foreign, environ: _Message, body: bytes) -> int:
-    statuses: list[str] = []
+def _send_wsgi(app: _Foreign, environ: _Message, content: Content) -> Response:
+    responses: list[Response] = []
 
-    def start(status: str, *_rest: object, **_options: object) -> Callable[[bytes], object]:
-        statuses.append(status)
+    def start(status: str, headers: Any, *_rest: object, **_options: object) -> object:
+        responses.append(_response(int(status[:3]), headers))
         return len  # it stands for `write`
 
-    chunks: Iterable[bytes] = app(_fresh(environ, body), start)
+    chunks: Iterable[bytes] = app(_environ_with(environ, content), start)
     try:
         list(chunks)
     finally:
         getattr(chunks, "close", lambda: None)()
-    return int(statuses[-1][:3])
-
-
-def _in_flask(app: _Foreign, environ: _Message) -> Mapping[str, object] | None:
-    with suppress(Exception):  # no route matches
-        parameters: Mapping[str, object] = app.url_map.bind_to_environ(environ).match()[1]
-        return parameters
-    return None
+    return responses[-1]
 
 
 # ---------------------------------------------------------------- Django's test clients
-
-
-def _in_django(exchange: _Exchange) -> Mapping[str, object] | None:
-    with suppress(Exception):  # no route matches
-        match = import_module("django.urls").resolve(exchange.path)
-        # `captured_kwargs` lacks the parameters of an `include`.
-        captured = {name: v for name, v in match.kwargs.items() if name not in match.extra_kwargs}
-        return {"id": match.args[0]} if match.args else captured
-    return None
 
 
 def _own_handler(handler: _Foreign) -> _Foreign:
@@ -292,22 +360,25 @@ def _own_handler(handler: _Foreign) -> _Foreign:
     return own
 
 
+def _of_django(response: _Foreign) -> Response:
+    return _response(response.status_code, response.items())
+
+
 def _django_client(listener: RequestListener, real: _Foreign) -> _Foreign:
     def call(handler: _Foreign, environ: _Message) -> object:
         if not _is_of_interest(environ["REQUEST_METHOD"]):
             return real(handler, environ)
-        exchange = _exchange_of_environ(environ)
+        exchange = _Exchange(_content_of_environ(environ))
         original = dict(environ)
         as_it_was = _own_handler(handler)
 
-        def send() -> int:
-            return int(real(_own_handler(as_it_was), _fresh(original, exchange.body)).status_code)
+        def send(content: Content) -> Response:
+            return _of_django(real(_own_handler(as_it_was), _environ_with(original, content)))
 
         with _recorded(listener, exchange):
             response = real(handler, environ)
-            exchange.status = response.status_code
-            exchange.parameters = _in_django(exchange)
-            exchange.send = partial(_blocking, send)
+            exchange.response = _of_django(response)
+            exchange.answered(match_in_django(exchange.content.path), _blocking(send))
         return response
 
     return call
@@ -319,23 +390,22 @@ def _django_async_client(listener: RequestListener, real: _Foreign) -> _Foreign:
     async def call(handler: _Foreign, scope: _Message) -> object:
         if not _is_of_interest(scope["method"]):
             return await real(handler, scope)
-        exchange = _exchange_of_scope(scope)
+        exchange = _Exchange(_content_of_scope(scope))
         if "_body_file" in scope:
-            exchange.body = scope["_body_file"].read()
-            scope["_body_file"] = payload(exchange.body)
+            exchange.content = exchange.content._replace(body=scope["_body_file"].read())
+            scope["_body_file"] = payload(exchange.content.body)
         original = _copied(scope)
 
-        async def send() -> Response:
+        async def send(content: Content) -> Response:
             # As under a server, each request has a thread of its own for its blocking code.
             async with import_module("asgiref.sync").ThreadSensitiveContext():
-                again = _copied(original) | {"_body_file": payload(exchange.body)}
-                return Response((await real(handler, again)).status_code)
+                again = _scope_with(original, content) | {"_body_file": payload(content.body)}
+                return _of_django(await real(handler, again))
 
-        with _recorded(listener, exchange):
+        async with _recorded_in_loop(listener, exchange):
             response = await real(handler, scope)
-            exchange.status = response.status_code
-            exchange.parameters = _in_django(exchange)
-            exchange.send = send
+            exchange.response = _of_django(response)
+            exchange.answered(match_in_django(exchange.content.path), send)
         return response
 
     return call

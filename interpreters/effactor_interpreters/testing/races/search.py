@@ -7,7 +7,7 @@ chance, as when a database's clock counts seconds, and a rate limiter can begin 
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from dataclasses import replace
 from itertools import pairwise, permutations
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
@@ -30,7 +30,7 @@ if TYPE_CHECKING:
 
 Order: TypeAlias = tuple[int, ...]
 
-_CONFIRMATIONS: Final = 3
+CONFIRMATIONS: Final = 3
 """So many more times each serial order runs before a finding is believed."""
 
 
@@ -47,8 +47,6 @@ class RaceSearch:
 
     Args:
         audited_share: The share of the schedules that run twice.
-        is_accepted: Tells whether a finding is known, and so is only listed.
-        check_serial: Gets each serial run, and may raise.
 
     Attributes:
         trials: Runs the operations at once. Such a run raises `RaceFound`.
@@ -63,17 +61,13 @@ class RaceSearch:
         scenario: RaceScenario,
         conditions: Conditions,
         seed: int,
-        audited_share: float = 0.0,
-        is_accepted: Callable[[RaceFound], bool] = lambda _: False,
-        check_serial: Callable[[Run[list[Outcome]]], None] = lambda _: None,
+        audited_share: float,
     ) -> None:
         everyone = tuple(range(scenario.count))
         self.orders: list[Order] = [everyone] if scenario.are_alike else [*permutations(everyone)]
         self.listed: dict[str, RaceFound] = {}
         self.counts: Counter[str] = Counter()
         self._scenario = scenario
-        self._is_accepted = is_accepted
-        self._check_serial = check_serial
         self._runs: dict[Order, list[Run[list[Outcome]]]] = {}
         self._failing_kinds = {"data", "error"}
 
@@ -87,7 +81,7 @@ class RaceSearch:
         race = self.serial.race_in(outcome)
         if race is None:
             return
-        if race.kind in self._failing_kinds and not self._is_accepted(race):
+        if race.kind in self._failing_kinds:
             raise race
         self.listed.setdefault(str(race), race)
         self.counts[str(race)] += 1
@@ -118,7 +112,6 @@ class RaceSearch:
                 run = self.run_in_order(order, len(runs))
                 if run.error is not None:
                     raise SerialRunFailed(run)
-                self._check_serial(run)
                 runs.append(run)
                 assert run.value is not None
                 outcomes.append(run.value[-1])
@@ -142,16 +135,14 @@ class RaceSearch:
         """Make the strategy, after `learn`."""
         runs = [each[-1] for each in self._runs.values()]
         tables = {name for run in runs for outcome in run.value or () for name in outcome.after}
-        return StatementOrders(runs, tables, are_alike=self._scenario.are_alike)
+        return StatementOrders(
+            [run.trace for run in runs], tables, are_alike=self._scenario.are_alike
+        )
 
     # ------------------------------------------------------------ at once
 
     def search(
-        self,
-        plans: Sequence[Strategy],
-        schedules: int,
-        deadline: float | None = None,
-        progress: Callable[[int, int], object] | None = None,
+        self, plans: Sequence[Strategy], schedules: int, deadline: float | None
     ) -> SearchOutcome:
         """Run what some strategies propose, until a race of the kind `data` is found.
 
@@ -166,7 +157,7 @@ class RaceSearch:
         with_error: SearchOutcome | None = None
         for plan in plans:
             while runs < schedules and not plan.done:
-                found = search(plan, self.trials, schedules - runs, deadline, progress=progress)
+                found = search(plan, self.trials, schedules - runs, deadline)
                 runs += found.runs
                 error = None if found.failing is None else found.failing.error
                 if found.failing is None:
@@ -192,7 +183,7 @@ class RaceSearch:
         failing = found.failing
         assert failing is not None
         assert isinstance(failing.error, RaceFound)
-        self.learn(_CONFIRMATIONS)
+        self.learn(CONFIRMATIONS)
         chooser = FollowingChoices(failing.recorded.tape_deviations, strict=False)
         with without_gc():
             again = self.trials.once(chooser, found.draw).error

@@ -16,6 +16,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Hashable, Iterable, Iterator, Sequence
 from decimal import Decimal
+from http import HTTPStatus
 from itertools import combinations, zip_longest
 from typing import Final, NamedTuple
 
@@ -25,6 +26,7 @@ from effactor_interpreters.simulation.choices.conditions import plural
 from effactor_interpreters.simulation.servers.sql_text import names_secret
 from effactor_interpreters.testing.races.generated import (
     ComparedOutcome,
+    ComparedResult,
     ComparedRow,
     ComparedState,
     Generated,
@@ -125,6 +127,25 @@ class SerialOutcomes:
         is_harmless = next(with_same_state([*refused, *failed]), None) is not None
         return self._finding("error" if is_harmless else "data", outcome, compared)
 
+    def has_two_successes(self, outcome: Outcome) -> bool:
+        """Tell whether each operation has succeeded as it does alone, but in no serial order.
+
+        201 and then 200 is one way to succeed twice: the second request has found the row created.
+        """
+        results = self.generated.compared(outcome).results
+        if not all(map(_is_success, results.values())):
+            return False
+        for index, result in results.items():
+            alone = self._orders_of(frozenset([index]))
+            if not any(result in each.compared.results.values() for each in alone):
+                return False
+        for serial in self._orders_of(frozenset(results)):
+            ours = Counter(map(_without_created, results.values()))
+            theirs = Counter(map(_without_created, serial.compared.results.values()))
+            if ours == theirs:
+                return False
+        return True
+
     def _orders_of(self, present: frozenset[int]) -> list[_Serial]:
         if self._are_alike:
             return [each for each in self._serial if len(each.compared.results) == len(present)]
@@ -182,6 +203,15 @@ def _check_some_success(outcomes: Sequence[Outcome]) -> None:
                 "make it succeed when it runs alone",
             )
             raise error from results[0].raised
+
+
+def _is_success(result: ComparedResult) -> bool:
+    return not result.error and result.status is not None and result.status < HTTPStatus.BAD_REQUEST
+
+
+def _without_created(result: ComparedResult) -> object:
+    """Only a new row has a `Location`, so that does not count either."""
+    return HTTPStatus.OK if result.status in {HTTPStatus.OK, HTTPStatus.CREATED} else result
 
 
 def _subsets(indexes: Sequence[int]) -> list[frozenset[int]]:

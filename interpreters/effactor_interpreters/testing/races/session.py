@@ -1,33 +1,42 @@
 """`RaceSession`: the hooks of `pytest --races`. Only that option loads this module.
 
-After a test has passed, a child process races its requests. Then this process puts back the rows
-that it had read before.
+When a request has ended, this process forks, so that the child has the mocks and settings of that
+moment. The child waits until its test has passed, and races the pairs that the request adds. Then
+this process puts the rows of Postgres and Redis back.
+
+The tables and files of the test must still exist then. So children also get their turn just before
+a `tearDown`, and before SQLAlchemy drops a table of a server. And they wait longer while the test's
+transaction has changes, whose locks they would need.
 
 Invariants:
 
-* The databases end as the test left them, also after Ctrl-C, and if the child dies.
-* A test has another result only if its requests have a finding.
+* The databases end as the test left them, also after Ctrl-C, and if a child dies.
+* A test has another result only if its requests have a finding. Only those of a test that passes
+  count.
 * A session that has raced nothing fails.
+
+Rejected: racing as soon as the request has ended. The test's own timeouts and tokens would expire.
 """
 
 from __future__ import annotations
 
 import os
-import re
 import shlex
-from collections import Counter
-from collections.abc import Callable, Generator, Iterator, Sequence
+import threading
+import unittest
+from collections.abc import Callable, Generator, Sequence
 from contextlib import ExitStack, closing, contextmanager, nullcontext
-from dataclasses import dataclass
+from contextvars import Context
+from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
+from shutil import rmtree
 from tempfile import mkdtemp
-from typing import Final, NoReturn
-from zlib import crc32
+from typing import Any, Final, NoReturn
 
 import pytest
 
-from effactor_interpreters.simulation.choices.conditions import plural
+from effactor_interpreters.simulation.choices.servers import ServerUrl
 from effactor_interpreters.testing.options import TIMEOUT_SETTINGS, configured
 from effactor_interpreters.testing.races.child_process import (
     ChildFailed,
@@ -36,58 +45,80 @@ from effactor_interpreters.testing.races.child_process import (
 )
 from effactor_interpreters.testing.races.databases import (
     DatabaseTrouble,
-    Location,
+    PostgresDatabase,
     Snapshot,
-    database_at,
+    server_database_at,
 )
+from effactor_interpreters.testing.races.findings import Known, read_accepted
+from effactor_interpreters.testing.races.ledger import Ledger
 from effactor_interpreters.testing.races.named_databases import NamedDatabases
 from effactor_interpreters.testing.races.outcomes import changed_tables
-from effactor_interpreters.testing.races.pairs import (
-    FAILING_KINDS,
-    KINDS,
-    NOT_RACED,
-    AcceptedRace,
-    Ledger,
-    Pair,
+from effactor_interpreters.testing.races.pair_race import (
+    RUN_SECONDS,
+    Assignment,
+    PairRacer,
     PairResult,
     RaceMessage,
     RaceSettings,
-    Rewriting,
-    Routes,
-    Trying,
-    all_pairs,
-    race_pairs,
-    routes_in_words,
 )
-from effactor_interpreters.testing.races.recording import (
-    RecordedRequest,
-    Recorder,
+from effactor_interpreters.testing.races.pairs import (
+    Pair,
+    PairName,
+    pairs_across_tests,
+    pairs_in_test,
+)
+from effactor_interpreters.testing.races.recording import RecordedRequest, Recorder
+from effactor_interpreters.testing.races.report import ReportOptions, routes_in_words, test_for
+from effactor_interpreters.testing.races.shared_connections import (
+    OpenTransaction,
+    SharedConnections,
     django_transactions,
 )
-from effactor_interpreters.testing.races.report import test_for
+from effactor_interpreters.testing.races.sqlite_copies import CONNECTOR
+from effactor_interpreters.testing.races.start import HAS_DROPPED_WORKERS
+from effactor_interpreters.testing.races.summary import NO_REQUEST, Summary
 
 SCHEDULES: Final = 20
 """So many orders of statements are tried for a pair, unless `--effactor-schedules` is given."""
 
 _BAR: Final = 20  # characters
-_NO_REQUEST: Final = (
-    "no test that passed has sent a request that changes a row, other than by GET, to an "
-    "application of FastAPI, Starlette, Django or Flask in this process"
-)
+_MAX_WAITING: Final = 200
+"""So many processes may wait for a rollback."""
+
+_TOO_MANY: Final = f"{_MAX_WAITING} requests are waiting for the end of the tests' transaction"
+_NEVER_ENDED: Final = "the transaction of its test has never ended"
+_ONE_PROCESS: Final = "--races runs the tests in one process, without pytest-xdist"
 
 
 @dataclass(slots=True)
-class _Job:
-    """The requests of one test, and the process that is going to race them.
+class _Test:
+    """A test whose requests are recorded.
 
     Attributes:
         marked: The routes of the mark `effactor_races`; empty without it.
+        results: Those of its pairs so far.
+        with_other_tests: Those of its pairs that it could not repeat by itself.
+        blockers: The transactions for whose end its children wait.
     """
 
     item: pytest.Item
-    requests: Sequence[RecordedRequest]
-    marked: Routes
-    child: ChildProcess[Ledger, RaceMessage]
+    marked: tuple[str, ...]
+    jobs: list[_Job] = field(default_factory=list["_Job"])
+    results: list[PairResult] = field(default_factory=list[PairResult])
+    with_other_tests: set[PairName] = field(default_factory=set[PairName])
+    blockers: Sequence[OpenTransaction] = ()
+
+    def close(self) -> None:
+        while self.jobs:
+            self.jobs.pop().child.close()
+
+
+@dataclass(frozen=True, slots=True)
+class _Job:
+    """The pairs that one request adds, and the process that is going to race them."""
+
+    racer: PairRacer
+    child: ChildProcess[Assignment, RaceMessage]
 
 
 class RaceSession:
@@ -98,32 +129,32 @@ class RaceSession:
     """
 
     def __init__(self, config: pytest.Config) -> None:
-        if config.getoption("tx", default=None) or hasattr(config, "workerinput"):
-            raise pytest.UsageError(
-                "--races does not work with pytest-xdist: it rewrites rows that other workers may "
-                "be using, and races each pair of routes once; add -n 0"
-            )
         if not hasattr(os, "fork"):
             raise pytest.UsageError(
                 "--races sends requests again in a copy of this process, which needs os.fork; on "
                 "Windows, run pytest in WSL or in a Linux container"
             )
+        try:
+            accepted = [read_accepted(line) for line in config.getini("effactor_accepted_races")]
+        except ValueError as error:
+            raise pytest.UsageError(f"effactor_accepted_races: {error}") from None
+        try:
+            self._named = NamedDatabases(config.getoption("races") or ())
+        except ValueError as error:
+            raise pytest.UsageError(f"--races: {error}") from None
         self._config = config
-        self._accepted = _accepted_races(config)
-        self._ledger = Ledger()
-        self._skipped: dict[str, str] = {}  # by route: why its requests were not kept
-        self._waiting: list[_Job] = []  # for the rollback of their test's transaction
+        self._ledger = Ledger(accepted)
+        self._shared = SharedConnections()
+        self._running: _Test | None = None
+        self._waiting: list[_Test] = []  # for the rollback of their transaction
         self._late_reports: list[str] = []
         self._failures: dict[str, str] = {}  # by the id of a test
         self._has_begun = False
-        try:
-            self._named = NamedDatabases(
-                config.getoption("races") or [],
-                config.invocation_params.dir,
-                lambda: getattr(config, "_tmp_path_factory").getbasetemp(),  # noqa: B009
-            )
-        except ValueError as error:
-            raise pytest.UsageError(f"--races: {error}") from None
+        self._folder = Path(mkdtemp(prefix="effactor-"))
+        self._shared.before_statement.append(self._before_statement)
+        config.add_cleanup(partial(rmtree, self._folder, ignore_errors=True))
+        config.add_cleanup(self._shared.close)
+        CONNECTOR.install(config.add_cleanup)  # if a `conftest.py` has loaded the plugin
 
     @pytest.hookimpl(tryfirst=True)
     def pytest_runtestloop(self) -> None:
@@ -134,26 +165,42 @@ class RaceSession:
         except (DatabaseTrouble, ImportError) as error:
             raise pytest.UsageError(f"--races: {error}") from None
         self._has_begun = not self._config.option.collectonly
+        self._shared.watch()
 
     # ------------------------------------------------------------ one test
 
     @pytest.hookimpl(wrapper=True, tryfirst=True)
     def pytest_runtest_call(self, item: pytest.Item) -> Generator[None, object, object]:
         """Record the requests of a test, and race them if it passes."""
-        recorder = Recorder(self._named)
-        with recorder.recording():
+        mark = item.get_closest_marker("effactor_races")
+        # A plugin repeats a test whose pairs count as tried; and `xfail` would hide a new finding.
+        if item.nodeid in self._failures or (item.get_closest_marker("xfail") and not mark):
             result = yield
-        if item.nodeid in self._failures:  # a plugin repeats it, and its pairs count as tried
-            pytest.fail(self._failures[item.nodeid], pytrace=False)
-        # A test of unittest keeps its failure for later; and `xfail` would hide a new finding.
-        hides = item.get_closest_marker("xfail") and not item.get_closest_marker("effactor_races")
-        if getattr(item, "_excinfo", None) or hides:
+            if item.nodeid in self._failures:
+                pytest.fail(self._failures[item.nodeid], pytrace=False)
             return result
-        self._skipped = recorder.skipped | self._skipped
-        job = self._job_for(item, recorder)
-        if job is not None and django_transactions():
-            self._waiting.append(job)
-        elif job is not None and (reports := self._run(job, item)):
+        test = _Test(item, () if mark is None else tuple(sorted(mark.args)))
+        self._shared.watch()
+
+        def fork(request: RecordedRequest, context: Context) -> None:
+            self._fork(test, recorder, request, context)
+
+        recorder = Recorder(self._named, self._shared, fork)
+        with ExitStack() as unless_passed:
+            unless_passed.callback(setattr, self, "_ledger", self._ledger.copy())
+            unless_passed.callback(test.close)
+            with recorder.recording(), self._while_running(test):
+                result = yield
+            if _has_failed(item):
+                return result
+            self._ledger.add_requests(recorder.requests, recorder.skipped, item.nodeid)
+            if test.marked and not (test.jobs or test.results):
+                _fail_unsent(test, recorder)
+            self._race_unless_blocked(test, is_inside=False)
+            unless_passed.pop_all()
+        if test.jobs:
+            self._waiting.append(test)
+        elif reports := _reports(test):
             self._fail(item, reports)
         return result
 
@@ -161,91 +208,116 @@ class RaceSession:
         self._failures[item.nodeid] = "\n\n".join(reports)
         pytest.fail(self._failures[item.nodeid], pytrace=False)
 
-    def _job_for(self, item: pytest.Item, recorder: Recorder) -> _Job | None:
-        requests = recorder.requests
-        mark = item.get_closest_marker("effactor_races")
-        marked: Routes = () if mark is None else tuple(sorted(mark.args))
+    def _fork(
+        self, test: _Test, recorder: Recorder, request: RecordedRequest, context: Context
+    ) -> None:
+        """Keep the present moment in a child, if a request that has just ended adds pairs."""
+        pairs = pairs_in_test(request, recorder.requests[:-1])
+        if test.marked:
+            pairs = [each for each in pairs if tuple(sorted(each.name.routes)) == test.marked]
+        else:
+            if request.target is not None and request.operation not in self._ledger.targets:
+                pairs += pairs_across_tests(request, list(self._ledger.targets.values()))
+            pairs = [each for each in pairs if self._is_wanted(each, test)]
+        if not pairs:
+            return
+        if sum(len(each.jobs) for each in self._waiting) >= _MAX_WAITING:
+            raise DatabaseTrouble(_TOO_MANY)
 
-        def pairs(ledger: Ledger) -> Iterator[Pair]:
-            if not marked:
-                return ledger.untried(requests)
-            wanted = (pair for pair in all_pairs(requests) if pair.routes == marked)
-            return (pair for pair in wanted if not ledger.is_raced(marked))
+        def prepare() -> list[Any]:
+            recorder.stop()
+            connections = self._shared.of_sqlalchemy()
+            self._shared.before_statement.clear()
+            return connections
 
-        planned = {pair.routes for pair in pairs(Ledger() if marked else self._ledger)}
-        if marked and not planned:
-            reasons = [recorder.skipped[route] for route in marked if route in recorder.skipped]
-            sent = ", ".join(dict.fromkeys(each.label for each in requests)) or "none"
-            kept = f"the test must send one request for each route, and has sent: {sent}"
-            reason = reasons[0] if reasons else kept
-            message = f"{routes_in_words(marked)} was not raced: {reason}"
-            if hasattr(item, "callspec") and not reasons:
-                pytest.skip(message)  # another case of its parameters sends these requests
-            pytest.fail(message, pytrace=False)
-        for job in () if marked else self._waiting:
-            # The refusal of a waiting test may turn out to be bad input, and not be raced.
-            certain = [pair for pair in all_pairs(job.requests) if pair.later.refused_after is None]
-            planned -= {pair.routes for pair in certain}
-        if not planned:
-            return None
-        settings = self._settings_for(item, is_marked=bool(marked))
+        racer = PairRacer(pairs, self._settings_for(test.item), prepare)
 
-        def work(ledger: Ledger, send: Callable[[RaceMessage], None]) -> None:
-            race_pairs(partial(pairs, ledger), ledger, settings, send)
+        def race(assignment: Assignment, send: Callable[[RaceMessage], None]) -> None:
+            context.run(racer.race, assignment, send)
 
-        return _Job(item, requests, marked, ChildProcess(work))
+        test.jobs.append(_Job(racer, ChildProcess(race, 2 * RUN_SECONDS)))
 
-    def _settings_for(self, item: pytest.Item, *, is_marked: bool) -> RaceSettings:
+    def _is_wanted(self, pair: Pair, test: _Test) -> bool:
+        planned = (
+            other
+            for each in [*self._waiting, test]
+            for job in each.jobs
+            for other in job.racer.pairs
+        )
+        # A refusal may turn out to be for bad input, and not be raced.
+        same = 0 if pair.name.refusal else sum(other.name == pair.name for other in planned)
+        return self._ledger.is_open(pair, same)
+
+    def _settings_for(self, item: pytest.Item) -> RaceSettings:
         config = self._config
         seed = config.getoption("effactor_seed")
-        file = os.path.relpath(item.path, config.invocation_params.dir)
-        test = f"{file}::{item.nodeid.partition('::')[2]}"
+        root = config.invocation_params.dir
+        test = f"{os.path.relpath(item.path, root)}::{item.nodeid.partition('::')[2]}"
         return RaceSettings(
             config.getoption("effactor_schedules") or SCHEDULES,
             configured(config).get("seed", 0) if seed is None else seed,
-            () if is_marked else self._accepted,
-            self._page_of,
-            f"pytest {shlex.quote(test)} --races=...",
+            self._folder,
+            ReportOptions(root, self._folder_of_pages, f"pytest {shlex.quote(test)} --races"),
         )
 
-    def _page_of(self, routes: Routes) -> Path:
+    def _folder_of_pages(self) -> Path:
         cache: pytest.Cache | None = getattr(self._config, "cache", None)
-        folder = Path(mkdtemp(prefix="effactor-")) if cache is None else cache.mkdir("effactor")
-        words = routes_in_words(routes)
-        name = re.sub(r"\W+", "_", words, flags=re.ASCII)[:60].strip("_")
-        return folder / f"{name}-{crc32(words.encode(errors='replace')):08x}.html"
+        return Path(mkdtemp(prefix="effactor-")) if cache is None else cache.mkdir("effactor")
 
-    def _run(self, job: _Job, current: pytest.Item | None) -> list[str]:
-        """Let the child of a job race, and restore the databases. Return what fails the test."""
-        results: list[PairResult] = []
-        bar = _ProgressBar(self._config)
-        try:
-            with _without_timeout(current), closing(bar), _restoring(job) as rewritten:
-                for message in job.child.run(Ledger() if job.marked else self._ledger):
-                    if isinstance(message, Rewriting):
-                        rewritten.append(message.location)
-                    elif isinstance(message, Trying):
-                        bar.show(len(results), message)
-                    else:
-                        results.append(message)
-                        self._ledger.add(message)
-        except (ChildFailed, DatabaseTrouble) as trouble:
-            left = [pair.routes for pair in self._ledger.untried(job.requests)]
-            for routes in [job.marked] if job.marked else dict.fromkeys(left):
-                results.append(PairResult(routes, NOT_RACED, str(trouble)))
-                self._ledger.add(results[-1])
-        reports = [_report(job.item, each) for each in results if each.kind in FAILING_KINDS]
-        if job.marked and results[-1].kind == NOT_RACED:
-            reports.append(f"{routes_in_words(job.marked)} was not raced: {results[-1].detail}")
-        return reports
+    # ------------------------------------------------------------ when children get their turn
 
-    # ------------------------------------------------------------ tests in a transaction
+    @contextmanager
+    def _while_running(self, test: _Test) -> Generator[None]:
+        case = getattr(test.item, "instance", None)
+        with ExitStack() as undo:
+            self._running = test
+            undo.callback(setattr, self, "_running", None)
+            if isinstance(case, unittest.TestCase) and hasattr(case, "_callTearDown"):
+                tear_down = getattr(case, "_callTearDown")  # noqa: B009 - it has no stub
+
+                def race_first() -> None:
+                    self._race_inside(test)
+                    tear_down()
+
+                vars(case)["_callTearDown"] = race_first
+                undo.callback(vars(case).pop, "_callTearDown", None)
+            yield
+
+    def _before_statement(self, _connection: object, statement: str) -> None:
+        if statement.lstrip()[:4].upper() == "DROP":
+            self._before_drop()
+
+    def _before_drop(self) -> None:
+        if threading.current_thread() is not threading.main_thread():
+            return  # only that can stop the timer of pytest-timeout
+        test = self._running
+        if test is None:
+            self._race_waiting(None)
+        elif any(job.racer.rewritten.urls for job in test.jobs):
+            self._race_inside(test)
+
+    def _race_inside(self, test: _Test) -> None:
+        if not _has_failed(test.item):
+            self._race_unless_blocked(test, is_inside=True)
+
+    def _race_unless_blocked(self, test: _Test, *, is_inside: bool) -> None:
+        urls = {url for job in test.jobs for url in job.racer.rewritten.urls}
+        transactions = [*django_transactions(), *self._shared.sqlalchemy_transactions()]
+        is_blocked = bool(transactions) and any(map(_has_uncommitted_rows, urls))
+        test.blockers = transactions if is_blocked else ()
+        if test.jobs and not is_blocked:
+            with _without_timeout(test.item, is_inside=is_inside):
+                self._race(test)
 
     def pytest_fixture_post_finalizer(self, request: pytest.FixtureRequest) -> None:
         """Race the requests of the tests whose transaction a fixture has just rolled back."""
-        while self._waiting and not django_transactions():
-            job = self._waiting.pop(0)
-            self._late_reports += self._run(job, getattr(request, "_pyfuncitem", None))
+        self._race_waiting(getattr(request, "_pyfuncitem", None))
+
+    def _race_waiting(self, current: pytest.Item | None) -> None:
+        while self._waiting and not any(each.is_open() for each in self._waiting[0].blockers):
+            with closing(self._waiting.pop(0)) as test, _without_timeout(current, is_inside=False):
+                self._race(test)
+            self._late_reports += _reports(test)
 
     @pytest.hookimpl(wrapper=True, tryfirst=True)
     def pytest_runtest_teardown(self, item: pytest.Item) -> Generator[None, object, object]:
@@ -257,137 +329,180 @@ class RaceSession:
             self._fail(item, reports)
         return result
 
+    # ------------------------------------------------------------ racing
+
+    def _race(self, test: _Test) -> None:
+        """Let the children of a test race, and restore the databases."""
+        total = sum(len(job.racer.pairs) for job in test.jobs)
+        with closing(_ProgressBar(self._config, total)) as bar, closing(test):
+            try:
+                with _restoring(test):
+                    for job in test.jobs:
+                        self._race_pairs(test, job, bar)
+            except DatabaseTrouble as trouble:
+                self._give_up(test, str(trouble))
+
+    def _race_pairs(self, test: _Test, job: _Job, bar: _ProgressBar) -> None:
+        failure = ""
+        for index, pair in enumerate(job.racer.pairs):
+            bar.begin(routes_in_words(pair.name.routes))
+            is_done = any(each.name == pair.name and not each.problem for each in test.results)
+            if is_done if test.marked else not self._ledger.is_open(pair):
+                continue
+            known = Known() if test.marked else self._ledger.known_for(pair.name)
+            result = PairResult(pair.name, failure)
+            try:
+                for message in () if failure else job.child.run(Assignment(index, known)):
+                    result = message or result
+            except ChildFailed as error:
+                failure = str(error)
+                result = PairResult(pair.name, failure)
+            self._add(test, pair, result)
+
+    def _add(self, test: _Test, pair: Pair, result: PairResult) -> None:
+        test.results.append(result)
+        if pair.chooser is not None:
+            test.with_other_tests.add(pair.name)
+        self._ledger.add(pair, result, test.item.nodeid)
+
+    def _give_up(self, test: _Test, reason: str) -> None:
+        for pair in (pair for job in test.jobs for pair in job.racer.pairs):
+            if test.marked or self._ledger.is_open(pair):
+                self._add(test, pair, PairResult(pair.name, reason))
+
     # ------------------------------------------------------------ the end
 
     def pytest_keyboard_interrupt(self) -> None:
         """Race nothing more."""
         self._has_begun = False
-        self._close_waiting()
+        self._close_waiting("the session was interrupted")
 
-    def _close_waiting(self) -> None:
+    def _close_waiting(self, reason: str) -> None:
         while self._waiting:
-            self._waiting.pop().child.close()
-
-    def _is_idle(self) -> bool:
-        return self._has_begun and not any(map(self._ledger.is_raced, self._ledger.results))
+            with closing(self._waiting.pop()) as test:
+                self._give_up(test, reason)
 
     @pytest.hookimpl(trylast=True)
     def pytest_sessionfinish(self, session: pytest.Session) -> None:
-        """Fail a session that has raced nothing."""
-        self._close_waiting()
-        if not self._is_idle() or session.exitstatus != pytest.ExitCode.OK:
-            return
-        session.exitstatus = pytest.ExitCode.TESTS_FAILED
+        """Fail a session that has raced nothing, or whose last findings have failed no test."""
+        self._close_waiting(_NEVER_ENDED)
         reporter = self._config.pluginmanager.get_plugin("terminalreporter")
-        reason = next((each.detail for each in self._rows()), _NO_REQUEST)
-        report = pytest.TestReport(
-            nodeid="--races",
-            location=("", None, "the session: nothing was raced"),
-            keywords={},
-            outcome="failed",
-            longrepr=f"nothing was raced: {reason}",
-            when="teardown",
-        )
+        title = "races that were found at the end"
+        text = "\n\n".join(self._late_reports)
+        is_idle = self._has_begun and not any(map(self._ledger.is_raced, self._ledger.entries))
+        if is_idle and session.exitstatus == pytest.ExitCode.OK:
+            reason = next((each.result.problem for each in self._ledger.not_raced()), NO_REQUEST)
+            title = "the session: nothing was raced"
+            text = f"nothing was raced: {reason}"
+        if not text:
+            return
+        session.exitstatus = session.exitstatus or pytest.ExitCode.TESTS_FAILED
+        report = pytest.TestReport("--races", ("", None, title), {}, "failed", text, "teardown")
         if reporter is not None:
             reporter.stats.setdefault("error", []).append(report)
 
-    def _rows(self) -> list[PairResult]:
-        tried = {route for routes in self._ledger.results for route in routes}
-        skipped = {route: reason for route, reason in self._skipped.items() if route not in tried}
-        rows = [PairResult((route,), NOT_RACED, reason) for route, reason in skipped.items()]
-        shown = [result for result in self._ledger.results.values() if result.is_shown]
-        return sorted([*shown, *rows], key=lambda r: KINDS.index(r.kind))
-
     def pytest_terminal_summary(self, terminalreporter: pytest.TerminalReporter) -> None:
-        """Print the table of routes."""
-        rows = self._rows()
-        if not rows and not self._has_begun:
+        """Print the table."""
+        if not self._ledger.entries and not self._has_begun:
             return
         terminalreporter.section("races")
-        write = terminalreporter.write_line
-        raced = [row for row in rows if row.kind != NOT_RACED]
-        width = max((len(routes_in_words(row.routes)) for row in raced), default=0)
-        for row in raced:
-            orders = plural(row.orders, "order") + ("" if row.is_complete else ", not all")
-            line = f"{row.kind:9} {routes_in_words(row.routes):{width}}  {orders:10}  {row.detail}"
-            write(line.rstrip(), red=row.kind in FAILING_KINDS)
-        by_reason: dict[str, list[PairResult]] = {}
-        for row in rows[len(raced) :]:
-            by_reason.setdefault(row.detail, []).append(row)
-        for reason, alike in by_reason.items():
-            write(f"{NOT_RACED}: {reason}", yellow=True)
-            for row in alike:
-                write(f"          {routes_in_words(row.routes)}")
-        if not all(row.is_complete for row in raced):
-            write("not all: more orders are left; --effactor-schedules sets how many are tried")
-        counts = Counter(row.kind for row in rows)
-        totals = ", ".join(f"{count} {kind}" for kind, count in counts.items())
-        write(f"{plural(len(raced), 'pair')} raced: {totals or _NO_REQUEST}", bold=True)
+        if self._config.stash.get(HAS_DROPPED_WORKERS, False):
+            terminalreporter.write_line(_ONE_PROCESS)
+        file = self._config.inipath
+        for text, markup in Summary(self._ledger, is_toml=str(file).endswith(".toml")).lines():
+            terminalreporter.write_line(text, **({markup: True} if markup else {}))
 
 
-def _accepted_races(config: pytest.Config) -> list[AcceptedRace]:
-    accepted: list[AcceptedRace] = []
-    for line in config.getini("effactor_accepted_races"):
-        found = re.fullmatch(r"([A-Z]+)\s+(/\S*)\s+(\S+)", line)
-        if found is None:
-            raise pytest.UsageError(
-                "effactor_accepted_races in the configuration of pytest: each line must have a "
-                f"method, a route and a column, as in POST /votes poll.count, got {line!r}"
-            )
-        accepted.append(AcceptedRace(f"{found[1]} {found[2]}", found[3]))
-    return accepted
+def _has_failed(item: pytest.Item) -> bool:
+    """A test of unittest keeps its failure for later."""
+    return bool(getattr(item, "_excinfo", None))
 
 
-def _report(item: pytest.Item, result: PairResult) -> str:
-    lines = [f"race ({result.kind}): {routes_in_words(result.routes)}", "", result.report]
-    lines.append(f"  test:    {item.nodeid}")  # in a TestCase, the error lands on another test
-    test = "" if item.get_closest_marker("effactor_races") else test_for(item, result.routes)
-    if test:
-        lines += ["", f"  With --races, this test beside {item.name} repeats it:", "", test]
-    return "\n".join(lines)
+def _has_uncommitted_rows(url: ServerUrl) -> bool:
+    if url.kind != "Postgres":
+        return False
+    try:
+        with closing(PostgresDatabase(url)) as database:
+            return database.has_uncommitted_rows()
+    except DatabaseTrouble:
+        return False  # the racing is going to report that
+
+
+def _fail_unsent(test: _Test, recorder: Recorder) -> NoReturn:
+    reasons = [recorder.skipped[route] for route in test.marked if route in recorder.skipped]
+    routes = ("refused " * bool(each.refused_after) + each.sent.route for each in recorder.requests)
+    sent = ", ".join(dict.fromkeys(routes)) or "none"
+    kept = f"the test must send one request for each route, and has sent: {sent}"
+    message = f"{routes_in_words(test.marked)} was not raced: {reasons[0] if reasons else kept}"
+    if hasattr(test.item, "callspec") and not reasons:
+        pytest.skip(message)  # another case of its parameters sends these requests
+    pytest.fail(message, pytrace=False)
+
+
+def _reports(test: _Test) -> list[str]:
+    """Write what fails a test."""
+    item = test.item
+    found = [(f, result.name) for result in test.results for f in result.findings if f.report]
+    reports: list[str] = []
+    for finding, name in sorted(found, key=lambda each: each[0].rank):
+        lines = [f"race ({finding.kind}): {routes_in_words(name.routes)}", "", finding.report]
+        lines.append(f"  test:    {item.nodeid}")  # in a TestCase, the error lands on another test
+        is_of_test = name not in test.with_other_tests and not test.marked
+        if is_of_test and (repetition := test_for(item, name.routes)):
+            lines += [
+                "",
+                f"  With --races, this test beside {item.name} repeats it:",
+                "",
+                repetition,
+            ]
+        reports.append("\n".join(lines))
+    if test.marked and all(each.problem for each in test.results):
+        reports.append(f"{routes_in_words(test.marked)} was not raced: {test.results[-1].problem}")
+    return reports
 
 
 @contextmanager
-def _restoring(job: _Job) -> Generator[list[Location]]:
-    """Yield a list for the databases that the child rewrites. End the child, and restore these."""
-    left: dict[Location, Snapshot] = {}
-    rewritten: list[Location] = []
-    # The request before a refusal is raced even if its route had too many for it to be kept.
-    before_refusals = [each.refused_after for each in job.requests if each.refused_after]
-    requests = [*job.requests, *before_refusals]
+def _restoring(test: _Test) -> Generator[None]:
+    """End the children of a test after the block, and restore the databases that they rewrote."""
+    racers = [job.racer for job in test.jobs]
+    left: dict[ServerUrl, Snapshot] = {}
+    for url in dict.fromkeys(url for racer in racers for url in racer.rewritten.urls):
+        with closing(server_database_at(url)) as database:
+            left[url] = database.read()
     try:
-        for location in dict.fromkeys(each for request in requests for each in request.before):
-            with closing(database_at(location)) as database:
-                left[location] = database.read()
-        yield rewritten
+        yield
     finally:
-        with uninterrupted():
-            rewritten += [
-                each.location for each in job.child.close() if isinstance(each, Rewriting)
-            ]
-            with ExitStack() as each_of_them:  # also after one has failed
-                for location in dict.fromkeys(rewritten):
-                    each_of_them.callback(_restore, location, left[location], requests)
+        with uninterrupted(), ExitStack() as each_of_them:  # also after one has failed
+            test.close()
+            for url, snapshot in left.items():
+                users = [r for r in racers if url in r.rewritten]
+                if users:
+                    pairs = [pair for racer in users for pair in racer.pairs]
+                    each_of_them.callback(_restore, url, snapshot, pairs)
 
 
-def _restore(location: Location, snapshot: Snapshot, requests: Sequence[RecordedRequest]) -> None:
-    tables: list[str] = []
-    for request in requests:
-        if location in request.before:
-            tables += request.written.get(location, ())
-            tables += changed_tables(request.before[location].tables, snapshot.tables)
-    with closing(database_at(location)) as database:
+def _restore(url: ServerUrl, snapshot: Snapshot, pairs: Sequence[Pair]) -> None:
+    tables: set[str] = set()
+    for request in (each for pair in pairs for start in pair.starts for each in start):
+        tables |= request.operation.tables
+        if url in request.before.servers:
+            tables.update(changed_tables(request.before.servers[url].tables, snapshot.tables))
+    with closing(server_database_at(url)) as database:
         try:
-            database.restore_for_good(snapshot, sorted(set(tables)))
+            database.restore_for_good(snapshot, sorted(tables))
         except DatabaseTrouble as trouble:
             pytest.exit(f"--races could not put the rows back, so no further test runs: {trouble}")
 
 
 @contextmanager
-def _without_timeout(item: pytest.Item | None) -> Generator[None]:
-    """Stop the timer of pytest-timeout, which was meant for the test itself."""
+def _without_timeout(item: pytest.Item | None, *, is_inside: bool) -> Generator[None]:
+    """Stop the timer of pytest-timeout. With `func_only`, it runs only inside of the test."""
     settings = None if item is None else item.stash.get(TIMEOUT_SETTINGS, None)
-    if item is None or settings is None or getattr(settings, "func_only", False):
+    if (
+        item is None
+        or settings is None
+        or (getattr(settings, "func_only", False) and not is_inside)
+    ):
         yield
         return
     item.config.hook.pytest_timeout_cancel_timer(item=item)
@@ -400,15 +515,17 @@ def _without_timeout(item: pytest.Item | None) -> Generator[None]:
 class _ProgressBar:
     """Stands at the end of pytest's line on a terminal, and leaves the cursor where it is."""
 
-    def __init__(self, config: pytest.Config) -> None:
+    def __init__(self, config: pytest.Config, total: int) -> None:
         self._config = config
+        self._total = total
+        self._begun = 0
         reporter = config.pluginmanager.get_plugin("terminalreporter")
         self._is_live = bool(getattr(reporter, "isatty", False)) and config.get_verbosity() >= 0
 
-    def show(self, done: int, trying: Trying) -> None:
-        total = done + 1 + trying.pairs_left
-        bar = ("#" * (_BAR * done // total)).ljust(_BAR, "-")
-        self._write(f" races [{bar}] {done}/{total} {routes_in_words(trying.routes)}")
+    def begin(self, pair: str) -> None:
+        bar = ("#" * (_BAR * self._begun // self._total)).ljust(_BAR, "-")
+        self._write(f" races [{bar}] {self._begun}/{self._total} {pair}")
+        self._begun += 1
 
     def close(self) -> None:
         self._write("")

@@ -22,7 +22,7 @@ import re
 from collections import Counter
 from collections.abc import Collection, Iterable, Sequence
 from functools import lru_cache
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeAlias
+from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias
 
 from typing_extensions import override
 
@@ -32,17 +32,21 @@ from effactor_interpreters.simulation.strategies.strategy import Proposal, Strat
 from effactor_interpreters.testing.races.serial_outcomes import NAMES
 
 if TYPE_CHECKING:
+    from effactor.traces._record import TraceRecord
     from effactor_interpreters.simulation.events.events import SimulatedEvent
     from effactor_interpreters.simulation.scenario.recording import RecordedChoices
-    from effactor_interpreters.simulation.scenario.run import Run
 
-_Schedule: TypeAlias = tuple[int, ...]
+Schedule: TypeAlias = tuple[int, ...]
 
 _BUSY_WAITING: Final = 200
 """After so many steps or statements in a row, somebody may be waiting for what is held back."""
 
 _ANYTHING: Final = "*"
 """The table of a statement that names none, such as one that takes an advisory lock."""
+
+_FILE: Final = "/sqlite"
+"""Stands for the lock of a file. After a write of another connection, SQLite fails a transaction
+that has read and then writes."""
 
 _WORD: Final = re.compile(r"\w+")
 _LOCKING: Final = frozenset(("insert", "update", "delete", "merge", "truncate", "lock", "share"))
@@ -51,7 +55,7 @@ _END: Final = re.compile(r"(?i)commit\b|rollback\b(?! to)|end\b|\(close")
 _NO_EFFECT: Final = re.compile(r"(?i)savepoint|release|rollback to|set |pragma|\(fetch")
 
 
-class _Turn(NamedTuple):
+class Turn(NamedTuple):
     """A statement that has run; *waiting* are the other operations that could have sent one."""
 
     operation: int
@@ -104,18 +108,19 @@ def _tables_in(request: DatabaseRequest, tables: Iterable[str]) -> frozenset[str
     return frozenset(name for name in tables if name.rpartition(".")[2].lower() in words)
 
 
-class _Following:
+class FollowingSchedule:
     """Chooses the statements as a schedule says, and all other events before them."""
 
     sees_all = True
 
-    def __init__(self, schedule: _Schedule) -> None:
-        self.turns: list[_Turn] = []
+    def __init__(self, schedule: Schedule) -> None:
+        self.turns: list[Turn] = []
         self._schedule = schedule
         self._other_steps = 0
         self._own_turns = 0
 
     def __call__(self, _position: int, options: Sequence[SimulatedEvent]) -> int:
+        """Return the index of the event that happens next."""
         statements: dict[int, int] = {}
         others: list[int] = []
         for index, event in enumerate(options):
@@ -131,7 +136,7 @@ class _Following:
         operation = self._next_of(statements)
         event = options[statements[operation]]
         waiting = tuple(sorted(statements.keys() - {operation}))
-        self.turns.append(_Turn(operation, event.target, event.subject, waiting))
+        self.turns.append(Turn(operation, event.target, event.subject, waiting))
         return statements[operation]
 
     def _next_of(self, ready: Collection[int]) -> int:
@@ -148,7 +153,7 @@ class StatementOrders(Strategy):
     """Proposes the orders of statements.
 
     Args:
-        serial_runs: One of each serial order.
+        serial_traces: Those of one run of each serial order.
         tables: The names of all tables.
         are_alike: Whether the operations are one and the same.
 
@@ -158,7 +163,11 @@ class StatementOrders(Strategy):
     """
 
     def __init__(
-        self, serial_runs: Iterable[Run[Any]], tables: Collection[str], *, are_alike: bool
+        self,
+        serial_traces: Iterable[Iterable[TraceRecord]],
+        tables: Collection[str],
+        *,
+        are_alike: bool,
     ) -> None:
         super().__init__(0)
         self.has_overlapped: bool = False
@@ -166,11 +175,12 @@ class StatementOrders(Strategy):
         self._tables = tables
         self._are_alike = are_alike
         self._known: dict[int, Counter[_Effect]] = {}  # what each operation has ever done
-        self._queue: list[tuple[int, int, _Schedule]] = []  # after its switches and its number
-        self._queued: set[_Schedule] = set()
-        self._covered: set[_Schedule] = set()  # those with which a run began, or cannot begin
-        self._chooser: _Following | None = None
-        serial = [_turns_of(run) for run in serial_runs]
+        self._queue: list[tuple[int, int, Schedule]] = []  # after its switches and its number
+        self._queued: set[Schedule] = set()
+        self._covered: set[Schedule] = set()  # those with which a run began, or cannot begin
+        self._has_begun = False
+        self._chooser = FollowingSchedule(())
+        serial = [_turns_of(trace) for trace in serial_traces]
         for turns in serial:
             self._remember(turns)
             for turn in turns:
@@ -184,19 +194,26 @@ class StatementOrders(Strategy):
         while self._queue and self._queue[0][-1] in self._covered:
             heapq.heappop(self._queue)
         # Without any conflict, the operations still run at once one time.
-        return not self._queue and self._chooser is not None
+        return not self._queue and self._has_begun
 
     @override
     def propose(self) -> Proposal:
-        """Propose the schedule with the fewest switches."""
-        self._chooser = _Following(heapq.heappop(self._queue)[-1] if self._queue else ())
+        """Propose the next schedule to a search of the simulator."""
+        self._chooser = FollowingSchedule(self.next_schedule())
         return Proposal(self._chooser, 0)
 
     @override
     def observe(self, run: RecordedChoices) -> None:
-        """Learn which other turns were possible."""
-        assert self._chooser is not None
-        turns = self._chooser.turns
+        """Learn from the run of that schedule."""
+        self.learn(self._chooser.turns)
+
+    def next_schedule(self) -> Schedule:
+        """Take the schedule with the fewest switches."""
+        self._has_begun = True
+        return heapq.heappop(self._queue)[-1] if self._queue else ()
+
+    def learn(self, turns: Sequence[Turn]) -> None:
+        """Learn from the turns of a run which other turns were possible."""
         self.has_overlapped |= any(turn.waiting for turn in turns)
         schedule = tuple(turn.operation for turn in turns)
         for index, turn in enumerate(turns):
@@ -205,7 +222,7 @@ class StatementOrders(Strategy):
         self._remember(turns)
         self._suggest(turns)
 
-    def _remember(self, turns: Sequence[_Turn]) -> None:
+    def _remember(self, turns: Sequence[Turn]) -> None:
         effects = list(zip(turns, self._effects(turns), strict=True))
         operations = {turn.operation for turn in turns}
         for operation in operations:
@@ -213,7 +230,7 @@ class StatementOrders(Strategy):
             for each in operations if self._are_alike else [operation]:
                 self._known[each] = self._known.get(each, Counter[_Effect]()) | own
 
-    def _suggest(self, turns: Sequence[_Turn]) -> None:
+    def _suggest(self, turns: Sequence[Turn]) -> None:
         """Queue the schedules that begin as these turns do, and then switch."""
         effects = self._effects(turns)
         schedule = tuple(turn.operation for turn in turns)
@@ -242,23 +259,26 @@ class StatementOrders(Strategy):
                 switches += was_free
                 interrupted = effect if was_free else None
 
-    def _add(self, schedule: _Schedule, switches: int) -> None:
+    def _add(self, schedule: Schedule, switches: int) -> None:
         if schedule not in self._queued:
             self._queued.add(schedule)
             heapq.heappush(self._queue, (switches, len(self._queued), schedule))
 
-    def _effects(self, turns: Sequence[_Turn]) -> list[_Effect]:
+    def _effects(self, turns: Sequence[Turn]) -> list[_Effect]:
         effects: list[_Effect] = []
         uncommitted: dict[tuple[int, str], frozenset[str]] = {}
         in_transaction: set[tuple[int, str]] = set()
+        just_begun: set[tuple[int, str]] = set()
         for turn in turns:
             connection = turn.operation, turn.database
             text = turn.request.text
             if _BEGIN.match(text):
                 in_transaction.add(connection)
+                just_begun.add(connection)
                 effects.append(_Effect(is_begin=True))
             elif _END.match(text) or turn.request.role is RequestRole.IMPLICIT_COMMIT:
                 in_transaction.discard(connection)
+                just_begun.discard(connection)
                 locked = uncommitted.pop(connection, frozenset[str]())
                 effects.append(_Effect(locked=locked, published=locked))
             elif _NO_EFFECT.match(text) and turn.database != "/redis":
@@ -267,26 +287,37 @@ class StatementOrders(Strategy):
                 effect = self._effect_of(turn)
                 uncommitted[connection] = effect.locked.union(uncommitted.get(connection, ()))
                 is_hidden = connection in in_transaction and turn.database == "/postgres"
-                effects.append(effect if is_hidden else effect._replace(published=effect.locked))
+                if not is_hidden:
+                    effect = effect._replace(published=effect.locked)
+                if turn.database == _FILE:
+                    effect = _with_file(effect, is_first=connection in just_begun)
+                just_begun.discard(connection)
+                effects.append(effect)
         return effects
 
-    def _effect_of(self, turn: _Turn) -> _Effect:
+    def _effect_of(self, turn: Turn) -> _Effect:
         named = _tables_in(turn.request, self._tables)
         is_plain_read = named and _LOCKING.isdisjoint(_words(turn.request.sql or turn.request.text))
-        if turn.database != "/postgres":
-            named = frozenset([turn.database])  # SQLite locks a whole file
+        if turn.database == "/redis":
+            named = frozenset([turn.database])
         named = named or frozenset([_ANYTHING])
         return (
             _Effect(named) if is_plain_read and turn.database != "/redis" else _Effect(named, named)
         )
 
 
-def _turns_of(serial_run: Run[Any]) -> list[_Turn]:
+def _with_file(effect: _Effect, *, is_first: bool) -> _Effect:
+    if effect.locked:
+        return effect._replace(published=effect.published | {_FILE})
+    return effect._replace(named=effect.named | {_FILE}) if is_first else effect
+
+
+def _turns_of(serial_trace: Iterable[TraceRecord]) -> list[Turn]:
     """List the statements of a serial run, as if the later operations had been waiting."""
-    records = [(_operation_of(record.subject), record) for record in serial_run.trace]
+    records = [(_operation_of(record.subject), record) for record in serial_trace]
     order = list(dict.fromkeys(operation for operation, _ in records if operation is not None))
     return [
-        _Turn(operation, record.target, record.subject, tuple(order[order.index(operation) + 1 :]))
+        Turn(operation, record.target, record.subject, tuple(order[order.index(operation) + 1 :]))
         for operation, record in records
         if operation is not None
     ]

@@ -1,0 +1,132 @@
+"""`Operation`: a route and what a request changes through it.
+
+One route may serve many operations, as with GraphQL, the grants of OAuth, a form with several
+buttons, or a form that is refused and only notes that in the session.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterable, Iterator, Sequence
+from typing import Literal, NamedTuple
+
+from effactor_interpreters.testing.races.outcomes import Row, Table, Tables
+
+
+class Change(NamedTuple):
+    """Rows have come (`+`) or gone (`-`), or else a column of some rows has another value."""
+
+    table: str
+    sign: Literal["+", "-", ""]
+    column: str = ""
+
+    @property
+    def text(self) -> str:
+        """It in a report."""
+        return f"{self.table}.{self.column}" if self.column else f"{self.sign}{self.table}"
+
+
+class Operation(NamedTuple):
+    """What is raced only once.
+
+    Attributes:
+        route: Its method, and its path with names in place of the parameters.
+        changes: Sorted. Empty for a request that was refused.
+    """
+
+    route: str
+    changes: tuple[Change, ...]
+
+    @property
+    def tables(self) -> frozenset[str]:
+        """Those that it changes."""
+        return frozenset(change.table for change in self.changes)
+
+
+class TargetRow(NamedTuple):
+    """The row that a request has changed, and of which its path has a value.
+
+    Attributes:
+        values: As they were before, as texts, by their column. The key comes first.
+        changed: The columns that the request has changed; None if it has deleted the row.
+    """
+
+    table: str
+    values: dict[str, str]
+    changed: frozenset[str] | None
+
+
+class _RowChange(NamedTuple):
+    table: Table
+    old: Row | None
+    new: Row | None
+
+    def columns(self) -> frozenset[str]:
+        if self.old is None or self.new is None:
+            return frozenset()
+        values = zip(self.table.columns, self.old, self.new, strict=True)
+        return frozenset(column.name for column, old, new in values if old != new)
+
+
+def _row_changes(before: Tables, after: Tables) -> Iterator[_RowChange]:
+    for name in dict.fromkeys([*before, *after]):
+        old = before.get(name)
+        new = after.get(name)
+        if old is not None and new is not None and old.columns == new.columns:
+            yield from _changes_within(old, new) if old.rows != new.rows else ()
+            continue
+        if old is not None:
+            yield from (_RowChange(old, row, None) for row in old.rows)
+        if new is not None:
+            yield from (_RowChange(new, None, row) for row in new.rows)
+
+
+def _changes_within(old: Table, new: Table) -> Iterator[_RowChange]:
+    gone = _by_key(old, (Counter(old.rows) - Counter(new.rows)).elements())
+    come = _by_key(new, (Counter(new.rows) - Counter(old.rows)).elements())
+    for key in dict.fromkeys([*gone, *come]):
+        yield _RowChange(old, gone.get(key), come.get(key))
+
+
+def _by_key(table: Table, rows: Iterable[Row]) -> dict[object, Row]:
+    """Without a key, the first row that has come is taken for the first that has gone."""
+    if not table.key:
+        return dict(enumerate(rows))
+    index = [column.name for column in table.columns].index(table.key)
+    return {row[index]: row for row in rows}
+
+
+def changes_between(before: Tables, after: Tables) -> tuple[Change, ...]:
+    """List what has changed, sorted."""
+    changes: set[Change] = set()
+    for row in _row_changes(before, after):
+        if row.old is None or row.new is None:
+            changes.add(Change(row.table.name, "+" if row.old is None else "-"))
+        changes.update(Change(row.table.name, "", column) for column in row.columns())
+    return tuple(sorted(changes))
+
+
+def target_row(parameters: Sequence[str], before: Tables, after: Tables) -> TargetRow | None:
+    """Find the row that the last possible parameter of a path names, by a column of its own."""
+    rows = [row for row in _row_changes(before, after) if row.old is not None]
+    for parameter in reversed(parameters):
+        for row in sorted(rows, key=lambda each: not _has_key(each, parameter)):
+            assert row.old is not None
+            columns = zip(row.table.columns, row.old, strict=True)
+            ordered = sorted(columns, key=lambda each: each[0].name != row.table.key)
+            values = {column.name: str(value) for column, value in ordered}
+            own = (values[column.name] for column, _ in ordered if not column.target)
+            if any(is_same_value(parameter, value) for value in own):
+                return TargetRow(row.table.name, values, None if row.new is None else row.columns())
+    return None
+
+
+def _has_key(row: _RowChange, parameter: str) -> bool:
+    assert row.old is not None
+    values = zip(row.table.columns, row.old, strict=True)
+    return any(c.name == row.table.key and is_same_value(parameter, str(v)) for c, v in values)
+
+
+def is_same_value(parameter: str, stored: str) -> bool:
+    """Compare a part of a path with a value of a row. SQLite has a UUID without its hyphens."""
+    return stored in {parameter, parameter.replace("-", "")}

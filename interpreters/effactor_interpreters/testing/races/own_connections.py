@@ -1,0 +1,219 @@
+"""Give each request that is sent again a connection of its own, whatever the fixtures share.
+
+In production, two requests never share a transaction. So in a child process, each `Session` and
+`Connection` of SQLAlchemy that the test has left stands for one *twin* in each request, and a pool
+with a single connection for one pool in each request. Django has a connection for each thread.
+
+A fixture that shares a session replaces the dependency that would commit it. So the twins commit
+after a success. That is a guess, which `pair_race` checks against what the request did in its test.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import sys
+from collections.abc import Awaitable, Callable, Coroutine, Iterable
+from concurrent.futures import Future
+from functools import partial, reduce
+from http import HTTPStatus
+from itertools import count
+from types import new_class
+from typing import Any, Final
+
+from effactor_interpreters.simulation.drivers.shared_clients import new_pool
+from effactor_interpreters.simulation.internals.patches import Patches
+from effactor_interpreters.simulation.sandbox.escapes import escape
+from effactor_interpreters.simulation.sandbox.loop import SimulatedLoop, current_loop
+from effactor_interpreters.simulation.world.participants import current_participants
+from effactor_interpreters.testing.races.outcomes import Response
+from effactor_interpreters.testing.races.scenario import in_thread
+from effactor_interpreters.testing.races.serial_outcomes import NAMES
+from effactor_interpreters.testing.races.shared_connections import (
+    Foreign,
+    django_connections,
+    sqlalchemy_sessions,
+)
+
+_PRIVATE_NAMES: Final = {
+    "sqlalchemy.orm.session": "_sessions",
+    "sqlalchemy.pool.base": "_ConnectionRecord",
+    "django.db": "connections._connections",
+}
+"""What is needed here or in the simulator, by the module that has it."""
+
+_SESSION_OPTIONS: Final = frozenset(
+    ("autoflush", "expire_on_commit", "info", "binds", "future", "_Session__binds", "_query_cls")
+)
+"""The attributes in which a twin is like its session, as far as a release has them."""
+
+_OF_ALL_TWINS: Final = frozenset(("__class__", "engine", "dialect"))
+"""Reading these must not connect: asynchronous code does so outside of SQLAlchemy's greenlets."""
+
+
+def missing_private_name() -> str:
+    """Say which name a library that is loaded lacks; empty if there is none."""
+    for module, name in _PRIVATE_NAMES.items():
+        if module in sys.modules:
+            try:
+                reduce(getattr, name.split("."), sys.modules[module])
+            except AttributeError:
+                return f"effactor needs {module}.{name}, which the installed release does not have"
+    return ""
+
+
+class _OwnObjects:
+    """The twins and pools of one request, by the id of what they stand for."""
+
+    def __init__(self) -> None:
+        self.sessions: dict[int, Foreign] = {}
+        self.connections: dict[int, Foreign] = {}
+        self.pools: dict[int, Foreign] = {}
+        self.is_async = False
+
+    def end(self, *, commits: bool) -> None:
+        try:
+            for session in list(self.sessions.values()):
+                if commits and session.is_active:
+                    session.commit()
+            for connection in self.connections.values():
+                if commits and connection.in_transaction():
+                    connection.get_transaction().commit()
+        finally:
+            for twin in [*self.sessions.values(), *self.connections.values()]:
+                twin.close()
+
+
+_of_requests: Final[dict[str, _OwnObjects]] = {}
+"""Those of the present run, by the name of their request."""
+
+
+def forget_twins() -> None:
+    """Begin a run."""
+    _of_requests.update({name: _OwnObjects() for name in NAMES})
+
+
+def _request_name() -> str:
+    participants = current_participants.get()
+    return "" if participants is None else participants.sender().split("/")[1]
+
+
+def _own_objects() -> _OwnObjects:
+    own = _of_requests.get(_request_name())
+    if own is None:
+        advice = "start that work in the request, or give it a session of its own"
+        raise escape("a Session or a Connection of the test outside of its request", advice)
+    return own
+
+
+async def with_own_connections(send: Callable[[], Awaitable[Response]]) -> Response:
+    """Send a request, and end its twins."""
+    own = _own_objects()
+    commits = False
+    try:
+        response = await send()
+        commits = response.status_code < HTTPStatus.BAD_REQUEST
+    finally:
+        end = partial(own.end, commits=commits)
+        if own.is_async:
+            await sys.modules["sqlalchemy.util"].greenlet_spawn(end)
+        elif own.sessions or own.connections:
+            await in_thread(end)
+    return response
+
+
+def separate_requests(patches: Patches, connections: Iterable[Foreign]) -> None:
+    """Undo what the fixtures share. *connections* are those of SQLAlchemy that are open."""
+    for connection in django_connections():
+        connection.in_atomic_block = False  # that is the parent's transaction
+    if "asgiref.sync" in sys.modules:  # it would hand blocking calls to the thread of the test
+        no_threads = sys.modules["asgiref.local"].Local()
+        patches.put(sys.modules["asgiref.sync"].AsyncToSync, "executors", no_threads)
+    patches.put_inside(current_loop, asyncio, "run", partial(_run_in_loop, count(1)))
+    sqlalchemy: Foreign = sys.modules.get("sqlalchemy")
+    if sqlalchemy is None:
+        return
+    engine = sqlalchemy.engine.Engine
+    patches.put(engine, "raw_connection", _from_own_pool(engine.raw_connection))
+    for session in sqlalchemy_sessions():
+        _forward(session, _twin_session)
+    for connection in connections:
+        _forward(connection, _twin_connection)
+
+
+def _from_own_pool(raw_connection: Foreign) -> Foreign:
+    pools = sys.modules["sqlalchemy.pool"]
+
+    def connect(engine: Foreign, *args: object, **options: object) -> Foreign:
+        own = _of_requests.get(_request_name())
+        if own is None:
+            return raw_connection(engine, *args, **options)
+        pool = engine.pool
+        own.is_async |= engine.dialect.is_async
+        is_single = isinstance(pool, pools.StaticPool | pools.SingletonThreadPool)
+        if not is_single and engine.dialect.name != "sqlite":
+            return raw_connection(engine, *args, **options)
+        if id(pool) not in own.pools:
+            own.pools[id(pool)] = new_pool(pool)
+        return own.pools[id(pool)].connect()
+
+    return connect
+
+
+def _forward(shared: Foreign, twin_of: Callable[[type[Any], Foreign], Foreign]) -> None:
+    """Let an object pass the use of each attribute on to its twin."""
+    cls: type[Any] = shared.__class__
+
+    def get(self: Foreign, name: str) -> object:
+        if name in _OF_ALL_TWINS:
+            return object.__getattribute__(self, name)
+        return getattr(twin_of(cls, self), name)
+
+    def put(self: Foreign, name: str, value: object) -> None:
+        setattr(twin_of(cls, self), name, value)
+
+    _inherited.append(shared)
+    members = {"__getattribute__": get, "__setattr__": put, "__slots__": ()}
+    shared.__class__ = new_class(cls.__name__, (cls,), exec_body=lambda body: body.update(members))
+
+
+_inherited: Final[list[Foreign]] = []
+"""If one of them were collected, it would roll back the transaction of the parent."""
+
+
+def _twin_connection(_cls: type[Any], shared: Foreign) -> Foreign:
+    twins = _own_objects().connections
+    if id(shared) not in twins:
+        twins[id(shared)] = shared.engine.connect()
+    return twins[id(shared)]
+
+
+def _twin_session(cls: type[Any], shared: Foreign) -> Foreign:
+    twins = _own_objects().sessions
+    if id(shared) not in twins:
+        state: dict[str, Foreign] = object.__getattribute__(shared, "__dict__")
+        twin: Foreign = object.__new__(cls)
+        twins[id(shared)] = twin
+        # A subclass has attributes of its own. A method that a fixture has replaced stays real.
+        own: dict[str, Foreign] = vars(twin)
+        own.update({name: v for name, v in state.items() if not hasattr(cls, name)})
+        bind = getattr(state["bind"], "engine", None)
+        sys.modules["sqlalchemy.orm"].Session.__init__(twin, bind=bind)
+        own.update({name: state[name] for name in _SESSION_OPTIONS & state.keys()})
+    return twins[id(shared)]
+
+
+def _run_in_loop(
+    numbers: count[int], loop: SimulatedLoop, main: Coroutine[Any, Any, object], **_options: object
+) -> object:
+    """Stand for `asyncio.run` in a blocking endpoint: wait for a task of the simulated loop."""
+    if not loop.is_in_thread:
+        main.close()
+        raise RuntimeError("asyncio.run() cannot be called from a running event loop")
+    name = f"{_request_name()}/asyncio.run#{next(numbers)}"
+    ended: Future[asyncio.Task[object]] = Future()
+
+    def start() -> None:
+        loop.create_task(main, name=name).add_done_callback(ended.set_result)
+
+    loop.call_soon_threadsafe(start)
+    return ended.result().result()

@@ -1,0 +1,65 @@
+"""Run `pytest --races` in a process of its own, and read its table and its reports."""
+
+from __future__ import annotations
+
+import os
+import re
+import subprocess
+import sys
+from typing import TYPE_CHECKING
+
+from plugin_sessions import AUTO
+from sessions import ENVIRONMENT, plugin_options
+
+if TYPE_CHECKING:
+    from pathlib import Path
+
+
+def command(*arguments: str) -> list[str]:
+    """Return the command line of a session that reads no configuration."""
+    options = "-c", os.devnull, "--rootdir=.", "--confcutdir=.", *plugin_options(), *AUTO
+    return [sys.executable, "-m", "pytest", *options, *arguments]
+
+
+def output_of(folder: Path, *arguments: str, **variables: str) -> str:
+    """Run a session, and return what it prints, with its exit status at the end."""
+    result = subprocess.run(
+        command(*arguments),
+        cwd=folder,
+        # In CI, pytest would repeat each report in its short summary.
+        env=os.environ | ENVIRONMENT | {"CI": "", "BUILD_NUMBER": ""} | variables,
+        capture_output=True,
+        text=True,
+        check=False,
+    )
+    print(result.stdout, result.stderr)  # noqa: T201 - for the report of a failure
+    return f"{result.stdout}{result.stderr}exit status {result.returncode}"
+
+
+def kinds_in(output: str, only: str = "", *, without: str = "^$") -> dict[str, str]:
+    """Read the kind of each pair, also of the folded ones. The two patterns select among them."""
+    kinds: dict[str, str] = {}
+    kind = ""
+    for line in output.rpartition("= races =")[2].splitlines():
+        if row := re.match(r"(data|error|accepted|response|ok) +(.+?)  +\d+ order", line):
+            kind = row[1]
+            kinds.setdefault(row[2], kind)
+        elif folded := re.match(r" +also (.+?)  ", line):
+            kinds.setdefault(folded[1], kind)
+    return {
+        routes: kind
+        for routes, kind in kinds.items()
+        if re.search(only, routes) and not re.search(without, routes)
+    }
+
+
+def failed_tests(output: str) -> list[str]:
+    """List the names of the tests that have failed, or have had an error."""
+    return re.findall(r"(?m)^(?:FAILED|ERROR) \S+::(\S+)", output)
+
+
+def report_on(routes: str, output: str) -> str:
+    """Return the report of the first finding of a pair."""
+    _, *rest = re.split(rf"\nrace \(\w+\): {re.escape(routes)}\n", output)
+    assert rest, f"no finding of {routes} was reported"
+    return re.split(r"\n(?:race \(|_+ |=+ )", rest[0])[0]
