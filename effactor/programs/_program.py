@@ -284,7 +284,7 @@ class Program(structure.ProgramNode, ResultLikeProgram[A_co, E_co, F_co]):
         return Ensure(self, structure.a_program("ensure", "finalizer", finalizer))
 
     def on_error(self, finalizer: Program[Any, Never, F2]) -> Program[A_co, E_co, F_co | F2]:
-        """Run *finalizer* after any end but a success, like `onError` in Effect.
+        """Run *finalizer* after any end but a success, like onError in Effect.
 
         Use it to undo what this program may have done. Wrap the charge and all later steps, outside
         of any `retry`: a charge that is cancelled or has timed out may still have its effect.

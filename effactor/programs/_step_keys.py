@@ -321,7 +321,7 @@ IN_HANDLER: Final = RunningCall()
 """Marks the code of actors. It is never changed."""
 
 current_call: Final[ContextVar[RunningCall | None]] = ContextVar("effactor_call", default=None)
-"""The runtime sets it for each call and each actor. The `step_` functions below read it."""
+"""The runtime sets it for each call and each actor. The functions below read it."""
 
 
 @asynccontextmanager

@@ -151,7 +151,7 @@ def _open_descriptors() -> Iterator[tuple[int, int]]:
 
 
 def _open_anew(descriptor: int) -> None:
-    """An inherited descriptor would keep the parent's `flock`, and share its position."""
+    """An inherited descriptor would keep the parent's lock, and share its position."""
     import fcntl  # Windows has none, and must get as far as the refusal
 
     with suppress(OSError):  # its permissions have changed

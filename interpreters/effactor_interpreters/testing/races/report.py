@@ -188,7 +188,7 @@ def test_for(item: pytest.Item, routes: Sequence[str]) -> str:
     lines = [f"@pytest.mark.effactor_races({', '.join(map(_literal, routes))})"]
     decorators = [f"@{ast.unparse(each)}" for each in definition.decorator_list]
     lines += [each for each in decorators if "mark." in each and "effactor_races" not in each]
-    # Without the parameters that a decorator such as `mock.patch` fills.
+    # Without the parameters that a decorator fills, as with a mock.
     names: Sequence[str] = getattr(item, "_fixtureinfo").argnames  # noqa: B009
     is_method = getattr(item, "cls", None) is not None
     is_async = isinstance(definition, ast.AsyncFunctionDef)
