@@ -80,11 +80,9 @@ MUTANTS = [
         "attempt answers defects",
         "errors",
         ENGINE + "frames",
-        "            elif kind == DEFECT:\n",
-        "            elif kind == DEFECT:\n"
-        "                if frame_kind == ATTEMPT:\n"
-        "                    fiber.frames = frames\n"
-        "                    return Pure(Failure(error))\n",
+        "            elif kind == FAILURE:\n                recovery",
+        "            elif kind == FAILURE or (kind, frame_kind) == (DEFECT, ATTEMPT):\n"
+        "                recovery",
     ),
     Mutant(
         "catch does not look at the class",
@@ -205,7 +203,7 @@ MUTANTS = [
         "the limit of concurrency is ignored",
         "concurrency: gather never runs more programs than its limit",
         ENGINE + "parallel",
-        "if len(self.running) >= self._limit:",
+        "if len(self.running) >= self.limit:",
         "if False:",
     ),
     Mutant(

@@ -57,7 +57,7 @@ class StatementRun(EndedRun, Protocol):
     """What the search for a cause needs of a `Run`. `--races` gets that from another process."""
 
     @property
-    def trace(self) -> Iterable[TraceRecord]:
+    def records(self) -> Iterable[TraceRecord]:
         """Its records; at least those of databases."""
         ...
 
@@ -120,10 +120,10 @@ def _is_ordered(subject: object) -> bool:
     return isinstance(subject, DatabaseRequest) and subject.role is not RequestRole.ROUTINE
 
 
-def _statements(run: StatementRun | Run[Any]) -> dict[_StatementId, TraceRecord]:
+def _statements(run: StatementRun) -> dict[_StatementId, TraceRecord]:
     """Find the statements of a run, in their order."""
     ids = _Ids()
-    return {ids.take(each.subject): each for each in run.trace if _is_ordered(each.subject)}
+    return {ids.take(each.subject): each for each in run.records if _is_ordered(each.subject)}
 
 
 class _InOrder:

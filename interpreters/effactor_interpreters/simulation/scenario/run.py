@@ -141,6 +141,11 @@ class Run(Generic[A]):
         return Trace(tuple(entry.for_trace(number) for number, entry in numbered))
 
     @property
+    def records(self) -> tuple[TraceRecord, ...]:
+        """Those of its trace."""
+        return tuple(self.trace)
+
+    @property
     def dead_letters(self) -> tuple[TraceRecord, ...]:
         """Unhandled messages, each with the number of the latest record before it."""
         return tuple(self._world.record.dead_letters)

@@ -194,7 +194,7 @@ def _twin_session(cls: type[Any], shared: Foreign) -> Foreign:
         twin: Foreign = object.__new__(cls)
         twins[id(shared)] = twin
         # A subclass has attributes of its own. A method that a fixture has replaced stays real.
-        own: dict[str, Foreign] = vars(twin)
+        own: dict[str, Foreign] = object.__getattribute__(twin, "__dict__")
         own.update({name: v for name, v in state.items() if not hasattr(cls, name)})
         bind = getattr(state["bind"], "engine", None)
         sys.modules["sqlalchemy.orm"].Session.__init__(twin, bind=bind)

@@ -264,13 +264,13 @@ class _RunReport:
     Attributes:
         value: What its scenario has returned.
         error: A `RaceFound`, a `Deadlock`, or why the run is of no use.
-        trace: Only the statements.
+        records: Only the statements.
         trouble: Its first exception or failed connection, in words.
     """
 
     value: Any
     error: BaseException | None
-    trace: Sequence[TraceRecord]
+    records: Sequence[TraceRecord]
     clients: Mapping[str, str]
     token: str
     turns: Sequence[Turn]
@@ -488,7 +488,7 @@ class _PairSearch:
             self._check_effects(order[0], runs)
         last = [runs[-1] for runs in self._serial_runs.values()]
         tables = {name for run in last for outcome in run.value for name in outcome.after}
-        plan = StatementOrders([run.trace for run in last], tables, are_alike=self._are_alike)
+        plan = StatementOrders([run.records for run in last], tables, are_alike=self._are_alike)
         candidates: dict[object, _Candidate] = {}
         orders = 0
         while orders < self._runs.settings.schedules and not plan.done:

@@ -238,13 +238,13 @@ class _OpenRequest:
     """
 
     def __init__(self, on_end: Callable[[_OpenRequest, SentRequest | None], None]) -> None:
-        self.context = copy_context()
+        self.context: Context = copy_context()
         self.snapshots: dict[ServerUrl, Snapshot] = {}
         self.images: dict[str, bytes] = {}
         self.tables_before: dict[str, Table] = {}
         self.tables_after: dict[str, Table] = {}
         self.older: list[OpenTransaction] = []
-        self.problem = ""
+        self.problem: str = ""
         self._on_end = on_end
         self._databases: Mapping[ServerUrl, ServerDatabase] = {}
         self._of_django: Sequence[OpenTransaction] = ()
