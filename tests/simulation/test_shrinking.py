@@ -50,7 +50,7 @@ def test_nearly_all_failures_have_the_fewest_deviations_and_up_to_two_always() -
 def test_changes_that_mean_nothing_are_undone() -> None:
     # All philosophers have their first fork: in which order they took it does not matter, and
     # what happened between can as well come when it does by default.
-    for seed in (1, 3):
+    for seed in (1, 3, 6, 15):
         failure = explore(dining_philosophers_5, 1000, seed, "pos").failure
         assert failure is not None
         assert len(failure.deviations) == 4

@@ -21,6 +21,7 @@ from __future__ import annotations
 import gc
 from collections import deque
 from dataclasses import dataclass, field, replace
+from itertools import pairwise, product
 from time import perf_counter
 from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple
 
@@ -49,24 +50,39 @@ class Reordering:
         removing: What to choose where the default would come too early for its receiver: True for
             the event that has to happen before it, False for the first option that does not come
             too early. Neither is always better.
+        keeps_sending: Whether messages to one actor are also sent in their earlier order. Without
+            a network, they arrive as they are sent.
     """
 
     sees_all: bool = True
 
-    def __init__(self, events: Sequence[SimulatedEvent], *, removing: bool) -> None:
+    def __init__(
+        self, events: Sequence[SimulatedEvent], *, removing: bool, keeps_sending: bool
+    ) -> None:
         self._events = events
         self._removing = removing
         self._numbers: dict[Key, int] = {event.key: n for n, event in enumerate(events)}
         self._left: dict[str, deque[int]] = {}  # by receiver: what it has yet to receive
         for number, event in enumerate(events):
             self._left.setdefault(event.target, deque()).append(number)
+        self._done: set[int] = set()
+        self._earlier_senders: dict[int, set[int]] = {}  # by the number of an event that sends
+        for received in self._left.values() if keeps_sending else ():
+            for earlier, later in pairwise(map(self._cause_of, received)):
+                if 0 <= earlier < later:
+                    self._earlier_senders.setdefault(later, set()).add(earlier)
+
+    def _cause_of(self, number: int) -> int:
+        """Return the number of the event that has brought one about; below 0 if there is none."""
+        return -self._events[number].order[0] - 1  # steps are counted from 1
 
     def __call__(self, _position: int, options: Sequence[SimulatedEvent]) -> int:
         """Take the default, if its receiver had nothing else first."""
         timely: dict[int, int] = {}  # index of the option, by the event's number
         for index, event in enumerate(options):
             left = self._left.get(event.target)
-            if left and left[0] == self._numbers.get(event.key):
+            is_next = left and left[0] == self._numbers.get(event.key)
+            if left and is_next and self._done.issuperset(self._earlier_senders.get(left[0], ())):
                 timely[left[0]] = index
         if not timely:
             return 0  # it has become another run
@@ -75,6 +91,7 @@ class Reordering:
         if timely[number] and self._removing:
             number = self._in_the_way(options[0], timely, number)
         self._left[self._events[number].target].popleft()
+        self._done.add(number)
         return timely[number]
 
     def _in_the_way(self, default: SimulatedEvent, timely: dict[int, int], otherwise: int) -> int:
@@ -84,12 +101,11 @@ class Reordering:
             number = left[0]
             if number in timely:
                 return number
-            cause = -self._events[number].order[0] - 1  # steps are counted from 1
-            if cause < 0:
-                break
-            left = self._left[self._events[cause].target]
-            if left and left[0] > cause:
+            needed = {self._cause_of(number), *self._earlier_senders.get(number, ())} - self._done
+            missing = [each for each in needed if each >= 0]
+            if not missing:
                 break  # it came about, and waits for something else
+            left = self._left[self._events[min(missing)].target]
         return otherwise
 
 
@@ -292,8 +308,9 @@ class _Shrinking:
         moments: list[Moment] = []
         self._count(self.steer(Watching(script, "places", moments.append), script))
         events = [each.options[each.taken] for each in moments]
-        for removing in (True, False):
-            self._accept(self.steer(Reordering(events, removing=removing), script))
+        for keeps_sending, removing in product((True, False), repeat=2):
+            reordering = Reordering(events, removing=removing, keeps_sending=keeps_sending)
+            self._accept(self.steer(reordering, script))
 
     def search(self) -> None:
         """Try all tapes with one deviation or fault, then two, as far as that would be less."""
