@@ -64,6 +64,14 @@ def test_a_finding_is_folded_only_into_one_that_was_reported_and_has_its_cause(
     assert [[entry.test for entry in each] for each in ledger.folded_by_cause()] == folded
 
 
+def test_a_finding_that_a_marked_test_repeats_is_listed_once_with_its_folded_pairs() -> None:
+    ledger = ledger_of({"/a": data("t.x"), "/b": data("t.x")})
+    ledger.reported *= 2
+    first, second, *_ = (line.text.split() for line in Summary(ledger, is_toml=True).lines())
+    assert first[:3] == ["data", "POST", "/a"]
+    assert second[:3] == ["also", "POST", "/b"]
+
+
 def test_the_printed_baseline_accepts_what_was_found_and_no_more() -> None:
     findings = {"/a": data("t", "u.x", has_two_successes=True), "/b": error("one")}
     lines = [line.text for line in Summary(ledger_of(findings, "old.x"), is_toml=True).lines()]

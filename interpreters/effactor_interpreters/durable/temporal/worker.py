@@ -7,6 +7,7 @@ the worker could send no heartbeats then, and Temporal would repeat the step wit
 # Temporal reads the annotations, so they are no strings.
 
 import asyncio
+import sys
 import threading
 from collections import Counter
 from collections.abc import Callable, Coroutine
@@ -219,6 +220,7 @@ class TemporalWorker:
                 return await self._decide_locally(*unpacked(request))
             return await self._answer(self._decide_from_history)
 
+        breakpoint_hook = sys.breakpointhook
         worker = Worker(
             self._client,
             task_queue=self._state.connection.queue,
@@ -234,6 +236,8 @@ class TemporalWorker:
             # which a step that holds the interpreter's lock would make it exceed.
             debug_mode=True,
         )
+        # With `debug_mode`, newer releases of the SDK put their own debugger in its place.
+        sys.breakpointhook = breakpoint_hook
         running = asyncio.create_task(worker.run())
         self._created.set_result(None)
         leaving = asyncio.wrap_future(self._leaving)

@@ -109,15 +109,17 @@ class Summary:
             routes = {name.routes for name in names if len(name.routes) == 1}
             return len(routes) >= _SHARED, reported.finding.rank
 
-        causes = zip(self._ledger.reported, self._ledger.folded_by_cause(), strict=True)
-        shown: set[object] = set()  # a marked test may have repeated a finding
-        for (finding, entry), folded in sorted(causes, key=rank):
-            identity = entry.result.name, finding.kind, finding.columns
-            if identity not in shown:
-                shown.add(identity)
-                detail = ", ".join(finding.new_columns) or finding.detail
-                yield Line(self._row(finding.kind, entry, detail), "red")
-                yield from self._also(entry, folded)
+        causes: dict[object, tuple[Sighting, list[Entry]]] = {}
+        ledger = self._ledger
+        for reported, folded in zip(ledger.reported, ledger.folded_by_cause(), strict=True):
+            # A marked test may have repeated a finding, and the repetition has folded pairs too.
+            identity = reported.entry.result.name, reported.finding.kind, reported.finding.columns
+            _, all_folded = causes.setdefault(identity, (reported, []))
+            all_folded += folded
+        for (finding, entry), folded in sorted(causes.values(), key=rank):
+            detail = ", ".join(finding.new_columns) or finding.detail
+            yield Line(self._row(finding.kind, entry, detail), "red")
+            yield from self._also(entry, folded)
 
     def _harmless(self) -> list[Sighting]:
         """Leave out those of a pair that has a worse finding."""
