@@ -6,8 +6,8 @@ themselves as ``__main__``. Four fences are run:
 * ``python`` is executed; lines that begin with ``>>>`` are doctests;
 * ``pycon`` is a console session, each answer compared;
 * ``output`` holds what the block before it printed; ``...`` stands for any text;
-* ``console`` holds a call of pytest or effactor after ``$``, and what it prints. It runs in a
-  folder of the page, where each ``python`` or ``yaml`` block is a file whose first line is a
+* ``console`` holds a call of pytest, effactor or manage.py after ``$``, and what it prints. It runs
+  in a folder of the page, where each ``python`` or ``yaml`` block is a file whose first line is a
   comment with its name. A file of tests, or a file in a subfolder, is not executed otherwise: so
   Django, which a process can configure only once, stays out of this one. Calls of other
   programs are not run.
@@ -229,7 +229,11 @@ def run_session(example: Example) -> str | None:
     assert isinstance(page, Page)
     command, _, expected = str(example.parsed).partition("\n")
     prompt, program, *arguments = shlex.split(command)
-    if prompt != "$" or program not in {"pytest", "effactor"}:
+    # A worker never ends; tests/in_django runs that command.
+    if arguments[:1] == ["manage.py"] and "worker" not in arguments:
+        program = "django"
+        arguments = [*arguments[1:], "--settings=settings"]
+    if prompt != "$" or program not in {"pytest", "effactor", "django"}:
         return None  # of another program
     options = plugin_options() if program == "pytest" else ()
     if "--ds=" in command:

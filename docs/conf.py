@@ -151,7 +151,7 @@ nitpick_ignore_regex = [
 _public_modules = (
     *("programs", "schedules", "coordination", "actors", "topics", "streams", "events", "errors"),
     *("interpreters", "faults", "traces", "testing", "middleware", "agents"),
-    *("flow", "moa", "sqlalchemy", "stream_agents", "compat.messaging", "compat.autogen"),
+    *("flow", "moa", "sqlalchemy", "django", "stream_agents", "compat.messaging", "compat.autogen"),
 )
 
 

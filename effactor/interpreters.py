@@ -15,6 +15,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.brokers.memory import MemoryBroker
     from effactor_interpreters.dry_run.interpreter import dry_run
     from effactor_interpreters.durable.checking import CheckedRuns
+    from effactor_interpreters.durable.client import DurableClient
     from effactor_interpreters.durable.engine import RunStatus
     from effactor_interpreters.durable.interpreter import Durable
     from effactor_interpreters.durable.pages.history import RunHistory
@@ -45,6 +46,7 @@ __all__ = [
     "CheckedRuns",
     "DeadLetter",
     "Durable",
+    "DurableClient",
     "Failure",
     "Faults",
     "KafkaBroker",
@@ -81,6 +83,7 @@ _HOMES = {
     "Channel": "effactor_interpreters.runtime.asking.channel",
     "DeadLetter": "effactor_interpreters.runtime.state.dead_letters",
     "Durable": "effactor_interpreters.durable.interpreter",
+    "DurableClient": "effactor_interpreters.durable.client",
     "Failure": "effactor_interpreters.simulation.exploration.explore",
     "Faults": "effactor.faults._budget",
     "KafkaBroker": "effactor_interpreters.brokers.kafka.broker",

@@ -94,8 +94,13 @@ def main(arguments: Sequence[str] | None = None) -> int:
     Args:
         arguments: What follows the command's name; None takes it from the shell.
     """
+    return run_command(cli, arguments, "effactor")
+
+
+def run_command(group: click.Command, arguments: Sequence[str] | None, name: str) -> int:
+    """Run a command that the user has called by this name; return its exit status."""
     try:
-        return _run_command(arguments)
+        return _status_of(group, arguments, name)
     except click.ClickException as error:
         console.error(_one_line(error))
         return WRONG_INPUT
@@ -109,10 +114,10 @@ def main(arguments: Sequence[str] | None = None) -> int:
         return FAILURE
 
 
-def _run_command(arguments: Sequence[str] | None) -> int:
+def _status_of(group: click.Command, arguments: Sequence[str] | None, name: str) -> int:
     try:
         with console.checked_stdout():
-            status: int | None = cli.main(arguments, "effactor", standalone_mode=False)
+            status: int | None = group.main(arguments, name, standalone_mode=False)
     except Exception as error:
         console.check_extras(error)
         raise

@@ -120,7 +120,8 @@ def free_thread(function: Callable[P, A], /, *args: P.args, **kwargs: P.kwargs) 
     thread instead, write `free_call(asyncio.to_thread, function, ...)`.
 
     A system has up to 200 threads for these calls; further calls wait, which is logged once. For
-    another number, write `ActorSystem(dispatchers={"free_thread": 500})`.
+    another number, write `ActorSystem(dispatchers={"free_thread": 500})`. In a process of Django it
+    has 20, because each may hold a connection of the ORM, which is closed after each call.
 
     Args:
         function: A function that is no `async def`. Several calls may run at the same time.

@@ -1,28 +1,21 @@
-"""`prune_transactions`: delete the records that no step will look for again.
-
-Invariant: a run is read after its records. So a run that is unknown, has ended or has another seed
-has finished with them, and is not one that has yet to start.
-"""
+"""`prune_transactions`: delete the records that no step will look for again."""
 
 from __future__ import annotations
 
 import asyncio
-import time
 from collections.abc import Callable
 from typing import Any, TypeVar
 
-from sqlalchemy import Connection
 from sqlalchemy.ext.asyncio import async_sessionmaker
 from sqlalchemy.orm import Session, sessionmaker
 
 from effactor._arguments import Duration, check_type, in_seconds
-from effactor.sqlalchemy._attempts import engine_of
-from effactor.sqlalchemy._records import RecordKey, RecordTable, record_table
+from effactor.sqlalchemy._tables import engine_of, record_table
 from effactor.sqlalchemy._transaction import check_sessions
-from effactor_interpreters.durable.engine import Engine
 from effactor_interpreters.durable.interpreter import Durable, engine_in
 from effactor_interpreters.durable.steps import JournalName
-from effactor_interpreters.storage.values import from_json
+from effactor_interpreters.durable.transactions.pruning import prune_records
+from effactor_interpreters.durable.transactions.records import Records
 
 A = TypeVar("A")
 
@@ -47,59 +40,20 @@ async def prune_transactions(
     """
     check_type("prune_transactions", "durable", durable, Durable, "a Durable")
     check_sessions("prune_transactions", sessions)
-    before = time.time() - in_seconds("prune_transactions", "older_than", older_than)
-    engine = engine_in(durable)
-    records = _Records(sessions, await engine.journal_name())
-    count = 0
-    after = ""
-    while page := await records.read_old(before, after):
-        runs = dict.fromkeys(record.run for record in page)
-        seeds = {run: await _seed_of(engine, run) for run in runs}
-        unused = [record.key for record in page if not seeds[record.run].startswith(record.seed)]
-        if unused:
-            count += await records.delete(unused)
-        after = page[-1].key
-    return count
+    seconds = in_seconds("prune_transactions", "older_than", older_than)
 
-
-async def _seed_of(engine: Engine, run: str) -> str:
-    """Return the present seed of an unfinished run; for any other, an empty text."""
-    try:
-        is_unfinished = (await engine.status(run)).state in {"running", "stuck"}
-        snapshot = await engine.snapshot(run) if is_unfinished else None
-    except LookupError:
-        return ""
-    if snapshot is None:
-        return ""
-    seed, *_arguments = from_json(snapshot.journal[0].body)
-    return str(seed)
-
-
-class _Records:
-    """Uses the table in short transactions, with either kind of session."""
-
-    def __init__(
-        self, sessions: sessionmaker[Any] | async_sessionmaker[Any], journal: JournalName
-    ) -> None:
-        self._sessions = sessions
-        self._journal = journal
-
-    async def read_old(self, before: float, after: str) -> list[RecordKey]:
-        return await self._run(lambda table, connection: table.read_old(connection, before, after))
-
-    async def delete(self, keys: list[str]) -> int:
-        return await self._run(lambda table, connection: table.delete(connection, keys))
-
-    async def _run(self, action: Callable[[RecordTable, Connection], A]) -> A:
-        def commit(session: Session) -> A:
-            engine = engine_of("prune_transactions", session)
-            table = record_table(engine, self._journal)
-            table.prepare(engine)
-            with session, session.begin():
-                table.begin(session.connection())
-                return action(table, session.connection())
-
-        if isinstance(self._sessions, sessionmaker):
-            return await asyncio.to_thread(commit, self._sessions())
-        result: A = await self._sessions().run_sync(commit)
+    async def commit(journal: JournalName, action: Callable[[Records], A]) -> A:
+        if isinstance(sessions, sessionmaker):
+            return await asyncio.to_thread(_commit, sessions(), journal, action)
+        result: A = await sessions().run_sync(_commit, journal, action)
         return result
+
+    return await prune_records(engine_in(durable), commit, seconds)
+
+
+def _commit(session: Session, journal: JournalName, action: Callable[[Records], A]) -> A:
+    engine = engine_of("prune_transactions", session)
+    table = record_table(engine, journal)
+    table.prepare(engine)
+    with session, session.begin():
+        return action(table.begin(session.connection()))

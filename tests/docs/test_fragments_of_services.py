@@ -308,12 +308,6 @@ from django.db import models
 class Wallet(models.Model):
     balance = models.IntegerField(default=100)
 
-class Product(models.Model):
-    stock = models.IntegerField(default=10)
-
-class Order(models.Model):
-    state = models.TextField(default="open")
-
 class Event(models.Model):
     seats = models.IntegerField(default=1)
 
@@ -348,35 +342,20 @@ urlpatterns = [path(f"{{view.__name__}}/<int:pk>", view) for view in (pay_wrongl
 
 DJANGO_TESTS: Final = """
 import pytest
-from django.db import transaction
-from django.db.models import F
-from shop.models import Event, Order, Product, Wallet
+from shop.models import Event, Wallet
 from views import pay
 
 pytestmark = pytest.mark.django_db
 
 @pytest.mark.parametrize("view, model", [("pay_wrongly", Wallet), ("pay", Wallet), ("register", Event)])
 def test_view(client, view, model):
-    assert client.post(f"/{{view}}/{{model.objects.create().pk}}").status_code == 200
+    assert client.post(f"/{view}/{model.objects.create().pk}").status_code == 200
 
 def test_a_payment_needs_the_balance():
     wallet = Wallet.objects.create()
     for _ in range(4):
         pay(None, wallet.pk)
     assert Wallet.objects.get().balance == 10
-
-def mark_paid_wrongly(order, product):
-{mark_paid.wrong}
-
-def mark_paid(order, product):
-{mark_paid.right}
-
-@pytest.mark.parametrize("step, left", [(mark_paid_wrongly, 8), (mark_paid, 9)])
-def test_a_repeated_step(step, left):
-    order, product = Order.objects.create(), Product.objects.create()
-    for _ in range(2):
-        step(order.pk, product.pk)
-    assert Product.objects.get().stock == left
 """  # noqa: E501
 
 
@@ -399,7 +378,6 @@ def indented(code: str) -> str:
 def test_the_fixes_for_django_fix_their_races(tmp_path: Path, postgres_url: str) -> None:
     pay = ways_of(indented(fragment("testing/fix-races.md", "wallet.balance")))
     register = indented(fragment("testing/fix-races.md", "with transaction.atomic"))
-    mark_paid = ways_of(indented(fragment("durable/django.md", "Product.objects")))
     url = sqlalchemy.make_url(postgres_url)
     database = {
         "ENGINE": "django.db.backends.postgresql",
@@ -419,13 +397,13 @@ def test_the_fixes_for_django_fix_their_races(tmp_path: Path, postgres_url: str)
         "settings.py": "".join(f"{name} = {value!r}\n" for name, value in settings.items()),
         "shop/models.py": MODELS,
         "views.py": VIEWS.format(pay=pay, register=register),
-        "test_shop.py": DJANGO_TESTS.format(mark_paid=mark_paid),
+        "test_shop.py": DJANGO_TESTS,
     }
     races = "--races=" + postgres_url.replace(f"/{url.database}", f"/test_{url.database}")
     output = output_of_pytest(tmp_path, files, "-p", "django", "--ds=settings", races)
     assert "data      POST /pay_wrongly/{pk} twice" in output
     assert "3 pairs raced: 1 data, 2 ok" in output
-    assert "6 passed, 1 error" in output
+    assert "4 passed, 1 error" in output
 
 
 LAST_ITEM: Final = """

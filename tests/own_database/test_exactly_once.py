@@ -43,8 +43,9 @@ from effactor import (
 )
 from effactor.errors import RunStuck
 from effactor.programs import Again, step_cancelled
-from effactor.sqlalchemy import _attempts, prune_transactions
+from effactor.sqlalchemy import prune_transactions
 from effactor_interpreters.durable.performer import Performer
+from effactor_interpreters.durable.transactions import attempts
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -262,7 +263,7 @@ async def test_the_step_of_a_terminated_run_does_not_commit(bank: Bank, journal:
 async def test_a_paused_attempt_neither_commits_twice_nor_stops_its_successor(
     bank: Bank, journal: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(_attempts, "TAKEOVER_TIME", 0)
+    monkeypatch.setattr(attempts, "TAKEOVER_TIME", 0)
     gate = Gate()
     contexts: list[Context] = []
 
@@ -395,7 +396,7 @@ async def test_a_commit_that_a_reader_of_sqlite_blocks_is_tried_again(
 async def test_conflicts_are_not_tried_for_ever(
     bank: Bank, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(_attempts, "RETRY_TIME", 0.01)
+    monkeypatch.setattr(attempts, "RETRY_TIME", 0.01)
 
     def conflict(session: Session) -> None:
         session.execute(text("DO 'BEGIN RAISE serialization_failure; END'"))
@@ -499,4 +500,4 @@ def test_a_retry_ends_the_transaction_of_a_paused_worker_at_once(
     attempt: int, takes_over: bool
 ) -> None:
     call = Mock(step=Mock(attempt=attempt))
-    assert _attempts.Retries(call).may_take_over == takes_over
+    assert attempts.Retries(call).may_take_over == takes_over

@@ -18,7 +18,7 @@ from own_database.banks import POSTGRES, Bank, add, opened
 from sqlalchemy import event
 from waiting import until
 
-from effactor.sqlalchemy import _attempts
+from effactor_interpreters.durable.transactions import attempts
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -38,7 +38,7 @@ def main_of(bank: Bank, before_commit: Callable[[Session], object]) -> Any:
 async def test_a_stopped_process_neither_delays_its_successor_nor_commits_when_it_continues(
     bank: Bank, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(_attempts, "TAKEOVER_TIME", 0.1)
+    monkeypatch.setattr(attempts, "TAKEOVER_TIME", 0.1)
     command = [sys.executable, __file__, bank.url]
     environment = {**os.environ, "PYTHONPATH": os.pathsep.join(sys.path)}
     with subprocess.Popen(command, env=environment) as victim:  # noqa: ASYNC220

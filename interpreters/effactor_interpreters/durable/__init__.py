@@ -1,6 +1,7 @@
 """The durable interpreter: a program with an id continues where it was after a crash.
 
-- `interpreter` is the public API. It uses an `engine`: `sql` or `temporal`.
+- `interpreter` is the public API. It uses an `engine`: `sql` or `temporal`. `client` has its calls
+  for code that blocks.
 - `state_machine` is a run without I/O: `events` go in, and `steps` come out. It gives the
   `requests` of the program their `positions` and `timers`, and `journal_comparison` compares a
   replay with the journal. `signal_values` makes signals fit their declared types.
@@ -12,6 +13,7 @@
   `checking` replays the unfinished runs before a deployment.
 - `metrics` counts what this process does with runs, and `system_runs` reads the gauges of all
   processes. `traces` links the spans of runs, signals and children.
+- `transactions` has the steps that commit to the user's own database exactly once.
 - `pages` shows runs in a browser and in a notebook.
 - On SQLite and Postgres, `sql.driver` connects machine and performer through `sql.journal`.
 - On Temporal, `temporal.workflow` connects them. `step_codec` encodes steps for other workers, and

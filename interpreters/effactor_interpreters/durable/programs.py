@@ -183,6 +183,16 @@ class Programs:
         return globals_by_module
 
 
+def programs_in(module: object) -> list[object]:
+    """List the functions with `@program` of a module, also the imported ones."""
+    # Not `hasattr`, which is true for a mock, nor `dir`, for which a lazy object of Django loads.
+    return [
+        value
+        for value in vars(module).values()
+        if class_of(value) is FunctionType and hasattr(value, "__effactor_program__")
+    ]
+
+
 def _mistake_in(entry: object) -> str:
     """Say what a wrong entry of `programs` is, and what to write instead."""
     name = function_name(entry)

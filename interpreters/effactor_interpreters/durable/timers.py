@@ -4,7 +4,8 @@ Lengths are not stored. An open timer has the length in the current code, counte
 which it began. One that has fired stays fired. The sleep of a `free_cron` whose expression has
 changed is due at once, and the program then sleeps anew: the new times must not lie in the past.
 
-When a stuck run continues, each open timeout begins anew. Sleeps and pauses keep their dates.
+When a stuck run continues, each open timeout begins anew. Sleeps and pauses keep their dates. The
+timeouts directly around a step that waits for a thread begin anew, too: see `sql.thread_turns`.
 
 Rejected:
 
@@ -16,6 +17,7 @@ Rejected:
 from __future__ import annotations
 
 import heapq
+from contextlib import contextmanager
 from dataclasses import dataclass
 from itertools import count
 from typing import TYPE_CHECKING, NamedTuple, final
@@ -23,7 +25,7 @@ from typing import TYPE_CHECKING, NamedTuple, final
 from effactor_interpreters.durable.events import RunWait, TimeoutRank
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
+    from collections.abc import Callable, Generator, Iterator
 
 
 @final
@@ -111,6 +113,20 @@ class RunTimers:
                 timer.due = now + timer.seconds
         self._heap = [queued._replace(due=queued.timer.due) for queued in self._heap]
         heapq.heapify(self._heap)
+
+    @contextmanager
+    def postponed(self, position: str, now: Callable[[], float]) -> Generator[None]:
+        """Let the timeouts that begin at a position begin only after the block."""
+        timeouts = list(self._timeouts.get(position, ()))
+        if timeouts:
+            self._heap = [queued for queued in self._heap if queued.timer not in timeouts]
+            heapq.heapify(self._heap)
+        try:
+            yield
+        finally:
+            for timer in timeouts:
+                timer.due = now() + timer.seconds
+                heapq.heappush(self._heap, _Queued(timer.due, next(self._order), timer))
 
     def next_due(self) -> float | None:
         """Return the time at which the first timer is due; None if there is none."""

@@ -46,7 +46,7 @@ from effactor_interpreters.storage.postgres_schema import (
     in_schema,
 )
 from effactor_interpreters.storage.transactions import execute, lock
-from effactor_interpreters.storage.user_connections import OfSqlAlchemy, UserConnection
+from effactor_interpreters.storage.user_connections import OfAsyncpg, UserConnection
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -323,7 +323,7 @@ class PostgresDatabase:
         if self._identity is None:
             await self._check_tables()
         checked = self._in_these_tables(make())
-        if isinstance(connection, OfSqlAlchemy):
+        if not isinstance(connection, OfAsyncpg):
             return await connection.run(self.schema, checked)
         driver = connection.in_transaction()
         try:

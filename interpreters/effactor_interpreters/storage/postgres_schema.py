@@ -11,7 +11,7 @@ import re
 from functools import lru_cache
 from typing import Final
 
-from effactor_interpreters.storage.database import schema_statements
+from effactor_interpreters.storage.database import table_names
 from effactor_interpreters.storage.transactions import for_postgres
 
 DEFAULT_SCHEMA: Final = "effactor"
@@ -64,6 +64,6 @@ def in_schema(schema: str, sql: str) -> str:
 
 @lru_cache(maxsize=1)
 def _table_names() -> re.Pattern[str]:
-    tables = re.findall(r"CREATE TABLE IF NOT EXISTS (\w+)", ";".join(schema_statements()))
+    tables = table_names()
     # Not after a schema, in a literal, or before one of its columns.
     return re.compile(rf"(?<![.'])\b(?:{'|'.join(tables)}|effactor_format)\b(?!\.)")

@@ -1,7 +1,10 @@
 """`UserConnection`: the `connection=` on which a user's own transaction is open.
 
 Our statements run in a savepoint, so a refusal leaves the user's transaction usable. They change no
-setting of the session.
+setting of the session, and neither commit nor roll back. Errors of the database are those of the
+user's library, so that the user's code can retry them.
+
+No library is imported here: one that has made a connection is loaded already.
 """
 
 from __future__ import annotations
@@ -9,14 +12,28 @@ from __future__ import annotations
 import asyncio
 import re
 import sys
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import Executor, ThreadPoolExecutor
+from contextlib import nullcontext
 from contextvars import copy_context
-from typing import TYPE_CHECKING, Any, Protocol, TypeAlias, TypeVar, cast, final, runtime_checkable
+from functools import lru_cache, partial
+from typing import (
+    TYPE_CHECKING,
+    Any,
+    Final,
+    NamedTuple,
+    Protocol,
+    TypeAlias,
+    TypeVar,
+    cast,
+    final,
+    runtime_checkable,
+)
 
 from effactor_interpreters.storage.postgres_schema import in_schema
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Awaitable, Callable, Generator, Mapping, Sequence
+    from contextlib import AbstractContextManager
 
     from sqlalchemy import Connection
     from sqlalchemy.ext.asyncio import AsyncConnection, AsyncSession
@@ -27,45 +44,152 @@ if TYPE_CHECKING:
 
 A = TypeVar("A")
 
+Foreign: TypeAlias = Any
+"""An object of Django, psycopg or psycopg2. effactor depends on none of them."""
 
-def user_connection(where: str, connection: Any) -> UserConnection:
-    """Recognize what a user has passed as `connection=`, or raise `TypeError`."""
+_PARAMETER: Final = re.compile(r"\$(\d+)")
+_IDLE: Final = 0  # libpq's status of a connection on which no transaction has begun
+_SAVEPOINT: Final = "SAVEPOINT effactor"
+
+
+def user_connection(where: str, connection: Any, caller: Executor | None = None) -> UserConnection:
+    """Recognize what a user has passed as `connection=`. Call this in the user's thread.
+
+    Args:
+        caller: The thread of a caller that blocks, and runs the statements itself.
+
+    Raises:
+        TypeError: If it is no connection, or an asynchronous one of such a caller.
+        ValueError: If it has no transaction that the runs could share.
+    """
+    if isinstance(connection, UserConnection):
+        return connection  # `DurableClient` has recognized it, in its caller's thread
+    if _is_instance(connection, "sqlalchemy.orm", "scoped_session"):
+        if caller is None and not connection.registry.has():
+            # The user is probably in another thread, and would never commit a session of this one.
+            raise ValueError(
+                f"{where}: connection is a scoped_session that has no session in the thread of the "
+                "event loop; call it in your thread, and pass the result, as in "
+                "connection=Session()"
+            )
+        connection = connection()
+    if _is_instance(connection, "sqlalchemy.orm", "Session"):
+        return OfSqlAlchemy(partial(_with_blocking, caller, connection))
+    if _is_instance(connection, "sqlalchemy.engine", "Connection"):
+        return OfSqlAlchemy(partial(_with_blocking, caller, connection))
+    if _is_instance(connection, "django.utils.connection", "ConnectionProxy") or _is_instance(
+        connection, "django.db.backends.base.base", "BaseDatabaseWrapper"
+    ):
+        return _of_django(connection, caller)
+    if _is_instance(connection, "psycopg", "Connection") or _is_instance(
+        connection, "psycopg2.extensions", "connection"
+    ):
+        _check_transaction(connection)
+        return OfPsycopg(connection, caller, nullcontext())
+    on_loop = _asynchronous(connection)
+    if on_loop is None:
+        raise TypeError(
+            f"{where}: connection must be a session or a connection of SQLAlchemy, or a connection "
+            f"of Django, psycopg, psycopg2 or asyncpg, got {type(connection).__name__}; of a pool, "
+            "acquire one"
+        )
+    if caller is not None:
+        raise TypeError(
+            f"{where}: connection is asynchronous ({type(connection).__name__}), and belongs to "
+            "its event loop; pass it to a Durable there"
+        )
+    return on_loop
+
+
+def _asynchronous(connection: Any) -> UserConnection | None:
     is_of_asyncpg = type(connection).__module__.partition(".")[0] == "asyncpg"
     if is_of_asyncpg and hasattr(connection, "transaction"):  # and not a pool
         return OfAsyncpg(connection)
-    if _is_instance(connection, "orm", "scoped_session") and not connection.registry.has():
-        # The caller is probably in another thread, and would never commit a session of this one.
-        raise ValueError(
-            f"{where}: connection is a scoped_session that has no session in the thread of the "
-            "event loop; call it in your thread, and pass the result, as in connection=Session()"
-        )
-    if _is_instance(connection, "orm", "scoped_session") or _is_instance(
-        connection, "ext.asyncio", "async_scoped_session"
-    ):
-        connection = connection()  # here, because another thread has another session
-    if _is_instance(connection, "orm", "Session") or _is_instance(
-        connection, "engine", "Connection"
-    ):
-        return OfSqlAlchemy(connection, is_async=False)
-    if _is_instance(connection, "ext.asyncio", "AsyncSession", "AsyncConnection"):
-        return OfSqlAlchemy(connection, is_async=True)
-    raise TypeError(
-        f"{where}: connection must be a session or a connection of SQLAlchemy, or a connection of "
-        f"asyncpg, got {type(connection).__name__}; of a pool, acquire one"
-    )
+    if _is_instance(connection, "psycopg", "AsyncConnection"):
+        _check_transaction(connection)
+        return OfAsyncPsycopg(connection)
+    if _is_instance(connection, "sqlalchemy.ext.asyncio", "async_scoped_session"):
+        connection = connection()
+    if _is_instance(connection, "sqlalchemy.ext.asyncio", "AsyncSession", "AsyncConnection"):
+        return OfSqlAlchemy(cast("AsyncSession | AsyncConnection", connection).run_sync)
+    return None
 
 
 def _is_instance(value: object, module_name: str, *class_names: str) -> bool:
-    """Check for classes of SQLAlchemy without importing it."""
-    module = sys.modules.get(f"sqlalchemy.{module_name}")
+    """Check for classes of a library without importing it."""
+    module = sys.modules.get(module_name)
     return module is not None and any(
         isinstance(value, getattr(module, name)) for name in class_names
     )
 
 
+def _check_postgres(vendor: str) -> None:
+    if vendor != "postgresql":
+        raise ValueError(
+            f"connection leads to {vendor}, but the runs are in Postgres; connect it to the "
+            "database of the runs"
+        )
+
+
+async def _with_blocking(caller: Executor | None, given: object, function: Callable[[Any], A]) -> A:
+    """Call a function with a connection that blocks: in the *caller*, or else in a new thread."""
+    # On the loop, it could wait for a lock that a task of this loop holds. In a shared pool of
+    # threads, calls that wait for a lock or a connection could keep out the one that has it.
+    thread = caller or ThreadPoolExecutor(1, "effactor-connection")
+    context = copy_context()
+    loop = asyncio.get_running_loop()
+    calling = loop.run_in_executor(thread, lambda: context.run(function, given))
+    if caller is not None:
+        return await calling  # whoever cancels this is that thread, so no statement is running
+    thread.shutdown(wait=False)
+    try:
+        return await asyncio.shield(calling)
+    except asyncio.CancelledError:
+        # The user's code will roll back or close, and two threads must not use it at once.
+        await asyncio.gather(calling, return_exceptions=True)
+        raise
+
+
+class _Query(NamedTuple):
+    """SQL with the parameters `$1`, `$2` and so on, and their values as `p1`, `p2`."""
+
+    sql: str
+    values: Mapping[str, object]
+
+
+def _queries(schema: str, transaction: Transaction[A]) -> Generator[_Query, Sequence[Row], A]:
+    """Turn a transaction into single queries, each of which gets its rows."""
+    try:
+        statement = next(transaction)
+        while True:
+            rows: list[Row] = []
+            for values in statement.values, *statement.more_values:
+                named = {f"p{number}": value for number, value in enumerate(values, 1)}
+                rows += yield _Query(in_schema(schema, statement.sql), named)
+            statement = transaction.send(rows)
+    except StopIteration as end:
+        outcome: A = end.value
+        return outcome
+
+
+def _run(
+    queries: Generator[_Query, Sequence[Row], A], fetch: Callable[[_Query], Sequence[Row]]
+) -> A:
+    try:
+        query = next(queries)
+        while True:
+            query = queries.send(fetch(query))
+    except StopIteration as end:
+        outcome: A = end.value
+        return outcome
+
+
+# ---------------------------------------------------------------- asyncpg
+
+
 @final
 class OfAsyncpg:
-    """A connection of asyncpg."""
+    """A connection of asyncpg. That is our own driver, so `PostgresDatabase` uses it directly."""
 
     def __init__(self, connection: AsyncpgConnection) -> None:
         self.connection: AsyncpgConnection = connection
@@ -79,52 +203,152 @@ class OfAsyncpg:
             )
         return self.connection
 
-    async def driver_connection(self) -> object:
-        """Return it as it is."""
-        return self.connection
+
+# ---------------------------------------------------------------- SQLAlchemy
 
 
 @final
 class OfSqlAlchemy:
-    """A session or a connection of SQLAlchemy, with any driver."""
+    """A session or a connection of SQLAlchemy, with any driver.
 
-    def __init__(
-        self, given: Session | Connection | AsyncSession | AsyncConnection, *, is_async: bool
-    ) -> None:
-        self._given = given
-        self._is_async = is_async
+    Args:
+        run_sync: Calls a function with the synchronous form of that session or connection.
+    """
 
-    async def driver_connection(self) -> object:
-        """Return that of the driver. A session connects, if it has not yet."""
-        return await self._call(lambda connection: connection.connection.driver_connection)
+    def __init__(self, run_sync: Callable[[Callable[[Any], Any]], Awaitable[Any]]) -> None:
+        self._run_sync = run_sync
 
     async def run(self, schema: str, transaction: Transaction[A]) -> A:
-        """Run statements on Postgres. Errors are SQLAlchemy's, which the user's code may retry."""
-        return await self._call(lambda connection: _run(connection, schema, transaction))
-
-    async def _call(self, function: Callable[[Connection], A]) -> A:
-        def with_connection(given: Any) -> A:  # a `Session` or a `Connection`
-            is_session = _is_instance(given, "orm", "Session")
-            return function(given.connection() if is_session else given)
-
-        if self._is_async:
-            return await cast("AsyncSession", self._given).run_sync(with_connection)
-        # On the loop, it could wait for a lock that a task of this loop holds. In a shared pool of
-        # threads, calls that wait for a lock or a connection could keep out the one that has it.
-        thread = ThreadPoolExecutor(1, "effactor-connection")
-        loop = asyncio.get_running_loop()
-        context = copy_context()
-        calling = loop.run_in_executor(thread, lambda: context.run(with_connection, self._given))
-        thread.shutdown(wait=False)
-        try:
-            return await asyncio.shield(calling)
-        except asyncio.CancelledError:
-            # The caller will close the session, which two threads must not use at once.
-            await asyncio.gather(calling, return_exceptions=True)
-            raise
+        """Run statements on Postgres."""
+        outcome: A = await self._run_sync(partial(_in_sqlalchemy, _queries(schema, transaction)))
+        return outcome
 
 
-UserConnection: TypeAlias = OfAsyncpg | OfSqlAlchemy
+def _in_sqlalchemy(queries: Generator[_Query, Sequence[Row], A], given: Session | Connection) -> A:
+    from sqlalchemy import Connection, text
+
+    connection = given if isinstance(given, Connection) else given.connection()
+    _check_postgres(connection.dialect.name)
+    if getattr(connection.connection.dbapi_connection, "autocommit", False):
+        raise ValueError(
+            "connection has no open transaction, because its isolation level is AUTOCOMMIT; use "
+            "one with another level"
+        )
+
+    def fetch(query: _Query) -> Sequence[Row]:
+        # Without the parentheses, SQLAlchemy would overlook a parameter before a cast.
+        result = connection.execute(text(_PARAMETER.sub(r"(:p\1)", query.sql)), query.values)
+        return result.all() if result.returns_rows else []
+
+    with connection.begin_nested():
+        return _run(queries, fetch)
+
+
+# ---------------------------------------------------------------- psycopg, psycopg2 and Django
+
+
+def _of_django(wrapper: Foreign, caller: Executor | None) -> OfPsycopg:
+    """Use the driver's connection, because Django's refuses other threads and event loops."""
+    _check_postgres(wrapper.vendor)
+    if wrapper.connection is None or wrapper.autocommit:
+        raise ValueError(
+            'connection has no open transaction; use it inside of "with transaction.atomic()"'
+        )
+    wrapper.validate_no_broken_transaction()
+    return OfPsycopg(wrapper.connection, caller, wrapper.wrap_database_errors)
+
+
+def _check_transaction(connection: Foreign) -> None:
+    """Without `autocommit`, our first statement begins a transaction, which the user ends."""
+    if connection.autocommit and connection.info.transaction_status == _IDLE:
+        raise ValueError(
+            "connection has no open transaction, because it has autocommit; use it inside of a "
+            "transaction, or leave it out"
+        )
+
+
+@lru_cache(maxsize=256)
+def _for_psycopg(sql: str) -> str:
+    return _PARAMETER.sub(r"%(p\1)s", sql.replace("%", "%%"))
+
+
+def _cursor_of(connection: Foreign) -> Foreign:
+    """Make a plain cursor: the user's default may return dicts, or take other parameters."""
+    if _is_instance(connection, "psycopg2.extensions", "connection"):
+        return connection.cursor(cursor_factory=sys.modules["psycopg2.extensions"].cursor)
+    psycopg = sys.modules["psycopg"]
+    is_async = isinstance(connection, psycopg.AsyncConnection)
+    cursor_class = psycopg.AsyncCursor if is_async else psycopg.Cursor
+    return cursor_class(connection, row_factory=psycopg.rows.tuple_row)
+
+
+@final
+class OfPsycopg:
+    """A blocking connection of psycopg or psycopg2.
+
+    The savepoint is plain SQL: psycopg's `transaction()` commits if nothing had begun before it.
+
+    Args:
+        errors: Turns the errors of the driver into those of the library above it.
+    """
+
+    def __init__(
+        self, connection: Foreign, caller: Executor | None, errors: AbstractContextManager[object]
+    ) -> None:
+        self._connection = connection
+        self._caller = caller
+        self._errors = errors
+
+    async def run(self, schema: str, transaction: Transaction[A]) -> A:
+        """Run statements on Postgres."""
+        in_savepoint = partial(self._in_savepoint, _queries(schema, transaction))
+        return await _with_blocking(self._caller, self._connection, in_savepoint)
+
+    def _in_savepoint(self, queries: Generator[_Query, Sequence[Row], A], connection: Foreign) -> A:
+        with self._errors, _cursor_of(connection) as cursor:
+
+            def fetch(query: _Query) -> Sequence[Row]:
+                cursor.execute(_for_psycopg(query.sql), query.values)
+                return [] if cursor.description is None else list(cursor.fetchall())
+
+            cursor.execute(_SAVEPOINT)
+            try:
+                outcome = _run(queries, fetch)
+            except BaseException:
+                if not connection.closed:
+                    cursor.execute(f"ROLLBACK TO {_SAVEPOINT}")
+                    cursor.execute(f"RELEASE {_SAVEPOINT}")
+                raise
+            cursor.execute(f"RELEASE {_SAVEPOINT}")
+            return outcome
+
+
+@final
+class OfAsyncPsycopg:
+    """An `AsyncConnection` of psycopg."""
+
+    def __init__(self, connection: Foreign) -> None:
+        self._connection = connection
+
+    async def run(self, schema: str, transaction: Transaction[A]) -> A:
+        """Run statements on Postgres."""
+        queries = _queries(schema, transaction)
+        async with _cursor_of(self._connection) as cursor:
+            # It begins the transaction if need be. So `transaction()` makes a savepoint.
+            await cursor.execute("SELECT 1")
+            async with self._connection.transaction():
+                try:
+                    query = next(queries)
+                    while True:
+                        await cursor.execute(_for_psycopg(query.sql), query.values)
+                        rows = [] if cursor.description is None else await cursor.fetchall()
+                        query = queries.send(rows)
+                except StopIteration as end:
+                    outcome: A = end.value
+                    return outcome
+
+
+UserConnection: TypeAlias = OfAsyncpg | OfSqlAlchemy | OfPsycopg | OfAsyncPsycopg
 
 
 @runtime_checkable
@@ -136,33 +360,3 @@ class TakesConnections(Protocol):
     ) -> A:
         """Run a transaction as a part of the one that is open on a user's connection."""
         ...
-
-
-def _run(connection: Connection, schema: str, transaction: Transaction[A]) -> A:
-    from sqlalchemy import text
-
-    if connection.dialect.name != "postgresql":
-        raise ValueError(
-            f"connection leads to {connection.dialect.name}, but the runs are in Postgres; connect "
-            "it to the database of the runs"
-        )
-    if getattr(connection.connection.dbapi_connection, "autocommit", False):
-        raise ValueError(
-            "connection has no open transaction, because its isolation level is AUTOCOMMIT; use "
-            "one with another level"
-        )
-    with connection.begin_nested():
-        try:
-            statement = next(transaction)
-            while True:
-                # Without the parentheses, SQLAlchemy would overlook a parameter before a cast.
-                sql = text(re.sub(r"\$(\d+)", r"(:p\1)", in_schema(schema, statement.sql)))
-                rows: list[Row] = []
-                for values in statement.values, *statement.more_values:
-                    named = {f"p{number}": value for number, value in enumerate(values, 1)}
-                    result = connection.execute(sql, named)
-                    rows += result.all() if result.returns_rows else []
-                statement = transaction.send(rows)
-        except StopIteration as end:
-            outcome: A = end.value
-            return outcome

@@ -25,10 +25,11 @@ from _pytest.unittest import TestCaseFunction
 from effactor_interpreters.simulation.events.events import SCENARIO
 from effactor_interpreters.simulation.sandbox.loop import declare_test
 from effactor_interpreters.simulation.scenario.simulation import call_in_thread
+from effactor_interpreters.storage.django_databases import django_test_servers
 from effactor_interpreters.testing.server_options import ServerOptions
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Coroutine, Generator
+    from collections.abc import Awaitable, Callable, Coroutine, Generator
 
     from effactor_interpreters.simulation.sandbox.loop import SimulatedLoop
     from effactor_interpreters.simulation.scenario.simulation import Simulation
@@ -89,6 +90,25 @@ def _reset_nothing() -> None:
     """Let the first run warm up, and each run begin at the real time."""
 
 
+def _with_djangos_database(item: Internals, reset: Any) -> Any:
+    """Let `reset` use the ORM. pytest-django refuses that before the fixtures of a run."""
+    is_plain = callable(reset) and not inspect.isgeneratorfunction(reset)
+    if not is_plain or not item.config.pluginmanager.has_plugin("django"):
+        return reset  # `real_servers` says what is wrong with it
+    blocker = item._request.getfixturevalue("django_db_blocker")
+
+    async def awaited(result: Awaitable[object]) -> None:
+        with blocker.unblock():
+            await result
+
+    def unblocked() -> object:
+        with blocker.unblock():
+            result = reset()
+        return awaited(result) if inspect.isawaitable(result) else None
+
+    return unblocked
+
+
 def shared_async_fixtures(item: Internals) -> list[str]:
     """List the async fixtures of a test that have a wider scope, and so a real event loop."""
     return [
@@ -113,9 +133,11 @@ def server_options_of(item: Internals) -> ServerOptions:
         return request.getfixturevalue(f"effactor_{name}")
 
     reset = option("reset")
-    if reset is None and _is_flushed_by_django(item):
-        reset = _reset_nothing
-    options = ServerOptions(option("servers"), reset)
+    servers = option("servers")
+    if _is_flushed_by_django(item):
+        servers = servers or django_test_servers()
+        reset = _reset_nothing if reset is None else _with_djangos_database(item, reset)
+    options = ServerOptions(servers, reset)
     allowed = {*created_before, "effactor_servers", "effactor_reset", "request"}
     for name in made_anew(item):
         if name in request._fixture_defs and name not in allowed:

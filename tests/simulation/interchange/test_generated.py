@@ -10,7 +10,19 @@ import pytest
 from effort import seeds
 from simulation.interchange.families import FAMILIES, scenario_of, shrunk
 from simulation.interchange.oracle import TICKS, assert_simulated, live_history
-from simulation.interchange.steps import END, Ask, Both, Scenario, Sleep, Stop, Tell, Work
+from simulation.interchange.steps import (
+    END,
+    Ask,
+    AwaitInProgram,
+    Both,
+    BothInTasks,
+    Scenario,
+    Sleep,
+    StartTask,
+    Stop,
+    Tell,
+    Work,
+)
 
 from effactor.interpreters import simulate
 from effactor_interpreters.simulation.choices.conditions import Conditions
@@ -70,6 +82,7 @@ def test_each_live_history_is_that_of_a_simulated_order(
 
 
 _STOPS_ITS_ASKER: Final = Ask("a", Work((Stop("b", "now"),)))
+_GATHERS_IN_A_TASK: Final = StartTask((BothInTasks((Sleep(0),)),))
 ONCE_MISSED: Final = {
     "a handler stops its own actor and asks": Scenario(
         (Work((Ask("a", Work((Stop("a", "now"), Ask("b")), "async")),)),)
@@ -79,6 +92,12 @@ ONCE_MISSED: Final = {
     ),
     "a handler sleeps for as long as its ask may take": Scenario(
         (Work((Ask("a", Work((Sleep(1),), "async"), timeout=1),)),)
+    ),
+    "a call of a program ends just after the children of another task's gather": Scenario(
+        (
+            Work((StartTask((AwaitInProgram((BothInTasks(),)),)),), "def"),
+            Work((AwaitInProgram((AwaitInProgram((_GATHERS_IN_A_TASK,)),)),), "program"),
+        )
     ),
 } | {
     f"{family} {seed}": scenario_of(family, str(seed))

@@ -22,6 +22,7 @@ The others run them:
   `replica_leases`.
 - For as long as it holds one, a `replica` claims runs, and gives each a `driver`.
 - `engine_steps` performs the steps of child runs and limits.
-- `step_turns` keeps steps that block from starving the event loop.
+- `step_turns` keeps steps that block from starving the event loop, and `thread_turns` lets a
+  backlog wait for threads.
 - `probation` finds the run that kills its process, and `polling` waits between two polls.
 """

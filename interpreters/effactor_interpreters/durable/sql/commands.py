@@ -20,6 +20,7 @@ from effactor_interpreters.durable.sql.journal import (
 )
 from effactor_interpreters.durable.sql.run_ownership import REPAIRED, wake_up
 from effactor_interpreters.storage import checkpoints
+from effactor_interpreters.storage.database import table_names
 from effactor_interpreters.storage.transactions import as_text, execute, execute_many
 
 if TYPE_CHECKING:
@@ -156,6 +157,13 @@ def prune_some(before: float) -> Transaction[int]:
         yield from execute("DELETE FROM effactor_children WHERE child {IN $1}", runs)
         yield from execute("DELETE FROM effactor_children WHERE parent {IN $1}", runs)
     return len(runs)
+
+
+def delete_all() -> Transaction[None]:
+    """Empty the tables, as between two tests. Only the replicas stay, which may still run."""
+    for table in table_names():
+        if table != "effactor_replicas":
+            yield from execute(f"DELETE FROM {table}")  # noqa: S608 - a name from our schema
 
 
 def replies_needed_after(before: float) -> Transaction[float]:

@@ -3,6 +3,7 @@
 Invariants:
 
 * No step starts before the commit that has its entry.
+* The time of a run begins when its program first runs, not while it waits in a backlog.
 * An outcome is fed as soon as its step ends. So it wins against a timer that is due, and the losers
   of a race are cancelled at once, as under `run_free`.
 * Under `run_free`, a step that never waits gives no timer a turn. So here, a due timer waits until
@@ -20,11 +21,12 @@ from __future__ import annotations
 import asyncio
 import math
 from collections import deque
+from contextlib import contextmanager
 from functools import partial
 from typing import TYPE_CHECKING, Final, Protocol, TypeVar, final
 
 from effactor.errors import RunStuck, RunSuspended
-from effactor_interpreters.durable.damage import damaged_fields
+from effactor_interpreters.durable.damage import damaged_fields, is_time
 from effactor_interpreters.durable.engine import (
     check_open_steps,
     report_failure,
@@ -40,11 +42,12 @@ from effactor_interpreters.durable.sql.marks import Mark
 from effactor_interpreters.durable.sql.polling import wait_for_event
 from effactor_interpreters.durable.sql.run_ownership import LostRun
 from effactor_interpreters.durable.sql.step_turns import is_plain_call
+from effactor_interpreters.durable.sql.thread_turns import ThreadTurns, needs_thread
 from effactor_interpreters.durable.state_machine import Machine
 from effactor_interpreters.durable.step_errors import StepStuck
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Iterator
+    from collections.abc import Awaitable, Callable, Generator, Iterator
 
     from effactor_interpreters.durable.engine import Environment
     from effactor_interpreters.durable.events import JournalEvent
@@ -113,6 +116,11 @@ class RunHost(Protocol):
         """Says when a step may begin; None in a simulation, where no step takes time."""
         ...
 
+    @property
+    def thread_turns(self) -> ThreadTurns:
+        """Says when a step has a thread."""
+        ...
+
     def now(self) -> float:
         """Return the seconds since 1970."""
         ...
@@ -135,6 +143,14 @@ class RunHost(Protocol):
     def wake_time(self, due: float | None) -> float | None:
         """Return when to replay a run whose next timer is *due* then."""
         ...
+
+
+def _has_never_run(events: list[JournalEvent]) -> bool:
+    """Tell whether a journal has only what `start` has stored. The replay refuses a damaged one."""
+    if len(events) != 1:
+        return False
+    [start] = events
+    return is_time(start.at) and not start.is_settled and start.reaction == Reaction().dumps()
 
 
 @final
@@ -224,6 +240,8 @@ class SqlDriver:
         if self.claim.is_takeover:
             replica = self.claim.ownership.owner
             self._marks.append(Mark(len(events), self._host.now(), "takeover", "", f"by {replica}"))
+        if is_resumed and self._generation == 0 and _has_never_run(events):
+            events[0] = events[0]._replace(at=max(events[0].at, self._host.now()))
         while True:
             machine = await self._replayed(events, is_resumed=is_resumed)
             await self._run_to_end(machine, is_resumed=is_resumed)
@@ -311,6 +329,7 @@ class SqlDriver:
                 if must_commit or machine.has_news:
                     await self._commit(machine)
                     must_commit = False
+                self._host.thread_turns.remove(self)  # its steps count by themselves now
                 await self._wait(machine)
                 if not self._is_leaving:
                     await self._feed_inbox_and_timers(machine, may_fire=self._may_fire(machine))
@@ -541,23 +560,29 @@ class SqlDriver:
     def _start_steps(self, machine: Machine, steps: list[DurableStep]) -> None:
         for step in steps:
             work = self._perform(machine, step)
-            self._tasks[step.position] = asyncio.create_task(work, context=machine.context.copy())
+            task = asyncio.create_task(work, context=machine.context.copy())
+            self._tasks[step.position] = task
             self._unstarted.add(step.position)
+            if needs_thread(step.operation):
+                self._host.thread_turns.add(task)
+                task.add_done_callback(self._host.thread_turns.remove)
+
+    @contextmanager
+    def _in_line(self, machine: Machine, step: DurableStep) -> Generator[None]:
+        """Enclose the wait for a thread. The other timers of the run do not wait for that."""
+        with machine.timers.postponed(step.position, self._host.now):
+            self._release_timers(machine, step)
+            yield
+        self._changed.set()
 
     async def _perform(self, machine: Machine, step: DurableStep) -> None:
         try:
-            await self._wait_for_turn(machine, step)
-            self._release_timers(machine, step)
-            for observer in self._environment.observers:
-                await observer.before_step(self.run, step)
-            if not self._is_leaving:
-                outcome = await self._host.retrying(self.run, partial(self._attempt, step))
-                for observer in self._environment.observers:
-                    outcome = await observer.after_step(machine, step, outcome)
-                # A step that was canceled may still return. Its outcome is not needed.
-                if self._tasks.pop(step.position, None) is not None:
-                    machine.complete(step.position, outcome, self._host.now())
-                    self._cancel_steps(machine.take_cancelled())
+            if needs_thread(step.operation):
+                in_line = self._in_line(machine, step)
+                async with self._host.thread_turns.turn(step.operation, in_line):
+                    await self._perform_in_turn(machine, step)
+            else:
+                await self._perform_in_turn(machine, step)
         except StepStuck as stuck:
             if step.position in self._tasks:
                 self._stop_with(RunStuck(self.run, str(stuck), step.position))
@@ -577,6 +602,21 @@ class SqlDriver:
         finally:
             self._tasks.pop(step.position, None)
             self._changed.set()
+
+    async def _perform_in_turn(self, machine: Machine, step: DurableStep) -> None:
+        await self._wait_for_turn(machine, step)
+        self._release_timers(machine, step)
+        for observer in self._environment.observers:
+            await observer.before_step(self.run, step)
+        if self._is_leaving:
+            return
+        outcome = await self._host.retrying(self.run, partial(self._attempt, step))
+        for observer in self._environment.observers:
+            outcome = await observer.after_step(machine, step, outcome)
+        # A step that was canceled may still return. Its outcome is not needed.
+        if self._tasks.pop(step.position, None) is not None:
+            machine.complete(step.position, outcome, self._host.now())
+            self._cancel_steps(machine.take_cancelled())
 
     async def _wait_for_turn(self, machine: Machine, step: DurableStep) -> None:
         turns = self._host.step_turns

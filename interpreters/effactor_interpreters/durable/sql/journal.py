@@ -45,12 +45,13 @@ _PAGE_BYTES: Final = 1 << 20
 
 _COLUMNS: Final = "run, n, at, kind, key, what, body, detail, reaction, is_settled, waits"
 # Only the same event can settle a row. Otherwise no row is returned, and the owner loses the run.
+# A start gets the time at which its program first runs. Its body has the seed, which identifies it.
 _UNLESS_SETTLED: Final = """
     ON CONFLICT (run, n) DO UPDATE
     SET detail = excluded.detail, reaction = excluded.reaction, is_settled = excluded.is_settled,
-        waits = excluded.waits
-    WHERE NOT event.is_settled
-        AND event.kind = excluded.kind AND event.key = excluded.key AND event.at = excluded.at
+        waits = excluded.waits, at = excluded.at
+    WHERE NOT event.is_settled AND event.kind = excluded.kind AND event.key = excluded.key
+        AND (event.at = excluded.at OR event.n = 0 AND event.body = excluded.body)
 """
 _HAS_PREDECESSOR: Final = """(
     CAST($2 AS bigint) = 0

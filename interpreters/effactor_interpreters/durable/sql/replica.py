@@ -28,6 +28,7 @@ from effactor_interpreters.durable.sql.polling import Poller
 from effactor_interpreters.durable.sql.probation import KILLS_ITS_PROCESS, MAX_STRIKES, Probation
 from effactor_interpreters.durable.sql.run_ownership import DUE, ENDED, Claim, LostRun, Ownership
 from effactor_interpreters.durable.sql.step_turns import StepTurns
+from effactor_interpreters.durable.sql.thread_turns import ThreadTurns
 from effactor_interpreters.storage.database import CommitUnknown
 from effactor_interpreters.storage.store import LeaseLost
 
@@ -100,6 +101,7 @@ class Replica:
         engine_steps: Performs the steps of child runs and limits.
         replaying: Is held for one slice of a replay, so the loop has a turn between any two.
         step_turns: Says when a step may begin; None in a simulation, where no step takes time.
+        thread_turns: Says when a step has a thread.
     """
 
     def __init__(
@@ -117,6 +119,7 @@ class Replica:
         self.engine_steps: Final = EngineSteps(self, environment.programs)
         self.replaying: Final = asyncio.Lock()
         self.step_turns: Final = StepTurns() if database.poll_interval < math.inf else None
+        self.thread_turns: Final = ThreadTurns(environment.system, self._thread_is_free)
         self._results = results
         self._context = context
         self._world = environment.system.world
@@ -130,6 +133,7 @@ class Replica:
         self._probation = Probation(database, lease.name, self._world)
         self._is_leaving = False
         self._is_full = False  # whether due runs have found no room, since the last poll with room
+        self._lacks_threads = False  # whether due runs have found none, since one was last freed
 
     def __contains__(self, run: str) -> bool:
         return run in self._runs
@@ -245,20 +249,38 @@ class Replica:
         has_begun_runs = news.begun_wake <= now
         has_new_runs = news.new_wake <= now
         claimed = 0
+        has_room = False
         if has_begun_runs:
-            claimed += await self._take_runs(self._room, are_new=False)
+            room = self._room_to_claim(self._room, self.thread_turns.room_for_begun_runs)
+            claimed += await self._take_runs(room, are_new=False)
+            has_room = room > 0
         if has_new_runs and claimed < _CLAIMED_AT_ONCE:
-            claimed += await self._take_runs(self._room_for_new_runs, are_new=True)
+            threads = self.thread_turns.room_for_new_runs - claimed  # their tasks have not begun
+            room = self._room_to_claim(self._room_for_new_runs, threads)
+            claimed += await self._take_runs(room, are_new=True)
+            has_room = has_room or room > 0
         if claimed:  # more runs may be due than one claim takes
             self._poller.poll_now()
-        elif (has_begun_runs and self._room > 0) or (has_new_runs and self._room_for_new_runs > 0):
+        elif has_room:
             return _CONTENDED_PAUSE
         return self._next_wake - self.now()
+
+    def _room_to_claim(self, in_memory: int, for_threads: int) -> int:
+        """Return the smaller room. If there is none, what makes room causes the next poll."""
+        if in_memory <= 0:
+            self._report_full()
+        if for_threads <= 0:
+            self._lacks_threads = True
+        return min(in_memory, for_threads)
+
+    def _thread_is_free(self) -> None:
+        if self._lacks_threads:
+            self._lacks_threads = False
+            self._poller.poll_now()
 
     async def _take_runs(self, room: int, *, are_new: bool) -> int:
         """Claim and drive some of the runs that are due; return their number."""
         if room <= 0:
-            self._report_full()  # the next run that leaves memory causes a poll
             return 0
         claims = await self._claim(min(room, _CLAIMED_AT_ONCE), are_new=are_new)
         for claim in claims:
@@ -315,6 +337,8 @@ class Replica:
         """Start a run as its owner, which saves the claim; return None if that is not possible."""
         if self._room_for_new_runs <= 0 or self._is_leaving or not self.lease.is_valid():
             return None
+        if self.thread_turns.is_line_waiting:
+            return None
         name = self.lease.name
         self._arriving += 1
         try:
@@ -354,6 +378,7 @@ class Replica:
 
     def _task_ended(self, driver: SqlDriver, task: asyncio.Task[None]) -> None:
         del self._tasks[task]
+        self.thread_turns.remove(driver)
         self._forget(driver)
         if task.cancelled() and not self._is_leaving:  # by other code, and so it has no task
             self.lease.end()
@@ -386,6 +411,7 @@ class Replica:
                 return
             if has_turn is not None:
                 await has_turn.wait()
+            self.thread_turns.add(driver)
             events = [start] if start is not None else await self._load(driver.claim)
             exit_body = await driver.drive(events, is_resumed=start is None)
         except Evicted as evicted:

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any, Final, final
 
 from temporalio.client import Client
 from temporalio.common import RawValue
+from temporalio.runtime import Runtime, TelemetryConfig
 from temporalio.service import RPCError, RPCStatusCode
 
 from effactor._arguments import check_type
@@ -63,8 +64,7 @@ class TemporalConnection:
         try:
             if self._client is None:
                 with suppress(RuntimeError, ValueError):  # a text of many lines, from Rust
-                    connecting = Client.connect(self._host, namespace=self.namespace)
-                    self._client = await asyncio.wait_for(connecting, CONNECT_TIMEOUT)
+                    self._client = await asyncio.wait_for(self._connect(), CONNECT_TIMEOUT)
             if self._client is None:
                 raise TimeoutError
             async with asyncio.timeout(seconds):
@@ -74,6 +74,16 @@ class TemporalConnection:
             raise StoreFailed(self.path, f"{reason}: temporal server start-dev") from None
         except RPCError as error:
             raise StoreFailed(self.path, f"Temporal reports: {error}") from None
+
+    async def _connect(self) -> Client:
+        try:
+            return await Client.connect(self._host, namespace=self.namespace)
+        except RuntimeError as error:
+            if "across forks" not in str(error):
+                raise
+        # The threads of the SDK's default runtime have stayed in the parent of this process.
+        runtime = Runtime(telemetry=TelemetryConfig())
+        return await Client.connect(self._host, namespace=self.namespace, runtime=runtime)
 
     @asynccontextmanager
     async def workflow(

@@ -24,10 +24,12 @@ from effactor._quoting import quoted
 from effactor.actors._behavior import NoGuardHolds
 from effactor.actors._pool import Pool, PoolFront
 from effactor.actors._spawn_options import DEFAULT, Props
+from effactor_interpreters.runtime.handling.django_steps import DJANGO_THREADS
 from effactor_interpreters.runtime.state.hosts import Hosts, Placement
 from effactor_interpreters.runtime.state.parts import Part
 from effactor_interpreters.runtime.state.replies import Reply, settle
 from effactor_interpreters.runtime.turns.current_task import Steps, coroutine
+from effactor_interpreters.storage.django_databases import django_connections
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -158,7 +160,8 @@ class Dispatchers(Part):
                 nor an executor nor hosts.
         """
         self._thread_pools: dict[str, Dispatcher] = {THREAD: Dispatcher(THREAD, None)}
-        self.for_free_thread: Dispatcher = Dispatcher(FREE_THREAD, _FREE_THREADS)
+        threads = _FREE_THREADS if django_connections() is None else DJANGO_THREADS
+        self.for_free_thread: Dispatcher = Dispatcher(FREE_THREAD, threads)
         self.hosts: dict[str, Hosts | None] = {PROCESS: None}  # None for the default
         self.placements: dict[str, Placement] = {}  # of the hosts that are in use
         self.numbers: Iterator[int] = itertools.count(1)  # of the hosts that start

@@ -11,7 +11,7 @@ Invariants:
 Rejected:
 
 * The loop's default executor. It has 6 threads on two cores, and name lookups wait for them.
-* A thread for each call. Django and Stripe's client keep a connection for each thread.
+* A thread for each call. Stripe's client keeps a connection for each thread.
 * Daemon threads. The exit of Python would stop a function at any line, without its `finally`.
 """
 
@@ -32,6 +32,7 @@ from effactor.programs._names import name_of_function
 from effactor.programs._step_keys import current_scope
 from effactor.programs._structure import is_program
 from effactor_interpreters.runtime.handling.dispatchers import FREE_THREAD, dispatchers_of
+from effactor_interpreters.runtime.handling.django_steps import close_connections
 from effactor_interpreters.runtime.state.parts import Part
 
 if TYPE_CHECKING:
@@ -63,7 +64,9 @@ class ThreadCalls(Part):
 
     async def run(self, name: str, function: Callable[[], object]) -> object:
         """Call a function in a thread, and wait for it. Logs and errors call it by this name."""
-        self._warn_if_full(name)
+        size = self._dispatcher.size
+        if size is not None and len(self._unfinished) >= size:
+            self.warn_of_wait(name)
         context = copy_context()
         future = self._dispatcher.executor().submit(context.run, _outcome_of, name, function)
         self._unfinished[future] = name
@@ -87,9 +90,10 @@ class ThreadCalls(Part):
         for future in self._unfinished.copy():
             await asyncio.wait([asyncio.wrap_future(future)])
 
-    def _warn_if_full(self, name: str) -> None:
+    def warn_of_wait(self, name: str) -> None:
+        """Log that the call of this function finds no free thread, if it is the first."""
         size = self._dispatcher.size
-        if self._has_been_full or size is None or len(self._unfinished) < size:
+        if self._has_been_full or size is None:
             return
         self._has_been_full = True
         self._log.warning(
@@ -97,7 +101,7 @@ class ThreadCalls(Part):
             "ActorSystem(dispatchers={%r: %d})",
             name,
             size,
-            self._names_of_unfinished(),
+            self._names_of_unfinished() or "other steps",
             FREE_THREAD,
             2 * size,
         )
@@ -146,6 +150,8 @@ def _outcome_of(name: str, function: Callable[[], object]) -> _Outcome:
         return Succeeded(_checked(name, function()))
     except BaseException as error:
         return Died(_without_exit(name, error))
+    finally:
+        close_connections()
 
 
 def _without_exit(name: str, error: BaseException) -> BaseException:

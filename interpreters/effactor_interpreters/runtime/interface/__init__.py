@@ -1,6 +1,7 @@
 """What libraries, such as agents, may use of the runtime besides `ActorSystem` and `ActorRef`.
 
 * `services`: the clock, the log, the dead letters and the event loop of a system
+* `blocking`: an event loop in a thread, for callers that are not asynchronous
 * `consumer_groups`: the broker of a system, and its consumer groups for code outside of actors
 * `losses`: the causes of a library's dead letters
 * `ephemeral_actor`: an actor that is started for one request, which it answers with a stream

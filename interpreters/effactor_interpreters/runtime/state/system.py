@@ -130,7 +130,7 @@ class System(RunQueue["World"]):
         super().__init__(world)
         self.name: str = name or NAMELESS  # the first segment of full paths
         self.is_nameless: bool = name is None  # then it gets a name with its loop
-        self.is_private: bool = False  # whether it belongs to one actor, which `start` has started
+        self.is_private: bool = False  # whether effactor has made it for itself, as for `start`
         self.public: object = None  # its `ActorSystem`
         self.wiring: Wiring = wiring
         self.table: dict[type[Any], Callable[[Any, Fiber], Any]] = wiring.operations

@@ -26,6 +26,7 @@ fires, but does not reach a distant timeout.
 from __future__ import annotations
 
 from dataclasses import dataclass
+from itertools import takewhile
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from typing_extensions import override
@@ -70,6 +71,7 @@ class WakeUp(SimulatedEvent):
         begins: Whether it is the first step of a task.
         waker: Path of the task or handler that has made or woken it; empty if that was none.
         is_callback: Whether what became ready later must come after it.
+        is_early: Whether live it becomes ready some turns later, as after `asyncio.gather`.
         can_wait: Whether others can continue while it is held back.
         late_until: The step up to which it comes last, because it was overtaken.
         since: When it became ready, in nanoseconds.
@@ -82,6 +84,7 @@ class WakeUp(SimulatedEvent):
     waker: str = ""
     begins: bool = False
     is_callback: bool = False
+    is_early: bool = False
     can_wait: bool = False
     late_until: int = 0
     since: int = 0
@@ -132,6 +135,7 @@ class WakeUps:
         waiting: Those that busy-wait.
         direct: The one of `ready` that may not have waited at all, live; or None.
         has_late: Whether one of them was ever overtaken.
+        is_passing_on: Whether a callback runs that live would have a turn of its own.
         moves: How many steps have changed something, as far as that is known.
     """
 
@@ -140,6 +144,7 @@ class WakeUps:
         self.waiting: list[WakeUp] = []
         self.direct: WakeUp | None = None
         self.has_late: bool = False
+        self.is_passing_on: bool = False
         self.moves: int = 0
         self._paused = paused
         self._left_out = left_out
@@ -157,6 +162,7 @@ class WakeUps:
     def add(self, event: WakeUp, now: int) -> None:
         """Learn that somebody is ready."""
         event.since = now
+        event.is_early = self.is_passing_on
         event.can_wait = not (self._exact or event.is_callback)
         place = event.place
         last = self._last_turns.pop(event.source, None)
@@ -205,6 +211,11 @@ class WakeUps:
         """Tell whether anybody is ready since before the event of that number, and not paused."""
         first = next((event for event in self.ready if event.target not in self._paused), None)
         return first is not None and first.order[1] < number
+
+    def are_all_early_before(self, number: int) -> bool:
+        """Tell whether live, none of those before the event of that number need be ready yet."""
+        before = takewhile(lambda event: event.order[1] < number, self.ready)
+        return all(event.is_early or event.target in self._paused for event in before)
 
     def holds_up_socket(self, number: int, woken: range, steps: int) -> bool:
         """Tell whether the callback of a socket has to wait for one that is ready.

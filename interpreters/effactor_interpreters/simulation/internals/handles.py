@@ -18,10 +18,12 @@ class SimulatedHandle(OpenHandle):
     Attributes:
         system: In whose process it runs; see `Replicas`.
         woken_by_socket: For a callback of a socket, see `WakeUps.holds_up_socket`. Else None.
+        passes_on: Whether it is a callback of asyncio by which one future settles another.
     """
 
     system: System | None = None
     woken_by_socket: range | None = None
+    passes_on: bool = False
 
     def run(self) -> None:
         """Run it, unless it was cancelled. An error of effactor's own callbacks ends the step."""

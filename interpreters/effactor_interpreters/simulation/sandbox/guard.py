@@ -30,6 +30,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, NoReturn
 from effactor_interpreters.fibers.source_lines import (
     is_machinery,
 )
+from effactor_interpreters.runtime.interface import blocking
 from effactor_interpreters.simulation.internals.asyncio_internals import (
     check_asyncio,
     patch_locks,
@@ -39,7 +40,11 @@ from effactor_interpreters.simulation.internals.current import is_simulated, mov
 from effactor_interpreters.simulation.internals.patches import Patches, StableSet
 from effactor_interpreters.simulation.sandbox import io_of_bodies, network, time_and_random
 from effactor_interpreters.simulation.sandbox.escapes import AWAIT_IT, escape
-from effactor_interpreters.simulation.sandbox.loop import install_proxies, lend_to_tests
+from effactor_interpreters.simulation.sandbox.loop import (
+    current_loop,
+    install_proxies,
+    lend_to_tests,
+)
 from effactor_interpreters.simulation.sandbox.threads import (
     locks,
     pools,
@@ -170,6 +175,8 @@ def _install(patches: Patches) -> None:
     locks.install(patches)
     pools.install(patches)
     started_threads.install(patches)
+    # A blocking client then makes its calls on the simulated loop, and starts no loop of its own.
+    patches.put(blocking, "simulated_loop", current_loop.get)
     io_of_bodies.install(patches)
     # What `import` and `import_module` call for a module that is not loaded yet, and only then.
     loads = sys.modules["_frozen_importlib"], "_find_and_load_unlocked"

@@ -24,7 +24,7 @@ from effactor_interpreters.storage.postgres import STATEMENT_TIMEOUT
 from effactor_interpreters.storage.postgres_schema import DEFAULT_SCHEMA
 from effactor_interpreters.storage.sqlite import run_transaction
 from effactor_interpreters.storage.transactions import execute
-from effactor_interpreters.storage.user_connections import OfSqlAlchemy
+from effactor_interpreters.storage.user_connections import OfAsyncpg
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -112,8 +112,8 @@ class SimulatedPostgres(SimulatedDatabase):
 
 
 async def _fetch_row(connection: UserConnection, sql: str) -> Row:
-    if isinstance(connection, OfSqlAlchemy):
-        [row] = await connection.run(DEFAULT_SCHEMA, execute(sql))
-    else:
+    if isinstance(connection, OfAsyncpg):
         [row] = await connection.in_transaction().fetch(sql, timeout=STATEMENT_TIMEOUT)
+    else:
+        [row] = await connection.run(DEFAULT_SCHEMA, execute(sql))
     return row

@@ -172,6 +172,13 @@ class EventScheduler:
         event = WakeUp(order, key, source, owner, None, callback, place, is_callback=True)
         self._wake_ups.add(event, self._clock.nanoseconds)
 
+    def offer_own_callback(self, callback: SimulatedHandle) -> None:
+        """Let a callback of effactor run as an event. It belongs to no process that could die."""
+        key = self._counters.numbered(("/callbacks", "wake"))
+        order = (-self._counters.origin, self._counters.number())
+        event = WakeUp(order, key, "/callback", SCENARIO, None, callback, None, is_callback=True)
+        self._wake_ups.add(event, self._clock.nanoseconds)
+
     def expect(
         self, source: str, target: str, ways: dict[Any, Callable[[], object]], *, prompt: bool
     ) -> Arrival:

@@ -219,15 +219,24 @@ class ValueWriter:
 
 
 def is_mapped(cls: type[Any]) -> bool:
-    """Tell whether SQLAlchemy maps a class to a table. It may be a dataclass, too."""
-    return "_sa_class_manager" in vars(cls)
+    """Tell whether SQLAlchemy or Django maps a class to a table. It may be a dataclass, too."""
+    return "_sa_class_manager" in vars(cls) or _is_of_djangos_orm(cls)
+
+
+def _is_of_djangos_orm(cls: type[Any]) -> bool:
+    """Tell whether it is that of a model or of a `QuerySet`."""
+    return type(cls).__module__ == "django.db.models.base" or hasattr(cls, "as_manager")
 
 
 def why_not_mapped(cls: type[Any]) -> str:
     """Say that ORM objects cannot be stored, and what to do."""
+    if _is_of_djangos_orm(cls):
+        what = "belongs to Django's ORM, so its rows may change"
+    else:
+        what = "is mapped by SQLAlchemy, so its objects belong to a session"
     return (
-        f"{cls.__name__} is mapped by SQLAlchemy, so its objects belong to a session; use the "
-        "primary key, or copy the fields that you need into a plain dataclass"
+        f"{cls.__name__} {what}; use the primary key, or copy the fields that you need into a "
+        "plain dataclass"
     )
 
 

@@ -222,6 +222,7 @@ class Execution:
         assert isinstance(engine, SqlEngine)  # a simulation has no other
         environment.programs.former = self._subject.former_programs(release)
         self._latest = RunningProcess(durable, engine, environment)
+        self._world.durable = durable
         self.history.begin_process(self._world, environment)
         if self._subject.client is None:
             environment.programs.call_of(SWEEP, release.program, "")

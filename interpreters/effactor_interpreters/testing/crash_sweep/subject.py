@@ -2,15 +2,19 @@
 
 from __future__ import annotations
 
+import asyncio
 import inspect
 from dataclasses import dataclass
+from functools import partial
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, final
 
 from effactor._quoting import quoted
+from effactor.programs._call import is_async
 from effactor.programs._program import Block
 from effactor.programs._structure import is_program
 from effactor_interpreters.durable.interpreter import Durable
 from effactor_interpreters.simulation.reports.explain import SWEEP
+from effactor_interpreters.storage.django_databases import is_in_django_tests
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Mapping, Sequence
@@ -172,7 +176,10 @@ async def _call(function: Callable[..., Any] | None, first: object, system: Acto
             kwargs["system"] = system
         elif is_positional and parameter.default is parameter.empty and offered:
             args.append(offered.pop(0))
-    answer = function(*args, **kwargs)
+    call = partial(function, *args, **kwargs)
+    is_plain = not is_async(function) and not hasattr(function, "__effactor_program__")
+    # Django refuses its ORM on the event loop.
+    answer = await asyncio.to_thread(call) if is_plain and is_in_django_tests() else call()
     if inspect.isgenerator(answer) or inspect.isasyncgen(answer):
         raise TypeError(f"{SWEEP}: {answer.__name__} is a generator, and has not run; add @program")
     if is_program(answer):

@@ -13,7 +13,7 @@ import logging
 import math
 import sys
 from collections.abc import Awaitable, Callable, Generator, Iterable, Iterator, Mapping, Sequence
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, nullcontext
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, cast, final
 
@@ -32,6 +32,7 @@ from effactor.programs._program import Program
 from effactor.programs._structure import function_name, is_program
 from effactor.traces._steps import steps_of
 from effactor.traces._trace import Trace
+from effactor_interpreters.durable.client import DurableClient
 from effactor_interpreters.durable.interpreter import Durable
 from effactor_interpreters.durable.performer import LOG
 from effactor_interpreters.durable.programs import AnyFunction
@@ -52,6 +53,7 @@ from effactor_interpreters.simulation.sandbox.guard import guarded
 from effactor_interpreters.simulation.scenario.arguments import check_count, check_seed
 from effactor_interpreters.simulation.scenario.run import MAX_STEPS
 from effactor_interpreters.simulation.stepping.simulated_world import SimulatedWorld, current_world
+from effactor_interpreters.storage.django_databases import django_test_servers
 from effactor_interpreters.testing.crash_sweep.audit import Audit
 from effactor_interpreters.testing.crash_sweep.execution import Execution
 from effactor_interpreters.testing.crash_sweep.points import MAX_ROUNDS
@@ -63,7 +65,7 @@ from effactor_interpreters.testing.crash_sweep.subject import (
     release_of,
 )
 from effactor_interpreters.testing.crash_sweep.trials import Trial
-from effactor_interpreters.testing.crash_sweep.world import UnraisableErrors
+from effactor_interpreters.testing.crash_sweep.world import SweptWorld, UnraisableErrors
 from effactor_interpreters.testing.session_summary import ProgressLine
 
 if TYPE_CHECKING:
@@ -162,7 +164,8 @@ def crash_sweep(
         on_start: Is called with the system of each process, before the run starts or resumes. It
             may be async, and spawns plain actors. Open connections here that have no pool.
         servers: URLs of real Postgres and Redis servers that the steps, *setup* and *check* may
-            reach, as for `explore`. SQLite needs no entry.
+            reach, as for `explore`. SQLite needs no entry. In a test of Django, the default is
+            its test database.
         reset: Is called before each run and before *setup*, outside of the simulation, as for
             `explore`. It puts your own tables into their first state. With it, a first run only
             warms up. With it or with *servers*, each run begins at the real time.
@@ -239,7 +242,7 @@ def crash_sweep(
         actors=actors,
         handlers=handlers,
         shared=shared,
-        servers=real_servers(SWEEP, servers, reset),
+        servers=real_servers(SWEEP, servers or django_test_servers(), reset),
         max_steps=max_steps,
     )
     with _sweeping() as unraisable, _progress_line() as progress:
@@ -263,10 +266,17 @@ def _sweeping() -> Generator[UnraisableErrors]:
         patches = Patches()
         cleanup.callback(patches.undo)
         patches.put_inside(current_world, VirtualOwner, "out_of_fuel", _out_of_fuel)
+        patches.put_inside(current_world, DurableClient, "_in_simulation", _swept_durable)
         quiet = _EachErrorOnce()
         LOG.addFilter(quiet)
         cleanup.callback(LOG.removeFilter, quiet)
         yield unraisable
+
+
+def _swept_durable(world: SimulatedWorld, _client: object, _target: object) -> nullcontext[Durable]:
+    """Let a `DurableClient`, as in a view or a step, reach the runs that are swept."""
+    assert isinstance(world, SweptWorld)
+    return nullcontext(world.durable)
 
 
 @contextmanager

@@ -27,6 +27,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine, Generator, Iterator
     from sqlite3 import Connection
 
+    from effactor_interpreters.durable.interpreter import Durable
     from effactor_interpreters.simulation.choices.servers import RealServers
 
 A = TypeVar("A")
@@ -77,8 +78,11 @@ class SweptWorld(SimulatedWorld):
 
     Attributes:
         disk: The file of the runs.
+        durable: That of the latest process.
         observer: None while nothing is to happen to the living process.
     """
+
+    durable: Durable
 
     def __init__(self, seed: int, max_steps: int, servers: RealServers) -> None:
         conditions = Conditions(jitter=0, max_delay=0, servers=servers)

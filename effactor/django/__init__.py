@@ -1,0 +1,25 @@
+"""Durable workflows in a Django project (extra `django`).
+
+Add `"effactor.django"` to `INSTALLED_APPS`, and list the modules of your workflows in the setting
+`EFFACTOR_WORKFLOWS`. The runs are stored in your default database.
+
+- `durable` starts and signals runs from a view, in the transaction that is open.
+- `atomic` turns a function that uses the ORM into a step that commits exactly once.
+- `manage.py effactor worker` runs the workflows, and `worker` does so in a test.
+"""
+
+from typing import TYPE_CHECKING
+
+from effactor._arguments import imported
+from effactor._lazy import public_names
+
+imported("effactor.django", "django", "Django", "django")
+
+from effactor.django._atomic import atomic  # noqa: E402
+from effactor.django._client import durable  # noqa: E402
+from effactor.django._worker import worker  # noqa: E402
+
+__all__ = ["atomic", "durable", "worker"]
+
+if not TYPE_CHECKING:
+    __getattr__, __dir__ = public_names(__name__)

@@ -1,0 +1,252 @@
+"""`atomic`: a function that uses Django's ORM as a step that commits exactly once."""
+
+from __future__ import annotations
+
+import inspect
+import re
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import ExitStack
+from functools import lru_cache, partial
+from typing import Any, Final, ParamSpec, TypeVar, final
+
+from django import db
+from django.db import transaction
+from typing_extensions import override
+
+from effactor.django import _project
+from effactor.django._internals import (
+    Wrapper,
+    default_connection,
+    take_commit_callbacks,
+    was_closed_in_transaction,
+)
+from effactor.programs._program import Program
+from effactor_interpreters.durable.performer import LOG
+from effactor_interpreters.durable.steps import JournalName
+from effactor_interpreters.durable.transactions.attempts import (
+    Attempt,
+    DurableCall,
+    Misuses,
+    sqlstate_of,
+)
+from effactor_interpreters.durable.transactions.records import (
+    TABLE,
+    PostgresRecords,
+    Records,
+    SqliteRecords,
+)
+from effactor_interpreters.durable.transactions.step import BlockingStep, check_function
+from effactor_interpreters.storage.transactions import Row
+
+A = TypeVar("A")
+P = ParamSpec("P")
+
+_NAME: Final = "@atomic"
+_NO_TABLE: Final = "42P01"
+_READ: Final = re.compile(r"(?i)[\s(]*select\b")
+_HAS_TWO_DATABASES: Final = (
+    "has written to the database {!r}, which cannot commit together with the default one; do that "
+    "in a step of its own, with free_thread"
+)
+
+
+def atomic(function: Callable[P, A], /) -> Callable[P, Program[A]]:
+    """Decorate a function that uses the ORM, so that it returns a program: one step, one commit.
+
+    `def mark_paid(order)` becomes `yield from mark_paid(order)`. The function runs in a thread,
+    inside of `transaction.atomic()` on the default database. That commits when the function
+    returns, and rolls back when it raises. After a serialization failure or a deadlock the function
+    runs again, for up to 60 seconds; so it should do nothing but use the database.
+
+    In a durable run, the key and the result of the step are written in the same transaction, to the
+    table `effactor_transactions`. A repeated step finds them, and returns that result. So the
+    changes are committed exactly once, after any crash, `retry`, `resume` or paused process. A
+    connection that is lost or refused is then tried again, too.
+
+    The callbacks of `transaction.on_commit` run once, after the commit. After a crash or a lost
+    connection at that moment, they do not run at all. An exception of one is logged.
+
+    In all else it is `effactor.sqlalchemy.transaction`.
+
+    Returns:
+        The function that makes the step. That has these defects, and commits nothing then:
+        `RuntimeError` if the function commits, rolls back, closes the connection, writes to another
+        database, calls another `@atomic`, or continues after an error that has aborted the
+        transaction; `TypeError` if its result has a model or a `QuerySet`, or cannot be stored.
+
+    Raises:
+        TypeError: If *function* is an `async def` or a generator function.
+    """
+    check_function(_NAME, function)
+    if inspect.iscoroutinefunction(function):
+        raise TypeError(
+            f"{_NAME}: {function.__qualname__} must be a plain def, because Django has no "
+            "asynchronous transactions"
+        )
+    return BlockingStep(_NAME, function, 0, _OrmAttempt).decorated()
+
+
+def records_on(connection: Wrapper, journal: JournalName) -> Records:
+    """Return the records of a journal, in the transaction that is open on a connection."""
+    records = PostgresRecords if _project.is_on_postgres() else SqliteRecords
+    return records(partial(_fetch, connection), journal.identity, TABLE)
+
+
+def _fetch(connection: Wrapper, sql: str, values: Mapping[str, object]) -> Sequence[Row]:
+    try:
+        with connection.cursor() as cursor:
+            cursor.execute(_in_djangos_style(sql), values)
+            return list(cursor.fetchall())
+    except db.Error as error:
+        if sqlstate_of(error.__cause__) != _NO_TABLE and "no such table" not in str(error):
+            raise
+    raise RuntimeError(
+        f'{_NAME}: the table {TABLE} is missing; add "effactor.django" to INSTALLED_APPS, and run '
+        '"manage.py migrate"'
+    )
+
+
+@lru_cache(maxsize=64)
+def _in_djangos_style(sql: str) -> str:
+    return re.sub(r":(\w+)", r"%(\1)s", sql)
+
+
+@final
+class _OrmAttempt(Attempt):
+    """One outermost `atomic` block on the connection of this thread."""
+
+    _MISUSES = Misuses(
+        has_committed=(
+            "has tried to commit or to roll back; remove that, because effactor commits when the "
+            "function returns, and rolls back when it raises"
+        ),
+        has_ended=(
+            "has ended its transaction, as by closing the connection; remove that, because "
+            "effactor closes it after the step"
+        ),
+        has_caught=(
+            "has caught an error of the database, such as an IntegrityError, or has called "
+            'set_rollback; put what may fail into "with transaction.atomic()", or raise an error'
+        ),
+        has_called=(
+            "has called {}, which is an @atomic, too; move the shared code into a plain function, "
+            "and call that from both"
+        ),
+    )
+
+    def __init__(self, name: str, call: DurableCall | None) -> None:
+        super().__init__(name, call)
+        self._connection = default_connection()
+        self._driver: Any = None  # its connection of psycopg or sqlite3, from `_open` on
+        self._block: ExitStack | None = None  # while the transaction is open
+        self._guards = ExitStack()
+
+    @property
+    @override
+    def arguments(self) -> tuple[()]:
+        return ()
+
+    @override
+    def _open(self, journal: JournalName | None) -> Records | None:
+        connection = self._connection
+        connection.ensure_connection()
+        self.has_connected = True
+        self._driver = connection.connection
+        if not connection.get_autocommit():
+            raise ValueError(
+                f"{self._name}: {_NAME} commits by itself, but this connection has AUTOCOMMIT off, "
+                "or is inside of a transaction; set AUTOCOMMIT to True in DATABASES"
+            )
+        block = ExitStack()
+        block.enter_context(transaction.atomic())
+        self._block = block
+        return None if journal is None else records_on(connection, journal)
+
+    @override
+    def _flush(self) -> None:
+        if was_closed_in_transaction(self._connection):
+            self._refuse(self._MISUSES.has_ended)
+        # Django would roll back, and report no error.
+        if transaction.get_rollback():
+            self._refuse(self._MISUSES.has_caught)
+        if self._call is None and self._connection.vendor == "postgresql":
+            # So would the COMMIT after an error in plain SQL, of which Django knows nothing.
+            _fetch(self._connection, "SELECT 1", {})
+
+    @override
+    def _commit(self) -> None:
+        block = self._block
+        assert block is not None
+        self._block = None
+        # In Django's hands, the exception of one would pass for that of the step, which a workflow
+        # takes for a rollback. It would also keep the others from running.
+        callbacks = take_commit_callbacks(self._connection)
+        block.close()
+        for callback in callbacks:
+            try:
+                callback()
+            except Exception:
+                LOG.exception("%s has committed, but its on_commit callback has raised", self._name)
+
+    @override
+    def close(self) -> None:
+        self._is_guarding = False
+        self._guards.close()
+        try:
+            if self._block is not None:
+                transaction.set_rollback(True)
+                self._block.close()
+        finally:
+            if self._is_broken and self._connection.connection is self._driver:
+                self._connection.close()  # so that the next attempt connects
+
+    # ------------------------------------------------------------ errors
+
+    @property
+    def _is_broken(self) -> bool:
+        return bool(getattr(self._driver, "closed", False))  # sqlite3 has no such attribute
+
+    @override
+    def error_of_driver(self, error: Exception) -> BaseException | None:
+        return error.__cause__ if isinstance(error, db.Error) else None
+
+    @override
+    def may_connect_later(self, error: Exception) -> bool:
+        # Each step connects anew, so this is what a restart of the server looks like.
+        return isinstance(error, db.OperationalError) and self._connection.vendor == "postgresql"
+
+    @override
+    def has_lost_connection(self, error: Exception) -> bool:
+        return isinstance(error, db.Error) and self._is_broken
+
+    # ------------------------------------------------------------ what the function must not do
+
+    @override
+    def _misuse_behind(self, error: Exception) -> str:
+        if isinstance(error, db.Error) and was_closed_in_transaction(self._connection):
+            return self._MISUSES.has_ended
+        if not isinstance(error, transaction.TransactionManagementError) or self._is_broken:
+            return ""
+        if transaction.get_rollback():
+            return self._MISUSES.has_caught
+        return self._MISUSES.has_committed if "is forbidden when" in str(error) else ""
+
+    @override
+    def _guard(self) -> None:
+        for connection in db.connections.all():
+            self._guards.enter_context(connection.execute_wrapper(self._execute))
+
+    def _execute(
+        self,
+        execute: Callable[..., A],
+        sql: object,
+        values: object,
+        is_many: bool,  # noqa: FBT001 - Django passes it by position
+        context: Mapping[str, Wrapper],
+    ) -> A:
+        connection = context["connection"]
+        if connection is self._connection:
+            self._check_statement(str(sql))
+        elif self._is_guarding and not _READ.match(str(sql)):  # a router may read from a replica
+            self._refuse(_HAS_TWO_DATABASES.format(connection.alias))
+        return execute(sql, values, is_many, context)

@@ -1,0 +1,185 @@
+"""`durable`: the `DurableClient` of the project, whose starts and signals join its transactions.
+
+Each such call leaves an `_Uncommitted` among Django's `on_commit` callbacks. Django drops that with
+a savepoint that is rolled back, so these always say what the open transaction has done to runs.
+
+Invariants:
+
+* No call waits for a run, or for its lock, that waits for the caller's own commit.
+* On SQLite, a call that Postgres would refuse is refused at once, too, and not after the commit.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable
+from dataclasses import dataclass
+from functools import partial
+from typing import Any, Final, TypeVar, final
+
+from django.db import transaction
+from typing_extensions import override
+
+from effactor._arguments import Duration
+from effactor._quoting import quoted
+from effactor.django import _project
+from effactor.django._internals import (
+    commit_callbacks,
+    default_connection,
+    has_transaction,
+    is_in_test_transaction,
+)
+from effactor.programs._again import Again
+from effactor.programs._program import Program
+from effactor_interpreters.durable.client import ClientTarget, DurableClient
+from effactor_interpreters.durable.interpreter import Durable, check_signal, check_start
+from effactor_interpreters.durable.performer import LOG
+from effactor_interpreters.storage.django_databases import is_in_django_tests
+
+A = TypeVar("A")
+
+NEVER_COMMITS: Final = (
+    "this test never commits; mark it with @pytest.mark.django_db(transaction=True), or use a "
+    "TransactionTestCase"
+)
+
+
+@final
+@dataclass(frozen=True, slots=True)
+class _Uncommitted:
+    """A start or a signal in the open transaction.
+
+    Attributes:
+        store: Stores it after the commit, on SQLite; None if nothing is left to do then.
+    """
+
+    run: str
+    is_start: bool
+    store: Callable[[], None] | None
+
+    def __call__(self) -> None:
+        if self.store is None:
+            return
+        try:
+            self.store()
+        except LookupError as error:  # on Postgres, that run would have ended without reading it
+            LOG.warning("%s", error)
+
+
+@final
+class ProjectClient(DurableClient):
+    """A `DurableClient` for the project's workflows, in the project's default database."""
+
+    _INSTEAD = 'write "await sync_to_async(durable.{})(...)"'
+
+    def __init__(self) -> None:
+        """Read no setting yet: they may not be loaded, and a test changes the database."""
+        super().__init__("", [])
+
+    @override
+    def _target(self) -> ClientTarget:
+        # Django could not drop its test database while we have a connection to it.
+        stays_connected = _project.is_on_postgres() and not is_in_django_tests()
+        return ClientTarget(_project.address_of_runs(), _project.workflows(), stays_connected)
+
+    @override
+    def start(self, program: Program[Any, Any, Any], *, id: str, connection: object = None) -> None:
+        """Start a run unless this id has one. Inside of a transaction, only if that commits."""
+        start = partial(super().start, program, id=id)
+        if connection is not None or not has_transaction(default_connection()):
+            start(connection=connection)
+        elif _project.is_on_postgres():
+            start(connection=default_connection())
+            _note(_Uncommitted(id, is_start=True, store=None))
+        elif self._state_of(id) is None:
+            self._check("start", lambda each: check_start(each, program, id))
+            _note(_Uncommitted(id, is_start=True, store=start))
+        else:
+            start()  # it starts nothing, and refuses another program
+
+    @override
+    def signal(
+        self,
+        id: str,
+        name: str,
+        value: object = None,
+        *,
+        key: str | None = None,
+        connection: object = None,
+    ) -> None:
+        """Store a signal for a run. Inside of a transaction, the run gets it if that commits."""
+        signal = partial(super().signal, id, name, value, key=key)
+        if connection is not None or not has_transaction(default_connection()):
+            signal(connection=connection)
+        elif _project.is_on_postgres():
+            signal(connection=default_connection())
+            _note(_Uncommitted(id, is_start=False, store=None))
+        elif _uncommitted(id) or self._state_of(id) in {"running", "stuck"}:
+            self._check("signal", lambda each: check_signal(each, id, name, value, key))
+            _note(_Uncommitted(id, is_start=False, store=signal))
+        else:
+            signal()  # it stores nothing, and raises unless the run has had this key
+
+    def _state_of(self, run: str) -> str | None:
+        try:
+            return super().status(run).state
+        except LookupError:
+            return None
+
+    def _check(self, name: str, check: Callable[[Durable], object]) -> None:
+        async def call(each: Durable) -> None:
+            check(each)
+
+        self._call(name, call)
+
+    # ------------------------------------------------------------ calls that need the commit
+
+    @override
+    def run(
+        self, program: Program[A | Again, Any, Any], *, id: str, timeout: Duration | None = None
+    ) -> A:
+        """Start a run and wait for its result; `RuntimeError` inside of a transaction."""
+        if has_transaction(default_connection()):
+            raise _not_committed("run", id, "would start")
+        return super().run(program, id=id, timeout=timeout)
+
+    @override
+    def _call_about(self, name: str, run: str, call: Callable[[Durable], Awaitable[A]]) -> A:
+        calls = _uncommitted(run)
+        only_reads = name in {"status", "history"}
+        if calls and not only_reads:
+            raise _not_committed(name, run, "has started" if calls[0].is_start else "has signalled")
+        try:
+            return super()._call_about(name, run, call)
+        except LookupError:
+            if not calls:
+                raise
+        raise _not_committed(name, run, "has started")
+
+
+def _note(call: _Uncommitted) -> None:
+    connection = default_connection()
+    if is_in_test_transaction(connection):
+        # Such a test may run the callbacks, and no rollback would then remove the run.
+        transaction.on_commit(_Uncommitted(call.run, call.is_start, store=None))
+    elif connection.in_atomic_block or call.store is not None:
+        transaction.on_commit(call)  # which refuses a transaction that is managed by hand
+
+
+def _uncommitted(run: str) -> list[_Uncommitted]:
+    connection = default_connection()
+    # After a commit, Django has its callbacks for as long as it calls them.
+    callbacks = commit_callbacks(connection) if connection.in_atomic_block else []
+    return [each for each in callbacks if isinstance(each, _Uncommitted) and each.run == run]
+
+
+def _not_committed(name: str, run: str, has_done: str) -> RuntimeError:
+    way_out = f"call {name} after the atomic block, in a view without ATOMIC_REQUESTS"
+    if is_in_test_transaction(default_connection()):
+        way_out = NEVER_COMMITS
+    return RuntimeError(
+        f"{name}: the open transaction {has_done} the run {quoted(run)}, which waits for its "
+        f"commit; {way_out}"
+    )
+
+
+durable: Final[DurableClient] = ProjectClient()

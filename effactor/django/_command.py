@@ -1,0 +1,149 @@
+"""`manage.py effactor`: the subcommands of `effactor`, with the project's settings."""
+
+from __future__ import annotations
+
+import asyncio
+import copy
+import re
+from functools import partial
+from typing import TYPE_CHECKING, Final, TypeVar
+
+import click
+from django.conf import settings
+from django.db import connections, transaction
+from django.db.migrations.executor import MigrationExecutor
+
+from effactor.cli import _console as console
+from effactor.cli import _runs, _ui
+from effactor.cli._console import WrongInput
+from effactor.cli._run_databases import StoredRuns, request_of
+from effactor.django import _project
+from effactor.django._atomic import records_on
+from effactor.django._internals import default_connection
+from effactor.django._worker import check_pooled_connections, work
+from effactor.errors import StoreFailed
+from effactor_interpreters.durable.transactions.pruning import prune_records
+from effactor_interpreters.runtime.system.actor_system import ActorSystem
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from effactor_interpreters.durable.steps import JournalName
+    from effactor_interpreters.durable.transactions.records import Records
+
+A = TypeVar("A")
+
+# The worker of a project takes none of the options among these, so its commands do not either.
+_KNOWN_PARAMETERS: Final = frozenset(
+    {"database", "code", "store", "renames", "shared", "actors", "handlers", "codec"}
+)
+_ABOUT_THEM: Final = re.compile(r"\s*(DATABASE is|A MODULE stands|\x08\n\s*effactor runs check)")
+
+
+@click.group(no_args_is_help=False, context_settings={"help_option_names": ["-h", "--help"]})
+def command() -> None:
+    """Run, show and repair the durable workflows of this project."""
+
+
+@command.command()
+@click.option(
+    "--threads",
+    type=click.IntRange(1),
+    help="Steps that may block at once, each with a connection. By default 20, or the size of "
+    "Django's pool.",
+)
+@console.level_option
+def worker(threads: int | None) -> None:
+    """Run the workflows until SIGTERM or Ctrl-C.
+
+    On Postgres, start as many workers as you need. They share the runs, and take over from a
+    worker that has died.
+    """
+    _check_migrated()
+    check_pooled_connections()
+    connections.close_all()  # this thread needs none any more
+
+    async def serve(system: ActorSystem) -> None:
+        names = ", ".join(function.__name__ for function in _project.workflows())
+        console.error(f"effactor: the worker runs {names}; press Ctrl-C to stop it")
+        await system.serve()
+
+    try:
+        asyncio.run(work(serve, threads))
+    except (StoreFailed, ValueError) as error:  # of the start
+        raise WrongInput(str(error)) from None
+
+
+def _check_migrated() -> None:
+    executor = MigrationExecutor(default_connection())
+    if executor.migration_plan(executor.loader.graph.leaf_nodes("effactor")):
+        raise WrongInput('the tables of effactor are missing; run "manage.py migrate" first')
+
+
+def _for_project(original: click.Command) -> click.Command:
+    """Copy a command, without the parameters that the settings answer."""
+    names = {parameter.name for parameter in original.params}
+    callback = original.callback
+    assert callback is not None
+
+    def with_settings(**given: object) -> object:
+        known: dict[str, object] = {"database": _migrated_address()}
+        if "store" in names:
+            known["store"] = None
+        if "code" in names:
+            _project.workflows()  # it explains a wrong setting
+            known["code"] = tuple(getattr(settings, _project.SETTING))
+        return callback(**given, **known)
+
+    adapted = copy.copy(original)
+    adapted.params = [each for each in original.params if each.name not in _KNOWN_PARAMETERS]
+    adapted.callback = with_settings
+    paragraphs = (original.help or "").split("\n\n")
+    help_text = "\n\n".join(each for each in paragraphs if not _ABOUT_THEM.match(each))
+    adapted.help = re.sub(r"effactor (runs \w+) shop\.db", r"manage.py effactor \1", help_text)
+    return adapted
+
+
+def _migrated_address() -> str:
+    _check_migrated()
+    return _project.address_of_runs()
+
+
+@command.group(no_args_is_help=False)
+def runs() -> None:
+    """Show, signal, repair, end and prune runs. Times are in UTC."""
+
+
+for _subcommand in _runs.runs.commands.values():
+    runs.add_command(_for_project(_subcommand))
+command.add_command(runs.commands["check"])
+command.add_command(_for_project(_ui.ui))
+
+
+@runs.command(params=[_runs.JSON_OPTION, _runs.AGE_OPTION])
+def prune(age: str, *, as_json: bool) -> None:
+    """Delete old runs that have ended, and the old records of @atomic steps.
+
+    AGE is a number of seconds, or has one of the units s, m (minutes), h, d and w. The id of a
+    deleted run can be used again, and then has its effects again.
+    """
+    seconds = _runs.seconds_in(age)
+
+    async def prune_both(stored: StoredRuns) -> int:
+        await prune_records(stored.engine, _commit, seconds)
+        return await stored.durable.prune(seconds)
+
+    count = request_of(_migrated_address(), prune_both)
+    _runs.print_result({"deleted": count}, f"deleted runs: {count:,}", as_json=as_json)
+
+
+async def _commit(journal: JournalName, action: Callable[[Records], A]) -> A:
+    return await asyncio.to_thread(partial(_commit_in_thread, journal, action))
+
+
+def _commit_in_thread(journal: JournalName, action: Callable[[Records], A]) -> A:
+    try:
+        with transaction.atomic():
+            return action(records_on(default_connection(), journal))
+    finally:
+        connections.close_all()

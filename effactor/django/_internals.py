@@ -1,0 +1,78 @@
+"""The undocumented attributes of Django's connections that this app uses.
+
+They are the same from Django 4.2 on. `check_django` says so if a release has changed them.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any, NamedTuple, TypeAlias
+
+import django
+from django.core.exceptions import ImproperlyConfigured
+from django.db import DEFAULT_DB_ALIAS, connections
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+Wrapper: TypeAlias = Any
+"""A connection of Django, which has no types."""
+
+_ATTRIBUTES = (
+    "atomic_blocks",
+    "autocommit",
+    "closed_in_transaction",
+    "in_atomic_block",
+    "run_on_commit",
+)
+
+
+class _CommitHook(NamedTuple):
+    """An entry of `run_on_commit`. Django drops it when one of its savepoints is rolled back."""
+
+    savepoints: set[str]
+    function: Callable[[], object]
+    is_robust: bool
+
+
+def default_connection() -> Wrapper:
+    """Return that of this thread, which need not be open."""
+    return connections[DEFAULT_DB_ALIAS]
+
+
+def check_django() -> None:
+    """Raise `ImproperlyConfigured` if this release of Django lacks one of the attributes."""
+    for name in _ATTRIBUTES:
+        if not hasattr(default_connection(), name):
+            raise ImproperlyConfigured(
+                f"effactor.django needs the attribute {name} of a connection, which Django "
+                f"{django.get_version()} lacks; upgrade effactor"
+            )
+
+
+def has_transaction(connection: Wrapper) -> bool:
+    """Tell whether a transaction is open, without connecting."""
+    return connection.in_atomic_block or not (
+        connection.connection is None or connection.autocommit
+    )
+
+
+def is_in_test_transaction(connection: Wrapper) -> bool:
+    """Tell whether a `TestCase`, or pytest-django, will roll back all that is written now."""
+    return any(getattr(block, "_from_testcase", False) for block in connection.atomic_blocks)
+
+
+def was_closed_in_transaction(connection: Wrapper) -> bool:
+    """Tell whether code inside of the open `atomic` block has closed the connection."""
+    return bool(connection.closed_in_transaction)
+
+
+def commit_callbacks(connection: Wrapper) -> list[Callable[[], object]]:
+    """List what `on_commit` has got in the open transaction."""
+    return [_CommitHook(*entry).function for entry in connection.run_on_commit]
+
+
+def take_commit_callbacks(connection: Wrapper) -> list[Callable[[], object]]:
+    """Return the same, and keep Django from calling them."""
+    callbacks = commit_callbacks(connection)
+    connection.run_on_commit = []
+    return callbacks

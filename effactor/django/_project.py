@@ -1,0 +1,90 @@
+"""What the settings of the project say: its workflows, and where their runs are."""
+
+from __future__ import annotations
+
+import atexit
+import os
+import shutil
+import tempfile
+from functools import cache
+from importlib import import_module
+from pathlib import Path
+from typing import Any, Final
+
+from django.conf import settings
+from django.core.exceptions import ImproperlyConfigured
+
+from effactor._quoting import quoted
+from effactor.django._internals import default_connection
+from effactor_interpreters.durable.programs import programs_in
+from effactor_interpreters.storage.django_databases import url_of
+
+SETTING: Final = "EFFACTOR_WORKFLOWS"
+_EXAMPLE: Final = f'{SETTING} = ["orders.workflows"]'
+
+
+def workflows() -> tuple[Any, ...]:
+    """Import the functions with `@program` that the setting names."""
+    names: Any = getattr(settings, SETTING, None)
+    if not names or type(names) not in {list, tuple} or {type(name) for name in names} != {str}:
+        raise ImproperlyConfigured(
+            f"{SETTING} must list the names of the modules that have your workflows, got "
+            f"{quoted(names)}; write {_EXAMPLE}"
+        )
+    return _workflows_named(tuple(names))
+
+
+@cache  # each call from a view comes here
+def _workflows_named(names: tuple[str, ...]) -> tuple[Any, ...]:
+    functions: list[object] = []
+    for name in names:
+        try:
+            module = import_module(name)
+        except ModuleNotFoundError as error:
+            if not f"{name}.".startswith(f"{error.name}."):
+                raise  # the module exists, and one of its imports has failed
+            raise ImproperlyConfigured(
+                f"{SETTING} has {quoted(name)}, which is no module; name modules, as in {_EXAMPLE}"
+            ) from None
+        found = programs_in(module)
+        if not found:
+            raise ImproperlyConfigured(
+                f"{SETTING} has {quoted(name)}, but that module has no function with @program"
+            )
+        functions += found
+    return tuple(dict.fromkeys(functions))
+
+
+def is_on_postgres() -> bool:
+    """Tell whether the default database is Postgres; otherwise it is SQLite."""
+    vendor = default_connection().vendor
+    if vendor not in {"postgresql", "sqlite"}:
+        raise ImproperlyConfigured(
+            f"effactor.django needs Postgres or SQLite as the default database, got {vendor}; with "
+            "another one, keep the runs elsewhere, and use DurableClient"
+        )
+    return bool(vendor == "postgresql")
+
+
+def address_of_runs() -> str:
+    """Return the `where` of a `Durable` for the database that Django uses now, as in a test."""
+    connection = default_connection()
+    if is_on_postgres():
+        return url_of(connection.settings_dict)
+    if connection.is_in_memory_db():
+        return str(_temporary_folder(os.getpid()) / "runs")
+    # A file of its own: SQLite has one writer, so each transaction of a view would stop all runs.
+    return f"{connection.settings_dict['NAME']}-runs"
+
+
+@cache
+def _temporary_folder(process: int) -> Path:
+    """Make one for each process, as `manage.py test --parallel` forks them."""
+    folder = Path(tempfile.mkdtemp(prefix="effactor-"))
+
+    def remove() -> None:
+        if os.getpid() == process:
+            shutil.rmtree(folder, ignore_errors=True)
+
+    atexit.register(remove)
+    return folder

@@ -1,0 +1,96 @@
+"""The worker of a project: for `manage.py effactor worker`, and for a test."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Callable, Generator
+from contextlib import contextmanager
+from typing import Any, Final
+
+from django.db import connections
+
+from effactor.django import _project
+from effactor.django._client import NEVER_COMMITS
+from effactor.django._internals import default_connection, is_in_test_transaction
+from effactor_interpreters.durable.interpreter import Durable
+from effactor_interpreters.runtime.interface.blocking import LoopThread, is_on_a_loop
+from effactor_interpreters.runtime.system.actor_system import ActorSystem
+
+_DEFAULT_POOL_SIZE: Final = 4  # of psycopg, if Django's option `pool` names none
+
+
+async def work(until: Callable[[ActorSystem], Awaitable[object]], threads: int | None) -> None:
+    """Run the workflows of the project until a function returns; None is for the usual threads."""
+    threads = threads or _size_of_pool()
+    dispatchers = None if threads is None else {"free_thread": threads}
+    async with (
+        ActorSystem(dispatchers=dispatchers) as system,
+        Durable(system, _project.address_of_runs(), _project.workflows()),
+    ):
+        await until(system)
+
+
+def _size_of_pool() -> int | None:
+    """More threads would wait for a connection of Django's pool, and use up their timeouts."""
+    pool: Any = default_connection().settings_dict["OPTIONS"].get("pool")
+    if not pool:
+        return None
+    sizes: dict[str, int] = {} if pool is True else pool
+    return sizes.get("max_size") or sizes.get("min_size", _DEFAULT_POOL_SIZE)
+
+
+def check_pooled_connections() -> None:
+    """Let Django's pools test a connection before they lend it. Only these can become stale."""
+    for connection in connections.all():
+        if connection.settings_dict["OPTIONS"].get("pool"):
+            connection.close()
+            connection.close_pool()  # a pool reads the setting when it is made
+            connection.settings_dict["CONN_HEALTH_CHECKS"] = True
+
+
+@contextmanager
+def worker() -> Generator[None]:
+    """Run the project's workflows in the background during a `with` block, for a test.
+
+    It is what `manage.py effactor worker` runs, in this process and on the test's database. In a
+    test with the marker `explore` it runs in the simulator, where `time.sleep` skips time.
+
+    Raises:
+        RuntimeError: In a test that never commits, whose rows no step could see. Also inside a
+            running event loop.
+    """
+    if is_on_a_loop():
+        raise RuntimeError("worker: it would block the running event loop; use a plain def test")
+    if is_in_test_transaction(default_connection()):
+        raise RuntimeError(f"worker: no step could see the rows of the test: {NEVER_COMMITS}")
+    thread = LoopThread()
+    background = _Background()
+    thread.call(background.begin)
+    try:
+        yield
+    finally:
+        thread.call(background.end)
+
+
+class _Background:
+    """A worker in a task of its own, which enters and leaves the system."""
+
+    def __init__(self) -> None:
+        self._must_end = asyncio.Event()
+        self._task: asyncio.Task[None]
+
+    async def begin(self) -> None:
+        has_begun: asyncio.Future[None] = asyncio.get_running_loop().create_future()
+
+        async def until(_system: ActorSystem) -> None:
+            has_begun.set_result(None)
+            await self._must_end.wait()
+
+        self._task = asyncio.create_task(work(until, None), name="worker")
+        await asyncio.wait([has_begun, self._task], return_when=asyncio.FIRST_COMPLETED)
+        if not has_begun.done():
+            await self._task  # which has raised
+
+    async def end(self) -> None:
+        self._must_end.set()
+        await self._task

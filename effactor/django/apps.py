@@ -1,0 +1,80 @@
+"""The app: it checks the settings, and keeps the runs in step with `migrate` and with tests."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from django.apps import AppConfig
+from django.core import checks
+from django.core.exceptions import ImproperlyConfigured
+from django.db import DEFAULT_DB_ALIAS
+from django.db.models.signals import post_migrate, pre_migrate
+from typing_extensions import override
+
+from effactor.django import _project
+from effactor.django._internals import check_django, default_connection
+from effactor_interpreters.durable.interpreter import Durable, sql_engine_of
+from effactor_interpreters.durable.programs import Programs
+from effactor_interpreters.durable.sql.commands import delete_all
+from effactor_interpreters.runtime.interface.blocking import LoopThread
+from effactor_interpreters.runtime.system.actor_system import ActorSystem
+from effactor_interpreters.storage.django_databases import is_in_django_tests
+from effactor_interpreters.storage.values import Values
+
+
+class EffactorConfig(AppConfig):
+    """The configuration of `effactor.django`."""
+
+    name = "effactor.django"
+    label = "effactor"
+    default_auto_field: Any = "django.db.models.BigAutoField"
+
+    @override
+    def ready(self) -> None:
+        checks.register(_check_settings)
+        pre_migrate.connect(_before_migrate, sender=self)
+        post_migrate.connect(_after_migrate_or_flush, sender=self)
+
+
+def _check_settings(**_options: object) -> list[Any]:
+    try:
+        check_django()
+        _project.is_on_postgres()
+        Programs(_project.SETTING, _project.workflows(), Values())
+    except (ImproperlyConfigured, ValueError) as error:
+        return [checks.Error(str(error), id="effactor.E001")]
+    return []
+
+
+def _before_migrate(using: str, **_details: object) -> None:
+    """On SQLite the runs have a file of their own, which outlives a database that was deleted."""
+    if using != DEFAULT_DB_ALIAS or _project.is_on_postgres():
+        return
+    if set(default_connection().introspection.table_names()) <= {"django_migrations"}:
+        _set_up_tables(are_emptied=True)
+
+
+def _after_migrate_or_flush(using: str, plan: object = None, **_details: object) -> None:
+    """Django flushes its tables after a test that commits, and the next one uses the same ids."""
+    if using != DEFAULT_DB_ALIAS:
+        return
+    if plan is not None:
+        _set_up_tables(are_emptied=False)
+    elif is_in_django_tests():
+        _set_up_tables(are_emptied=True)
+
+
+def _set_up_tables(*, are_emptied: bool) -> None:
+    """Create the tables of the runs, if they are missing."""
+    address = _project.address_of_runs()
+
+    async def set_up() -> None:
+        async with ActorSystem() as system:
+            database = sql_engine_of("migrate", Durable(system, address, [])).database
+            await database.start()
+            if are_emptied:
+                await database.write(delete_all)
+
+    thread = LoopThread()
+    if not thread.is_simulated:  # a simulation has its runs in memory, and begins without any
+        thread.call(set_up)

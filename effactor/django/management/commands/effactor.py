@@ -1,0 +1,39 @@
+"""`manage.py effactor`. Django needs this module; the subcommands are in `_command`."""
+
+from __future__ import annotations
+
+import argparse
+from typing import Any
+
+from django.core.management import BaseCommand
+from typing_extensions import override
+
+from effactor._arguments import imported
+
+
+class Command(BaseCommand):
+    """Hands its arguments to the command `effactor`."""
+
+    help = (
+        "Run, show and repair durable workflows. The subcommands are worker, runs, ui and check, "
+        'and each has its own help, as in "effactor runs --help".'
+    )
+
+    @override
+    def add_arguments(self, parser: Any) -> None:
+        parser.add_argument("args", metavar="SUBCOMMAND", nargs=argparse.REMAINDER)
+
+    @override
+    def handle(self, *args: Any, **options: Any) -> None:
+        imported("manage.py effactor", "click", "click", "django")
+        from effactor.cli._main import run_command
+        from effactor.django._command import command
+
+        # Django has read these two already, wherever they stand.
+        of_django = argparse.ArgumentParser(add_help=False, allow_abbrev=False)
+        of_django.add_argument("--settings")
+        of_django.add_argument("--pythonpath")
+        _, arguments = of_django.parse_known_args(args)
+        status = run_command(command, arguments, "manage.py effactor")
+        if status:
+            raise SystemExit(status)

@@ -1,0 +1,33 @@
+"""The model of the table of `@atomic`. It is here for the migration; the steps use plain SQL."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from django.db import models
+
+from effactor_interpreters.durable.transactions.records import TABLE
+
+
+class TransactionRecord(models.Model):
+    """Says that a step has committed, and with what result."""
+
+    journal: Any = models.TextField()
+    key: Any = models.TextField()
+    # These are NULL only in a transaction that is about to be refused.
+    run: Any = models.TextField(null=True)  # noqa: DJ001
+    seed: Any = models.TextField(null=True)  # noqa: DJ001
+    at: Any = models.BigIntegerField(null=True)
+    result: Any = models.TextField(null=True)  # noqa: DJ001 - until the function has returned
+
+    class Meta:
+        """Its options."""
+
+        db_table = TABLE
+        default_permissions = ()
+        constraints: Any = [  # noqa: RUF012
+            models.UniqueConstraint(fields=["journal", "key"], name="effactor_transactions_key")
+        ]
+
+    def __str__(self) -> str:
+        return str(self.key)

@@ -1,0 +1,59 @@
+"""`prune_records`: delete the records that no step will look for again.
+
+Invariant: a run is read after its records. So a run that is unknown, has ended or has another seed
+has finished with them, and is not one that has yet to start.
+"""
+
+from __future__ import annotations
+
+import time
+from functools import partial
+from typing import TYPE_CHECKING, Protocol, TypeVar
+
+from effactor_interpreters.durable.transactions.records import Records
+from effactor_interpreters.storage.values import from_json
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from effactor_interpreters.durable.engine import Engine
+    from effactor_interpreters.durable.steps import JournalName
+
+A = TypeVar("A")
+
+
+class RecordDatabase(Protocol):
+    """The user's database, through the user's library."""
+
+    async def __call__(self, journal: JournalName, action: Callable[[Records], A], /) -> A:
+        """Use the records of a journal in a short transaction, and commit that."""
+        ...
+
+
+async def prune_records(engine: Engine, commit: RecordDatabase, seconds: float) -> int:
+    """Delete the unused records that are older than *seconds*, and return their number."""
+    before = time.time() - seconds
+    journal = await engine.journal_name()
+    count = 0
+    after = ""
+    while page := await commit(journal, partial(Records.read_old, before=before, after=after)):
+        runs = dict.fromkeys(record.run for record in page)
+        seeds = {run: await _seed_of(engine, run) for run in runs}
+        unused = [record.key for record in page if not seeds[record.run].startswith(record.seed)]
+        if unused:
+            count += await commit(journal, partial(Records.delete, keys=unused))
+        after = page[-1].key
+    return count
+
+
+async def _seed_of(engine: Engine, run: str) -> str:
+    """Return the present seed of an unfinished run; for any other, an empty text."""
+    try:
+        is_unfinished = (await engine.status(run)).state in {"running", "stuck"}
+        snapshot = await engine.snapshot(run) if is_unfinished else None
+    except LookupError:
+        return ""
+    if snapshot is None:
+        return ""
+    seed, *_arguments = from_json(snapshot.journal[0].body)
+    return str(seed)

@@ -1,0 +1,141 @@
+"""The table `effactor_transactions` in the user's database: a record for each step that committed.
+
+An attempt inserts its record before the user's function runs, and adds the result after it.
+
+Invariants:
+
+* The unique key alone decides that a step commits once, at any isolation level.
+* The key has the identity of the journal. So a new journal finds no record of an old one, also in a
+  simulation, whose runs have the same step keys each time.
+* On Postgres, an attempt never waits inside of the server for another attempt of its step, whose
+  process may be paused or cut off.
+* An attempt that commits does not read the table. At SERIALIZABLE that would make unrelated steps
+  conflict, through the pages of the index.
+"""
+
+from __future__ import annotations
+
+import time
+from abc import ABC, abstractmethod
+from collections.abc import Callable, Mapping, Sequence
+from typing import ClassVar, Final, NamedTuple, TypeAlias, final
+
+from typing_extensions import override
+
+from effactor_interpreters.storage.transactions import Row
+
+Fetch: TypeAlias = Callable[[str, Mapping[str, object]], Sequence[Row]]
+"""Runs SQL with parameters such as `:key` in the user's transaction, and returns its rows."""
+
+TABLE: Final = "effactor_transactions"
+_PAGE: Final = 500  # records
+
+_CLAIM: Final = """
+    INSERT INTO {table} (journal, key, run, seed, at)
+    SELECT CAST(:journal AS text), CAST(:key AS text), :run, :seed, :at WHERE {is_free}
+    ON CONFLICT DO NOTHING RETURNING 1
+"""
+# The column `run` is NULL if the claim is gone, as after a rollback.
+_COMPLETE: Final = """
+    INSERT INTO {table} (journal, key, result) VALUES (:journal, :key, :result)
+    ON CONFLICT (journal, key) DO UPDATE SET result = excluded.result RETURNING run
+"""
+_READ: Final = "SELECT result FROM {table} WHERE journal = :journal AND key = :key"
+_READ_OLD: Final = """
+    SELECT key, run, seed FROM {table} WHERE journal = :journal AND key > :after AND at <= :before
+    ORDER BY key LIMIT :limit
+"""
+_DELETE: Final = "DELETE FROM {{table}} WHERE journal = :journal AND key IN ({keys}) RETURNING 1"
+
+_LOCK_OF_STEP: Final = "hashtextextended(CAST(:journal AS text) || CAST(:key AS text), 0)"
+# `pg_locks` shows the 64 bits of an advisory lock as two halves, and marks that form with 1.
+_END_HOLDER: Final = f"""
+    SELECT pg_terminate_backend(pid) FROM pg_locks JOIN pg_stat_activity USING (pid)
+    WHERE locktype = 'advisory' AND granted AND objsubid = 1
+        AND (CAST(classid AS bigint) << 32 | CAST(objid AS bigint)) = {_LOCK_OF_STEP}
+        AND datname = current_database() AND usename = current_user AND pid <> pg_backend_pid()
+"""  # noqa: S608 - of constants
+
+
+class RecordKey(NamedTuple):
+    """Says which record is meant, and to which run it belongs.
+
+    Attributes:
+        seed: As in the keys of steps. It changes with each `Again`, and if an id is used again.
+    """
+
+    key: str
+    run: str
+    seed: str
+
+
+class StoredRecord(NamedTuple):
+    """A committed record. It has no *result* if a driver was told to commit too early."""
+
+    result: str | None
+
+
+class Records(ABC):
+    """The records of one journal, in one open transaction."""
+
+    _IS_FREE: ClassVar[str]  # SQL that tells whether no other transaction has claimed the key
+
+    def __init__(self, fetch: Fetch, journal: str, table: str) -> None:
+        self._fetch_rows = fetch
+        self._journal = journal
+        self._table = table
+
+    def _fetch(self, sql: str, **values: object) -> Sequence[Row]:
+        text = sql.format(table=self._table, is_free=self._IS_FREE)
+        return self._fetch_rows(text, {"journal": self._journal, **values})
+
+    @abstractmethod
+    def end_other_attempt(self, key: RecordKey) -> None:
+        """Make the server roll back the open transaction that has claimed a record."""
+
+    def claim(self, key: RecordKey) -> bool:
+        """Insert a record; return False if it is committed, or another attempt has claimed it."""
+        return bool(self._fetch(_CLAIM, at=int(time.time()), **key._asdict()))
+
+    def complete(self, key: RecordKey, result: str) -> bool:
+        """Add the result; return False if the transaction is not the one that has claimed."""
+        [[run]] = self._fetch(_COMPLETE, key=key.key, result=result)
+        return run is not None
+
+    def read(self, key: RecordKey) -> StoredRecord | None:
+        """Return a committed record, or None."""
+        rows = self._fetch(_READ, key=key.key)
+        return StoredRecord(*rows[0]) if rows else None
+
+    def read_old(self, before: float, after: str) -> list[RecordKey]:
+        """Return a page of the records from *before* a time, whose keys come *after* a key."""
+        rows = self._fetch(_READ_OLD, before=int(before), after=after, limit=_PAGE)
+        return [RecordKey(*row) for row in rows]
+
+    def delete(self, keys: list[str]) -> int:
+        """Delete at most a page of records, and return their number."""
+        values = {f"key{number}": key for number, key in enumerate(keys)}
+        sql = _DELETE.format(keys=", ".join(f":{name}" for name in values))
+        return len(self._fetch(sql, **values))
+
+
+@final
+class PostgresRecords(Records):
+    """An advisory lock marks each claim. The insert alone would wait for the other transaction."""
+
+    _IS_FREE = f"pg_try_advisory_xact_lock({_LOCK_OF_STEP})"
+
+    @override
+    def end_other_attempt(self, key: RecordKey) -> None:
+        self._fetch(_END_HOLDER, key=key.key)
+
+
+@final
+class SqliteRecords(Records):
+    """SQLite has one writer at a time."""
+
+    _IS_FREE = "true"
+
+    @override
+    def end_other_attempt(self, key: RecordKey) -> None:
+        """There is none."""

@@ -1,0 +1,236 @@
+"""`TransactionStep`: a step that commits together with the record that it has run.
+
+The user's function becomes a `free_thread` or a `free_call` of such an object, which has the name
+of that function, and the parameters of its callers. No interpreter knows more than that.
+
+Invariants:
+
+* An attempt whose step is cancelled does not begin to commit.
+* Inside of another step, equal calls have one key, so they commit at most once. One that may be
+  meant as a second commit is refused.
+
+Rejected:
+
+* Running the function first, and inserting the record last, to save a statement. A repetition would
+  run the function again, and could fail on its own earlier changes.
+* Counting the equal calls inside of a step. A result that a timeout had dropped was committed
+  again, and a repetition of the step could count differently.
+* Recording exceptions. They have rolled back, so the journal suffices, and `retry` must run again.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import functools
+import inspect
+import pkgutil
+import threading
+import time
+from contextlib import closing, contextmanager
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any, TypeAlias, final
+
+from typing_extensions import override
+
+from effactor._quoting import quoted
+from effactor.programs._call import Call, is_async
+from effactor.programs._step_keys import (
+    KeyScope,
+    RunningCall,
+    current_call,
+    current_scope,
+    step_cancelled,
+)
+from effactor_interpreters.durable.checkpoints import StepCheckpoints
+from effactor_interpreters.durable.steps import origin_of
+from effactor_interpreters.durable.transactions.attempts import (
+    Attempt,
+    DurableCall,
+    Retries,
+    current_attempt,
+)
+from effactor_interpreters.durable.transactions.records import RecordKey
+from effactor_interpreters.storage.transactions import as_key
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Generator
+
+    from effactor.programs._program import Program
+
+NewAttempt: TypeAlias = "Callable[[str, DurableCall | None], Attempt]"
+"""Makes an attempt, from the name of the function and its call."""
+
+
+def check_function(decorator: str, function: Callable[..., Any]) -> None:
+    """Raise `TypeError` unless a value is a function that can be one step."""
+    if not inspect.isfunction(function):
+        raise TypeError(f"{decorator} must decorate a function, got {quoted(function)}")
+    if inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function):
+        raise TypeError(
+            f"{decorator}: {function.__qualname__} is one step, and cannot yield; use the database "
+            "only"
+        )
+
+
+class TransactionStep:
+    """The function of the step. It pickles as the name of the decorated function.
+
+    Args:
+        decorator: What errors call it, such as "@transaction".
+        supplied: How many of its first parameters the function gets from the step.
+    """
+
+    __effactor_decorated__: object = None
+
+    def __init__(self, decorator: str, function: Callable[..., Any], supplied: int) -> None:
+        signature = inspect.signature(function)
+        parameters = list(signature.parameters.values())[supplied:]
+        self.__signature__ = signature.replace(parameters=parameters)
+        self.__name__ = function.__name__
+        self.__qualname__ = function.__qualname__
+        self._decorator = decorator
+        self._function = function
+        self._counting = threading.Lock()
+
+    def decorated(self) -> Callable[..., Program[Any]]:
+        """Make what takes the place of the user's function: it returns the program of a call."""
+        step: Any = self  # a subclass can be called
+        in_thread = not is_async(step)
+
+        @functools.wraps(self._function)
+        def make_step(*args: object, **kwargs: object) -> Program[Any]:
+            outer = current_attempt.get()
+            if outer is not None:
+                outer.refuse_inner_step(self.__name__)
+            return Call(step, args, kwargs, in_thread)
+
+        vars(make_step)["__signature__"] = self.__signature__
+        # Pickle, Temporal and `sim.answer` know only the decorated function.
+        vars(make_step)["__effactor_step__"] = self
+        self.__effactor_decorated__ = make_step
+        return make_step
+
+    @override
+    def __repr__(self) -> str:
+        return self.__qualname__
+
+    @override
+    def __reduce__(self) -> tuple[Any, ...]:
+        name = f"{self._function.__module__}:{self.__qualname__}"
+        try:
+            is_importable = _load(name) is self
+        except (AttributeError, ImportError, ValueError):
+            is_importable = False
+        if not is_importable:
+            raise TypeError(
+                f"cannot pickle the transaction {self.__qualname__}: it is not importable as "
+                f"{name}; define it at module level"
+            )
+        return _load, (name,)
+
+    @contextmanager
+    def _durable_call(self, args: object, kwargs: object) -> Generator[DurableCall | None]:
+        """Enclose a call, and give it its record; None outside of a durable run."""
+        scope = current_scope.get()
+        if scope is None or scope.work.records is None:
+            yield None
+            return
+        records = scope.work.records
+        if not isinstance(records, StepCheckpoints):
+            raise RuntimeError(  # noqa: TRY004 - no argument is wrong
+                f"{self.__name__}: a handler on a host cannot run {self._decorator} for a durable "
+                "run; call it in the durable workflow"
+            )
+        step = records.step
+        use = _KeyUse(current_call.get() or RunningCall(), [args, kwargs])
+        key = scope.key
+        if getattr(step.operation, "function", None) is not self:
+            # A handler, or a `run_free` inside of a step, may run several in that step.
+            with self._counting:
+                key = self._inner_key(scope, use)
+        origin = origin_of(step.key)
+        try:
+            yield DurableCall(RecordKey(as_key(key), origin.run, origin.seed), records)
+        except BaseException:
+            use.has_raised = True
+            raise
+
+    def _inner_key(self, scope: KeyScope, use: _KeyUse) -> str:
+        """Return the one key that it has in a scope. A repeated step may pass other arguments."""
+        identity = scope.work.digest(["transaction", self.__name__])
+        earlier = scope.calls.get(identity)
+        if isinstance(earlier, _KeyUse) and not earlier.is_repeated_by(use, scope.work.digest):
+            raise RuntimeError(
+                f"{self.__name__}: one step of a durable run calls this {self._decorator} twice, "
+                "and after a crash nothing tells which call has committed; make each call a step "
+                f"of the workflow, as in yield from {self.__name__}(...), or put the loop into it"
+            )
+        scope.calls[identity] = use
+        return f"{scope.key}/{scope.work.digest([scope.work.id, identity])}"
+
+
+@final
+@dataclass
+class _KeyUse:
+    """The call that has a key inside of another step."""
+
+    call: RunningCall
+    arguments: object
+    has_raised: bool = False
+
+    def is_repeated_by(self, later: _KeyUse, digest: Callable[[object], str]) -> bool:
+        """Tell whether a later call is its next attempt. It may have committed nevertheless."""
+        if self.call.key and self.call.key == later.call.key:
+            return True  # both are of one `retry`
+        has_no_result = self.has_raised or self.call.is_cancelled
+        return has_no_result and digest(self.arguments) == digest(later.arguments)
+
+
+def _load(name: str) -> object:
+    return pkgutil.resolve_name(name).__effactor_step__
+
+
+@final
+class BlockingStep(TransactionStep):
+    """The step of a `def`, which runs in a thread."""
+
+    def __init__(
+        self, decorator: str, function: Callable[..., Any], supplied: int, new_attempt: NewAttempt
+    ) -> None:
+        super().__init__(decorator, function, supplied)
+        self._new_attempt = new_attempt
+
+    def __call__(self, /, *args: object, **kwargs: object) -> object:
+        """Call the function in transactions, until one commits or an error ends that."""
+        with self._durable_call(args, kwargs) as call:
+            retries = Retries(call)
+            while True:
+                attempt = self._new_attempt(self.__name__, call)
+                current_attempt.set(attempt)
+                try:
+                    with closing(attempt):
+                        earlier = attempt.begin(takes_over=retries.may_take_over)
+                        if earlier is not None:
+                            return earlier.value
+                        return self._commit(attempt, args, kwargs)
+                except Exception as error:
+                    pause = retries.pause_after(error, attempt)
+                    if pause is None:
+                        raise
+                time.sleep(pause)
+                _stop_if_cancelled()
+
+    def _commit(
+        self, attempt: Attempt, args: tuple[object, ...], kwargs: dict[str, object]
+    ) -> object:
+        with attempt.explaining_misuse():
+            returned = self._function(*attempt.arguments, *args, **kwargs)
+        result = attempt.finish(returned)
+        _stop_if_cancelled()
+        attempt.commit()
+        return result
+
+
+def _stop_if_cancelled() -> None:
+    if step_cancelled():
+        raise asyncio.CancelledError

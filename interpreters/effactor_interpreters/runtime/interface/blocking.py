@@ -1,0 +1,159 @@
+"""`LoopThread`: lets blocking code call coroutines, on an event loop in a thread of its own.
+
+Invariants:
+
+* The thread begins with the first call, and is a daemon. So it delays no exit.
+* A forked child gets a thread and a loop of its own, and never closes those of its parent.
+* What a coroutine gives to the `CallerThread` runs in the thread of its caller, and only while that
+  waits. So after Ctrl-C, nothing uses the caller's connection any more.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import sys
+import threading
+import weakref
+from concurrent.futures import Executor, Future
+from contextvars import Context
+from functools import partial
+from queue import SimpleQueue
+from typing import TYPE_CHECKING, Any, ParamSpec, TypeVar, final
+
+from typing_extensions import override
+
+from effactor.programs._exits import Died, Succeeded
+from effactor_interpreters.storage.forks import never_finalize, watch_forks
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable
+
+A = TypeVar("A")
+P = ParamSpec("P")
+
+
+def simulated_loop() -> asyncio.AbstractEventLoop | None:
+    """Return the loop of the simulation in which the caller runs. The simulator replaces this."""
+    return None
+
+
+def is_on_a_loop() -> bool:
+    """Tell whether an event loop runs in this thread, which a blocking call would stop."""
+    try:
+        asyncio.get_running_loop()
+    except RuntimeError:
+        return False
+    return True
+
+
+@final
+class CallerThread(Executor):
+    """The thread that waits in `LoopThread.call`, for work that belongs in that thread."""
+
+    def __init__(self) -> None:
+        self._jobs: SimpleQueue[Callable[[], None] | None] = SimpleQueue()
+
+    @override
+    def submit(self, fn: Callable[P, A], /, *args: P.args, **kwargs: P.kwargs) -> Future[A]:
+        future: Future[A] = Future()
+        self._jobs.put(partial(_settle, future, partial(fn, *args, **kwargs)))
+        return future
+
+    def work_until(self, end: Future[Any]) -> None:
+        """Run what is submitted, until a future is done."""
+        end.add_done_callback(lambda _: self._jobs.put(None))
+        while (job := self._jobs.get()) is not None:
+            job()
+
+
+def _settle(future: Future[A], function: Callable[[], A]) -> None:
+    if not future.set_running_or_notify_cancel():
+        return
+    try:
+        future.set_result(function())
+    except Exception as error:
+        future.set_exception(error)
+
+
+@final
+class LoopThread:
+    """An event loop for callers that block. It ends when this object is collected.
+
+    Args:
+        at_end: Is awaited on the loop then. It must not refer to this object.
+    """
+
+    def __init__(self, at_end: Callable[[], Awaitable[None]] | None = None) -> None:
+        self._at_end = at_end
+        self._lock = threading.Lock()
+        self._loop: asyncio.AbstractEventLoop | None = None
+        self._stop: weakref.finalize[..., LoopThread] | None = None
+        watch_forks(self)
+
+    @property
+    def is_simulated(self) -> bool:
+        """Whether a call from here would run on the loop of a simulation."""
+        return simulated_loop() is not None
+
+    def call(self, function: Callable[[], Awaitable[A]], caller: CallerThread | None = None) -> A:
+        """Await a function on the loop, with the caller's context variables; return its result."""
+        caller = caller or CallerThread()
+        loop = simulated_loop() or self._started()
+        future = asyncio.run_coroutine_threadsafe(_outcome_of(function), loop)
+        try:
+            caller.work_until(future)
+        except BaseException:
+            future.cancel()
+            raise
+        outcome = future.result()
+        if isinstance(outcome, Died):
+            raise outcome.defect
+        return outcome.value
+
+    def _started(self) -> asyncio.AbstractEventLoop:
+        with self._lock:
+            if self._loop is None:
+                _refuse_gevent()
+                loop = asyncio.SelectorEventLoop()
+                # From Python 3.14 on, a thread may inherit the variables of the first caller.
+                serve = partial(Context().run, _serve, loop, self._at_end)
+                threading.Thread(target=serve, name="effactor-client", daemon=True).start()
+                self._stop = weakref.finalize(self, loop.call_soon_threadsafe, loop.stop)
+                self._stop.atexit = False
+                self._loop = loop
+            return self._loop
+
+    def after_fork(self) -> None:
+        """Leave the loop to the parent: the two processes share its selector."""
+        if self._stop is not None:
+            self._stop.detach()
+            never_finalize(self._loop)
+        self._lock = threading.Lock()  # a thread of the parent may have held it
+        self._loop = None
+        self._stop = None
+
+
+async def _outcome_of(function: Callable[[], Awaitable[A]]) -> Succeeded[A] | Died:
+    """Return an exception as a value: asyncio's futures replace some, such as `TimeoutError`."""
+    try:
+        return Succeeded(await function())
+    except Exception as error:
+        return Died(error)
+
+
+def _serve(loop: asyncio.AbstractEventLoop, at_end: Callable[[], Awaitable[None]] | None) -> None:
+    # The runner cancels the remaining tasks at the end, and closes the loop.
+    with asyncio.Runner(loop_factory=lambda: loop) as runner:
+        runner.get_loop().run_forever()
+        if at_end is not None:
+            loop.run_until_complete(at_end())
+
+
+def _refuse_gevent() -> None:
+    monkey = sys.modules.get("gevent.monkey")
+    if monkey is not None and monkey.is_module_patched("threading"):
+        raise RuntimeError(
+            "gevent has replaced the threads of this process, so each request would seem to run "
+            "inside effactor's event loop; use workers with real threads, such as gunicorn's "
+            '"sync" or "gthread"'
+        )

@@ -1,0 +1,74 @@
+"""The databases of the Django project that this process has loaded, if it has.
+
+Django is never imported here, so a process without it pays nothing.
+"""
+
+from __future__ import annotations
+
+import sys
+from typing import TYPE_CHECKING, Any, Final
+from urllib.parse import quote
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+# Those of libpq's parameters that asyncpg reads, too. The others only tune Django's own driver.
+_SHARED_OPTIONS: Final = (
+    *("application_name", "passfile", "service", "target_session_attrs"),
+    *("sslcert", "sslcrl", "sslkey", "sslmode", "sslpassword", "sslrootcert"),
+)
+
+
+def django_connections() -> Any:  # Django has no types
+    """Return `django.db.connections`; None unless Django is loaded and has its settings."""
+    connections = getattr(sys.modules.get("django.db"), "connections", None)
+    if connections is None or not sys.modules["django.conf"].settings.configured:
+        return None
+    return connections
+
+
+def is_in_django_tests() -> bool:
+    """Tell whether Django's test environment is set up. Only then has `mail` an `outbox`."""
+    return hasattr(sys.modules.get("django.core.mail"), "outbox")
+
+
+def url_of(database: Mapping[str, Any]) -> str:
+    """Write an entry of `DATABASES` for Postgres as a URL. As in Django, it wins over `OPTIONS`."""
+    options: Mapping[str, object] = database["OPTIONS"]
+
+    def part(key: str, option: str) -> str:
+        return str(database[key] or options.get(option, ""))
+
+    query = {name: options[name] for name in _SHARED_OPTIONS if name in options}
+    if options.get("assume_role"):
+        query["role"] = options["assume_role"]
+    if database.get("DISABLE_SERVER_SIDE_CURSORS"):  # Django's setting for a pooler
+        query["prepared_statements"] = "off"
+    host = part("HOST", "host")
+    port = part("PORT", "port")
+    if host.startswith("/") or not host:  # the folder of a Unix socket, or the default one
+        query |= {"host": host, "port": port}
+        address = ""
+    else:
+        hosts = [f"[{each}]" if ":" in each else each for each in host.split(",")]
+        ports = port.split(",") if "," in port else [port] * len(hosts)
+        address = ",".join(f"{name}:{n}".rstrip(":") for name, n in zip(hosts, ports, strict=False))
+    user = quote(part("USER", "user"), safe="")
+    password = quote(part("PASSWORD", "password"), safe="")
+    login = f"{user}:{password}@" if user or password else ""
+    name = quote(part("NAME", "dbname"), safe="")
+    pairs = [f"{key}={quote(str(value), safe='')}" for key, value in query.items() if value]
+    return f"postgresql://{login}{address}/{name}?{'&'.join(pairs)}".removesuffix("?")
+
+
+def django_test_servers() -> list[str]:
+    """Return the URL of the test database that Django has made on Postgres, or nothing."""
+    connections = django_connections()
+    if connections is None or not is_in_django_tests():
+        return []
+    database = connections.settings["default"]
+    name = str(database["NAME"])
+    # Until Django has made that database, the settings still name the real one.
+    is_for_tests = name == database["TEST"]["NAME"] or name.startswith("test_")
+    is_postgres = connections["default"].vendor == "postgresql"
+    return [url_of(database)] if is_for_tests and is_postgres else []
