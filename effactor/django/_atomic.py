@@ -140,6 +140,7 @@ class _OrmAttempt(Attempt):
         self._driver: Any = None  # its connection of psycopg or sqlite3, from `_open` on
         self._block: ExitStack | None = None  # while the transaction is open
         self._guards = ExitStack()
+        self._was_broken = False  # just before `close`
 
     @property
     @override
@@ -151,12 +152,12 @@ class _OrmAttempt(Attempt):
         connection = self._connection
         connection.ensure_connection()
         self.has_connected = True
-        self._driver = connection.connection
         if not connection.get_autocommit():
             raise ValueError(
                 f"{self._name}: {_NAME} commits by itself, but this connection has AUTOCOMMIT off, "
                 "or is inside of a transaction; set AUTOCOMMIT to True in DATABASES"
             )
+        self._driver = connection.connection
         block = ExitStack()
         block.enter_context(transaction.atomic())
         self._block = block
@@ -192,13 +193,15 @@ class _OrmAttempt(Attempt):
     def close(self) -> None:
         self._is_guarding = False
         self._guards.close()
+        if self._driver is None:
+            return
         try:
             if self._block is not None:
                 transaction.set_rollback(True)
                 self._block.close()
         finally:
-            if self._is_broken and self._connection.connection is self._driver:
-                self._connection.close()  # so that the next attempt connects
+            self._was_broken = self._is_broken
+            self._connection.close()
 
     # ------------------------------------------------------------ errors
 
@@ -217,7 +220,7 @@ class _OrmAttempt(Attempt):
 
     @override
     def has_lost_connection(self, error: Exception) -> bool:
-        return isinstance(error, db.Error) and self._is_broken
+        return isinstance(error, db.Error) and self._was_broken
 
     # ------------------------------------------------------------ what the function must not do
 

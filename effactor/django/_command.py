@@ -130,14 +130,15 @@ def prune(age: str, *, as_json: bool) -> None:
     seconds = _runs.seconds_in(age)
 
     async def prune_both(stored: StoredRuns) -> int:
-        await prune_records(stored.engine, _commit, seconds)
+        await prune_records(stored.engine, commit_records, seconds)
         return await stored.durable.prune(seconds)
 
     count = request_of(_migrated_address(), prune_both)
     _runs.print_result({"deleted": count}, f"deleted runs: {count:,}", as_json=as_json)
 
 
-async def _commit(journal: JournalName, action: Callable[[Records], A]) -> A:
+async def commit_records(journal: JournalName, action: Callable[[Records], A]) -> A:
+    """Use the records of a journal in a short transaction of the default database."""
     return await asyncio.to_thread(partial(_commit_in_thread, journal, action))
 
 

@@ -25,6 +25,7 @@ PUBLIC_MODULES = [
         module.name
         for module in pkgutil.walk_packages(effactor.__path__, "effactor.")
         if "._" not in module.name and module.name not in {"effactor.cli", "effactor.compat"}
+        if ".django." not in module.name  # only Django imports these
     ),
 ]
 

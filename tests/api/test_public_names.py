@@ -77,9 +77,11 @@ def test_no_two_public_classes_have_the_same_name() -> None:
 
 def test_all_other_modules_begin_with_an_underscore() -> None:
     names = {module.name for module in pkgutil.walk_packages(effactor.__path__, "effactor.")}
-    assert {name for name in names if "._" not in name} == {
+    # Django prescribes the names of the other modules of an app.
+    assert {name for name in names if "._" not in name and ".django." not in name} == {
         *(module.__name__ for module in (*HOMES, *COMPAT)),
         *("effactor.cli", "effactor.compat", "effactor.flow.quorum", "effactor.sqlalchemy"),
+        "effactor.django",
     }
 
 

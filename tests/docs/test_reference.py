@@ -35,7 +35,8 @@ def described(page: str) -> set[int]:
 
 def modules() -> list[Any]:
     names = [module.name for module in pkgutil.walk_packages(effactor.__path__, "effactor.")]
-    loaded = [importlib.import_module(name) for name in names if "._" not in name]
+    public = [name for name in names if "._" not in name and ".django." not in name]
+    loaded = [importlib.import_module(name) for name in public]
     return [effactor, *(module for module in loaded if hasattr(module, "__all__"))]
 
 

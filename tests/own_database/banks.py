@@ -3,14 +3,16 @@
 from __future__ import annotations
 
 import asyncio
+import os
 import threading
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, field
 from functools import wraps
+from importlib import import_module
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from sqlalchemy import Engine, create_engine, make_url, text
+from sqlalchemy import Engine, create_engine, event, make_url, text
 from sqlalchemy.ext.asyncio import async_sessionmaker, create_async_engine
 from sqlalchemy.orm import DeclarativeBase, Mapped, MappedAsDataclass, mapped_column, sessionmaker
 from sqlalchemy.pool import AsyncAdaptedQueuePool
@@ -18,7 +20,7 @@ from sqlalchemy.util import await_only
 from waiting import until
 
 from effactor import ActorSystem
-from effactor.sqlalchemy import transaction
+from effactor.sqlalchemy import prune_transactions, transaction
 
 if TYPE_CHECKING:
     from collections.abc import AsyncGenerator, Callable
@@ -26,6 +28,7 @@ if TYPE_CHECKING:
     from sqlalchemy.orm import Session
 
     from effactor import Program
+    from effactor.interpreters import Durable
 
 POSTGRES = [
     pytest.param(f"postgresql+{driver}", marks=pytest.mark.process, id=driver)
@@ -58,6 +61,18 @@ def reset(session: Session) -> None:
     Base.metadata.create_all(session.connection())
     session.execute(text("DELETE FROM account"))
     session.execute(text("INSERT INTO account VALUES (1, 0), (2, 0)"))
+
+
+def at_commit(session: Any, moment: str, function: Callable[[Any], object]) -> None:
+    """Call a function at the "before_commit" or the "after_commit" of either kind of session."""
+    if hasattr(session, "at_commit"):
+        session.at_commit(moment, function)
+    else:
+        event.listen(session, moment, function)
+
+
+def driver_of(session: Any) -> Any:
+    return session.driver() if hasattr(session, "driver") else session.connection().connection
 
 
 async def in_a_system(body: Program[Any]) -> Any:
@@ -117,6 +132,12 @@ class Bank:
 
         return await asyncio.to_thread(in_thread)
 
+    async def create_tables(self) -> None:
+        await self.commit(reset)
+
+    async def prune(self, durable: Durable, seconds: float) -> int:
+        return await prune_transactions(durable, self.sessions, seconds)
+
     async def value(self, query: str) -> Any:
         return await self.commit(lambda session: session.scalar(text(query)))
 
@@ -134,7 +155,9 @@ class Bank:
 
 @asynccontextmanager
 async def opened(url: str, **options: Any) -> AsyncGenerator[Bank]:
-    bank = Bank(url, **options)
+    is_of_django = os.environ.get("BANK_LIBRARY") == "django"
+    kind = import_module("own_database.django_bank").DjangoBank if is_of_django else Bank
+    bank = kind(url, **options)
     try:
         yield bank
     finally:

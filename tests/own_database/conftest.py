@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 import pytest
-from own_database.banks import POSTGRES, SQLITE, Bank, opened, reset
+from own_database.banks import POSTGRES, SQLITE, Bank, opened
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator
@@ -29,7 +29,7 @@ def url(request: pytest.FixtureRequest, tmp_path: Path) -> str:
 @pytest.fixture
 async def bank(url: str) -> AsyncIterator[Bank]:
     async with opened(url) as bank:
-        await bank.commit(reset)
+        await bank.create_tables()
         yield bank
 
 

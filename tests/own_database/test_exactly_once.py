@@ -1,4 +1,7 @@
-"""The changes of a `@transaction` are committed once, whatever repeats its step."""
+"""The changes of a `@transaction` are committed once, whatever repeats its step.
+
+test_with_django.py runs these tests with `@atomic`, too.
+"""
 
 from __future__ import annotations
 
@@ -19,14 +22,15 @@ from own_database.banks import (
     Bank,
     Gate,
     add,
+    at_commit,
+    driver_of,
     in_a_system,
     on_one,
     on_postgres,
     opened,
 )
 from postgres_node import PASSWORD, USER
-from sqlalchemy import event, text
-from sqlalchemy.exc import DBAPIError
+from sqlalchemy import text
 from sqlalchemy.orm import Session
 from sqlalchemy.util import await_only
 from waiting import block_until, until
@@ -43,7 +47,6 @@ from effactor import (
 )
 from effactor.errors import RunStuck
 from effactor.programs import Again, step_cancelled
-from effactor.sqlalchemy import prune_transactions
 from effactor_interpreters.durable.performer import Performer
 from effactor_interpreters.durable.transactions import attempts
 
@@ -145,7 +148,7 @@ async def test_inside_of_a_step_a_retry_commits_once_and_a_second_call_is_refuse
             wait_for_the_timeout()
 
     def deposit(session: Session) -> int:
-        event.listen(session, "after_commit", lose_answer)
+        at_commit(session, "after_commit", lose_answer)
         return add(session)
 
     step = bank.transaction(deposit)
@@ -156,7 +159,7 @@ async def test_inside_of_a_step_a_retry_commits_once_and_a_second_call_is_refuse
         assert await in_a_system(attempt.retry(9, on=(ConnectionError, TimeoutError))) == 1
         await in_a_system(step())
 
-    with pytest.raises(RunStuck, match="calls this @transaction twice"):
+    with pytest.raises(RunStuck, match=r"calls this @\w+ twice"):
         await life(free_call(deposit_twice), path=journal)
     assert await bank.cents() == 1
 
@@ -165,7 +168,7 @@ async def test_a_retry_finds_the_commit_of_an_attempt_that_has_timed_out(
     bank: Bank, journal: Path
 ) -> None:
     def deposit(session: Session) -> int:
-        event.listen(session, "after_commit", wait_for_the_timeout)
+        at_commit(session, "after_commit", wait_for_the_timeout)
         return add(session)
 
     assert await life(bank.transaction(deposit)().timeout(1).retry(9), path=journal) == 1
@@ -227,7 +230,7 @@ async def test_a_part_that_the_driver_has_committed_is_not_repeated(
 ) -> None:
     def deposit(session: Session) -> None:
         add(session)
-        session.connection().connection.commit()
+        driver_of(session).commit()
         raise KeyError("a bug")
 
     main = as_main(bank.transaction(deposit)())
@@ -306,7 +309,7 @@ async def test_without_a_durable_run_a_lost_answer_is_an_error(bank: Bank) -> No
     network = FaultyNetwork(bank.url)
     async with network.open() as url, opened(url) as remote:
         network.hold_answer("COMMIT\0").lose()
-        with pytest.raises(DBAPIError):
+        with pytest.raises(Exception, match=r"(?i)connection|closed"):
             await in_a_system(remote.transaction(add)())
     assert await bank.cents() == 1
 
@@ -344,14 +347,14 @@ async def test_unrelated_serializable_steps_do_not_conflict(bank: Bank, journal:
         calls.append(None)
         if len(calls) <= 4:
             all_have_claimed.wait(60)
-            event.listen(session, "before_commit", lambda _: all_have_completed.wait(60))
+            at_commit(session, "before_commit", lambda _: all_have_completed.wait(60))
 
     async with opened(bank.url, isolation_level="SERIALIZABLE") as strict:
         await life(gather([strict.transaction(nothing)()] * 4), path=journal)
     assert len(calls) == 4
 
 
-@pytest.mark.parametrize("url", POSTGRES[1:3], indirect=True)
+@pytest.mark.parametrize("url", POSTGRES[:3], indirect=True)
 async def test_a_deadlock_is_tried_again_also_without_a_durable_run(bank: Bank) -> None:
     gates = {1: Gate(), 2: Gate()}
 
@@ -401,7 +404,7 @@ async def test_conflicts_are_not_tried_for_ever(
     def conflict(session: Session) -> None:
         session.execute(text("DO 'BEGIN RAISE serialization_failure; END'"))
 
-    with pytest.raises(DBAPIError, match="serialization_failure"):
+    with pytest.raises(Exception, match="serialization_failure"):
         await in_a_system(bank.transaction(conflict)())
 
 
@@ -468,25 +471,25 @@ async def test_pruning_keeps_the_records_that_a_run_may_need(
         await durable.run(rounds(1, waits=False), id="ended")
         await durable.start(rounds(2, waits=True), id="waits")
         await until(lambda: _waits_for_signal(durable))
-        assert await prune_transactions(durable, bank.sessions, 3600) == 0
-        assert await prune_transactions(durable, bank.sessions, 0) == 3
+        assert await bank.prune(durable, 3600) == 0
+        assert await bank.prune(durable, 0) == 3
         await durable.signal("waits", "go")
         await durable.result("waits")
-        assert await prune_transactions(durable, bank.sessions, 0) == 1
+        assert await bank.prune(durable, 0) == 1
     assert await life(deposit(), path=tmp_path / "of another service.db") == 1
 
 
 @on_one
 async def test_pruning_keeps_the_record_of_a_stuck_run(bank: Bank, journal: Path) -> None:
     def deposit(session: Session) -> int:
-        event.listen(session, "after_commit", lambda _: 1 / 0)
+        at_commit(session, "after_commit", lambda _: 1 / 0)
         return add(session)
 
     main = as_main(bank.transaction(deposit)())
     async with process(main, path=journal) as durable:
         with pytest.raises(RunStuck):
             await durable.run(main(), id="r")
-        assert await prune_transactions(durable, bank.sessions, 0) == 0
+        assert await bank.prune(durable, 0) == 0
         await durable.resume("r")
         assert await durable.result("r") == 1
 

@@ -14,8 +14,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 from lives import as_main, process
-from own_database.banks import POSTGRES, Bank, add, opened
-from sqlalchemy import event
+from own_database.banks import POSTGRES, Bank, add, at_commit, opened
 from waiting import until
 
 from effactor_interpreters.durable.transactions import attempts
@@ -28,7 +27,7 @@ if TYPE_CHECKING:
 
 def main_of(bank: Bank, before_commit: Callable[[Session], object]) -> Any:
     def deposit(session: Session) -> int:
-        event.listen(session, "before_commit", before_commit)  # after the last check of effactor
+        at_commit(session, "before_commit", before_commit)  # after the last check of effactor
         return add(session)
 
     return as_main(bank.transaction(deposit)())

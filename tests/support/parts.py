@@ -37,7 +37,14 @@ PARTS: Final = {
         servers=("temporal", "postgres"),
     ),
     "sql": Part(
-        folders=(*_OF_DURABLE_RUNS, "tests/cli", "tests/databases", "tests/races", "tests/storage"),
+        folders=(
+            *_OF_DURABLE_RUNS,
+            "tests/in_django",
+            "tests/cli",
+            "tests/databases",
+            "tests/races",
+            "tests/storage",
+        ),
         servers=("postgres", "pgbouncer", "redis-server"),
     ),
     "streams": Part(

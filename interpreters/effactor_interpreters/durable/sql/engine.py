@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import sys
 from contextlib import contextmanager, suppress
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, TypeVar, final
@@ -364,6 +365,8 @@ class SqlEngine:
         elif not self._has_warned and not await self.database.read(run_ownership.has_replicas):
             self._has_warned = True
             text = 'the run %s waits until a process enters a Durable of %s with "async with"'
+            if "effactor.django" in sys.modules:
+                text = 'the run %s waits for a worker of %s; start "manage.py effactor worker"'
             LOG.warning(text, quoted(run), self.database.path)
 
     # ------------------------------------------------------------ changing runs

@@ -78,7 +78,7 @@ class TemporalConnection:
     async def _connect(self) -> Client:
         try:
             return await Client.connect(self._host, namespace=self.namespace)
-        except RuntimeError as error:
+        except AssertionError as error:
             if "across forks" not in str(error):
                 raise
         # The threads of the SDK's default runtime have stayed in the parent of this process.

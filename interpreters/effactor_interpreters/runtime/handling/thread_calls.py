@@ -18,6 +18,7 @@ Rejected:
 from __future__ import annotations
 
 import asyncio
+import sys
 from collections import Counter
 from contextlib import suppress
 from contextvars import copy_context
@@ -96,14 +97,15 @@ class ThreadCalls(Part):
         if self._has_been_full or size is None:
             return
         self._has_been_full = True
+        way_out = f"write ActorSystem(dispatchers={{{FREE_THREAD!r}: {2 * size}}})"
+        if "effactor.django" in sys.modules:
+            way_out = f'start the worker with "--threads {2 * size}"'
         self._log.warning(
-            "free_thread: %s waits for a thread, because all %d are in use by %s; for more, write "
-            "ActorSystem(dispatchers={%r: %d})",
+            "free_thread: %s waits for a thread, because all %d are in use by %s; for more, %s",
             name,
             size,
             self._names_of_unfinished() or "other steps",
-            FREE_THREAD,
-            2 * size,
+            way_out,
         )
 
     def _log_late_end(self, name: str, future: Future[_Outcome]) -> None:

@@ -1,0 +1,166 @@
+"""More runs than threads: they wait, in the database or in line, and use up no timeout."""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from contextlib import asynccontextmanager
+from typing import TYPE_CHECKING, Any, Final
+
+from lives import SERVICE, outsider, simulated
+
+from effactor import (
+    ActorSystem,
+    Do,
+    Timeout,
+    free_now,
+    free_signal,
+    free_sleep,
+    free_thread,
+    gather,
+    program,
+    race,
+)
+from effactor.interpreters import Durable
+
+if TYPE_CHECKING:
+    from collections.abc import AsyncGenerator
+
+RUNS: Final = "postgresql://db/runs"
+THREADS: Final = 2
+
+
+def block(seconds: float) -> None:
+    time.sleep(seconds)
+
+
+@program
+def job(*, after: float = 0, width: int = 1, seconds: float = 10) -> Do[None, Timeout]:
+    if after:
+        yield from free_sleep(after)
+    yield from gather([free_thread(block, seconds).timeout(15)] * width)
+
+
+@program
+def without_threads() -> Do[float]:
+    began = yield from free_now()
+    yield from free_signal("go")
+    return began.timestamp()
+
+
+@program
+def impatient() -> Do[object, Timeout]:
+    return (yield from race(free_thread(block, 1).timeout(15), free_sleep(1).map(lambda _: "late")))
+
+
+@program
+def with_deadline() -> Do[None, Timeout]:
+    yield from free_sleep(1).then(free_thread(block, 1)).timeout(5)
+
+
+PROGRAMS: Final = [job, without_threads, impatient, with_deadline]
+
+
+@asynccontextmanager
+async def worker() -> AsyncGenerator[Durable]:
+    async with (
+        ActorSystem(dispatchers={"free_thread": THREADS}) as system,
+        Durable(system, RUNS, PROGRAMS, service=SERVICE, grace_period=60) as durable,
+    ):
+        yield durable
+
+
+async def enqueue(count: int, **options: Any) -> None:
+    async with outsider(*PROGRAMS, path=RUNS) as durable:
+        for number in range(count):
+            await durable.start(job(**options), id=str(number))
+
+
+async def states(durable: Durable) -> list[str]:
+    return [run.state for run in await durable.runs()]
+
+
+@simulated
+async def test_a_backlog_waits_in_the_database_and_keeps_the_threads_busy() -> None:
+    await enqueue(12)
+    await asyncio.sleep(3600)  # no worker runs
+    async with worker() as durable:
+        await asyncio.sleep(1)
+        assert sum(bool(run.waits) for run in await durable.runs()) == THREADS + 1
+        await asyncio.sleep(60)
+        assert await states(durable) == ["succeeded"] * 12
+
+
+@simulated
+async def test_a_second_worker_takes_a_part_of_the_backlog() -> None:
+    await enqueue(12)
+    async with worker(), worker() as durable:
+        await asyncio.sleep(31)
+        assert await states(durable) == ["succeeded"] * 12
+
+
+@simulated
+async def test_the_time_of_a_run_begins_with_its_program_and_is_stored() -> None:
+    async with outsider(*PROGRAMS, path=RUNS) as durable:
+        await durable.start(without_threads(), id="r")
+    await asyncio.sleep(3600)
+    began = time.time()
+    async with worker():
+        await asyncio.sleep(3600)
+    async with worker() as durable:
+        await durable.signal("r", "go")
+        assert abs(await durable.result("r") - began) < 1
+        assert abs((await durable.status("r")).started.timestamp() + 3600 - began) < 1
+
+
+@simulated
+async def test_runs_that_wake_together_use_up_no_timeout() -> None:
+    await enqueue(12, after=3600)
+    async with worker() as durable:
+        await asyncio.sleep(3601)
+        in_steps = [run for run in await durable.runs() if "block" in str(run.waits)]
+        assert len(in_steps) <= 2 * THREADS
+        await asyncio.sleep(60)
+        assert await states(durable) == ["succeeded"] * 12
+
+
+@simulated
+async def test_the_steps_of_one_run_wait_in_line_and_then_have_their_whole_timeout() -> None:
+    async with worker() as durable:
+        await durable.start(job(width=8, seconds=14), id="in time")
+        await durable.start(job(seconds=16), id="too slow")
+        await asyncio.sleep(100)
+        assert await states(durable) == ["succeeded", "failed"]
+
+
+@simulated
+async def test_the_other_timers_of_a_run_fire_while_its_step_waits_for_a_thread() -> None:
+    async with worker() as durable:
+        await durable.start(job(width=THREADS), id="blocks")
+        await durable.start(with_deadline(), id="deadline")
+        assert await durable.run(impatient(), id="race") == "late"
+        await asyncio.sleep(5)
+        assert await states(durable) == ["running", "failed", "succeeded"]
+
+
+@simulated
+async def test_a_run_that_has_begun_continues_while_steps_wait_for_threads() -> None:
+    async with worker() as durable:
+        await durable.start(without_threads(), id="r")
+        await asyncio.sleep(60)
+        await enqueue(12)
+        await asyncio.sleep(1)
+        await durable.signal("r", "go")
+        await asyncio.sleep(1)
+        assert (await durable.status("r")).state == "succeeded"
+
+
+@simulated
+async def test_while_steps_wait_a_workers_own_start_is_left_to_any_worker() -> None:
+    async with worker() as busy:
+        await busy.start(job(width=8), id="wide")
+        await asyncio.sleep(1)
+        async with worker():
+            await busy.start(job(), id="r")
+            await asyncio.sleep(11)
+            assert (await busy.status("r")).state == "succeeded"

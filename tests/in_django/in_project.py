@@ -1,0 +1,408 @@
+"""The tests that run inside of the project, with pytest-django. test_project.py starts them."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import time
+from contextlib import suppress
+from functools import partial
+from typing import TYPE_CHECKING, Any
+
+import pytest
+from asgiref.sync import sync_to_async
+from django.core import checks
+from django.core.management import call_command
+from django.db import IntegrityError, connection, connections, transaction
+from django.test import Client
+from shop.models import Order
+from shop.workflows import DAY, fulfil, of_test, pay
+
+from effactor import ActorSystem, Succeeded, free_thread, program
+from effactor.django import atomic, durable, worker
+from effactor.errors import RunStuck, Unencodable
+from effactor.interpreters import crash_sweep
+from shop import workflows
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from effactor import Program
+
+commits = pytest.mark.django_db(transaction=True, databases=["default", "other"])
+never_commits = pytest.mark.django_db
+IS_ON_POSTGRES = connection.vendor == "postgresql"
+WAIT = 60  # seconds
+
+
+def ids() -> list[str]:
+    return [run.id for run in durable.runs()]
+
+
+def paid() -> list[int]:
+    return [order.paid for order in Order.objects.all()]
+
+
+# ---------------------------------------------------------------- views
+
+
+@commits
+@pytest.mark.parametrize("cents", [10, 20])  # the second finds nothing of the first
+def test_a_start_and_a_signal_count_exactly_if_their_transaction_commits(cents: int) -> None:
+    with transaction.atomic():
+        Order.objects.create(id=1)
+        durable.start(fulfil(1), id="kept")
+        with suppress(KeyError), transaction.atomic():
+            durable.start(fulfil(1), id="in a savepoint")
+            durable.signal("kept", "shipped", 1000)
+            raise KeyError
+        assert ids() == []
+    with transaction.atomic():
+        durable.start(fulfil(1), id="undone")
+        durable.signal("kept", "shipped", 1000)
+        transaction.set_rollback(True)
+    with transaction.atomic():
+        durable.signal("kept", "shipped", cents, key="event")
+    assert ids() == ["kept"]
+    with worker():
+        assert durable.result("kept", timeout=WAIT) == "shipped"
+    assert paid() == [1 + cents]
+
+
+@commits
+def test_one_transaction_may_start_and_signal_a_run() -> None:
+    with transaction.atomic():
+        durable.start(fulfil(1), id="r")
+        durable.signal("r", "shipped", 1)
+    with worker():
+        assert durable.run(fulfil(1), id="r", timeout=WAIT) == "shipped"
+
+
+@commits
+def test_a_wrong_call_is_refused_before_the_commit() -> None:
+    @program
+    def unknown() -> Any:
+        yield from pay(1, 1)
+
+    durable.start(fulfil(1), id="open")
+    durable.start(fulfil(1), id="ended")
+    durable.signal("ended", "shipped", key="seen")
+    durable.terminate("ended")
+    with transaction.atomic():
+        order = Order.objects.create()
+        with pytest.raises(ValueError, match="unknown is not among the programs"):
+            durable.start(unknown(), id="r")
+        with pytest.raises(Unencodable, match="Order belongs to Django's ORM"):
+            durable.start(fulfil(order), id="r")
+        with pytest.raises(ValueError, match=r"belongs to fulfil\(1\)"):
+            durable.start(fulfil(2), id="open")
+        with pytest.raises(Unencodable, match="QuerySet belongs to Django's ORM"):
+            durable.signal("open", "shipped", Order.objects.all())
+        with pytest.raises(LookupError, match="has no run"):
+            durable.signal("r", "shipped")
+        with pytest.raises(LookupError, match="has ended"):
+            durable.signal("ended", "shipped", key="new")
+        durable.signal("ended", "shipped", key="seen")
+    assert paid() == [0]
+    assert ids() == ["open", "ended"]
+
+
+@commits
+def test_no_call_waits_for_the_commit_of_its_own_transaction() -> None:
+    durable.start(fulfil(1), id="old")
+    durable.start(fulfil(1), id="other")
+    with transaction.atomic():
+        durable.start(fulfil(1), id="new")
+        durable.signal("old", "shipped")
+        for call in durable.result, durable.cancel, durable.terminate, durable.resume, durable.fail:
+            with pytest.raises(RuntimeError, match=r"has started the run 'new'.* after the atomic"):
+                call("new")
+            with pytest.raises(RuntimeError, match="has signalled the run 'old'"):
+                call("old")
+        for call in durable.status, durable.history:
+            with pytest.raises(RuntimeError, match="has started the run 'new'"):
+                call("new")
+            call("old")
+        with pytest.raises(RuntimeError, match="run: the open transaction would start"):
+            durable.run(fulfil(1), id="third")
+        with pytest.raises(LookupError):
+            durable.status("third")
+        assert durable.terminate("other")
+        transaction.on_commit(partial(durable.terminate, "new"))
+    assert durable.status("new").state == "cancelled"
+
+
+@never_commits
+def test_a_test_that_never_commits_is_told_so(
+    client: Client, django_capture_on_commit_callbacks: Any
+) -> None:
+    with django_capture_on_commit_callbacks(execute=True):
+        assert client.post("/orders/1").status_code == 200
+    assert ids() == []
+    for call in durable.status, durable.result:
+        with pytest.raises(RuntimeError, match=r"django_db\(transaction=True\)"):
+            call("order-1")
+    with pytest.raises(RuntimeError, match=r"django_db\(transaction=True\)"), worker():
+        pass
+
+
+@commits
+async def test_an_async_view_is_told_of_sync_to_async() -> None:
+    with pytest.raises(RuntimeError, match=r"await sync_to_async\(durable.start\)"):
+        durable.start(fulfil(1), id="r")
+    await sync_to_async(durable.start)(fulfil(1), id="r")
+    assert await sync_to_async(ids)() == ["r"]
+    with pytest.raises(RuntimeError, match="worker: it would block"), worker():
+        pass
+
+
+@commits
+def test_djangos_connection_can_be_passed_on_postgres() -> None:
+    words = "no open transaction" if IS_ON_POSTGRES else "leads to sqlite"
+    with pytest.raises(ValueError, match=words):
+        durable.start(fulfil(1), id="r", connection=connection)
+    if IS_ON_POSTGRES:
+        with transaction.atomic():
+            durable.start(fulfil(1), id="r", connection=connection)
+            transaction.set_rollback(True)
+            with pytest.raises(transaction.TransactionManagementError):
+                durable.start(fulfil(1), id="r", connection=connection)
+    assert ids() == []
+
+
+# ---------------------------------------------------------------- steps
+
+
+def durably(step: Callable[[], Program[Any]], run: str = "r") -> Any:
+    """Return the result of a step, or raise its exception."""
+    workflows.STEPS[:] = [step]
+    with worker():
+        try:
+            return durable.run(of_test(), id=run, timeout=WAIT)
+        except RunStuck:
+            durable.fail(run)
+            return durable.result(run, timeout=WAIT)
+
+
+def live(step: Callable[[], Program[Any]]) -> Any:
+    async def main() -> Any:
+        async with ActorSystem() as system:
+            return await system.run_free(step())
+
+    return asyncio.run(main())
+
+
+def execute(sql: str, database: str = "default") -> None:
+    with connections[database].cursor() as cursor:
+        cursor.execute(sql)
+
+
+def catch(function: Callable[[], object]) -> None:
+    with suppress(Exception):
+        function()
+
+
+def duplicate() -> None:
+    Order.objects.create(id=1)
+
+
+MISUSES: dict[str, tuple[Callable[[], object], str]] = {
+    "commit": (transaction.commit, "has tried to commit"),
+    "rollback": (transaction.rollback, "has tried to commit or to roll back"),
+    "COMMIT": (partial(execute, "COMMIT"), "has tried to commit"),
+    "caught COMMIT": (partial(catch, partial(execute, "COMMIT")), "has tried to commit"),
+    "set_rollback": (partial(transaction.set_rollback, True), "has called set_rollback"),
+    "caught error": (partial(catch, duplicate), "has caught an error"),
+    "query after it": (lambda: (catch(duplicate), paid()), "has caught an error"),
+    "inner step": (partial(pay, 1, 1), "has called pay, which is an @atomic, too"),
+    "other database": (partial(execute, "CREATE TABLE t (n)", "other"), "the database 'other'"),
+}
+if IS_ON_POSTGRES:
+    MISUSES |= {
+        "caught error of SQL": (partial(catch, partial(execute, "SELECT 1/0")), "has caught an"),
+        "close": (connections.close_all, "has ended its transaction"),
+        "query after close": (lambda: (connection.close(), paid()), "has ended its transaction"),
+    }
+
+
+@commits
+@pytest.mark.parametrize("run", [durably, live])
+@pytest.mark.parametrize("name", MISUSES)
+def test_a_function_that_spoils_its_transaction_commits_nothing(name: str, run: Any) -> None:
+    misuse, words = MISUSES[name]
+    callbacks: list[None] = []
+
+    @atomic
+    def order() -> None:
+        Order.objects.create(id=1)
+        transaction.on_commit(partial(callbacks.append, None))
+        misuse()
+
+    with pytest.raises(RuntimeError, match=f"order: nothing was committed, because .*{words}"):
+        run(order)
+    assert paid() == callbacks == []
+
+
+@commits
+@pytest.mark.parametrize("run", [durably, live])
+@pytest.mark.parametrize("result", [Order.objects.get, Order.objects.all])
+def test_a_result_of_the_orm_commits_nothing(result: Any, run: Any) -> None:
+    @atomic
+    def order() -> object:
+        Order.objects.create()
+        return {"orders": [result()]}
+
+    with pytest.raises(TypeError, match=r"nothing was committed: \w+ belongs to Django's ORM"):
+        run(order)
+    assert paid() == []
+
+
+@commits
+def test_a_function_may_use_savepoints_read_elsewhere_and_start_runs() -> None:
+    @atomic
+    def order() -> int:
+        Order.objects.create(id=1)
+        with suppress(IntegrityError), transaction.atomic():
+            duplicate()
+        execute(" select 1", "other")
+        durable.start(fulfil(2), id="started")
+        return Order.objects.count()
+
+    assert durably(order) == 1
+    assert ids() == ["r", "started"]
+
+
+@commits
+def test_callbacks_run_once_after_the_commit_and_cannot_fail_the_step(
+    caplog: pytest.LogCaptureFixture,
+) -> None:
+    seen: list[object] = []
+
+    @atomic
+    def order() -> str:
+        transaction.on_commit(lambda: 1 / 0)
+        transaction.on_commit(lambda: seen.append((connection.in_atomic_block, paid())))
+        with suppress(KeyError), transaction.atomic():
+            transaction.on_commit(partial(seen.append, "undone"))
+            raise KeyError
+        Order.objects.create()
+        return "done"
+
+    assert durably(order) == "done"
+    assert seen == [(False, [0])]
+    [record] = [each for each in caplog.records if each.levelno == logging.ERROR]
+    assert record.getMessage() == "order has committed, but its on_commit callback has raised"
+
+
+@commits
+def test_a_missing_table_names_the_migration() -> None:
+    execute("ALTER TABLE effactor_transactions RENAME TO elsewhere")
+    try:
+        with pytest.raises(RuntimeError, match=r'is missing; .* run "manage.py migrate"'):
+            durably(partial(pay, 1, 1))
+    finally:
+        execute("ALTER TABLE elsewhere RENAME TO effactor_transactions")
+
+
+@commits
+def test_a_connection_without_autocommit_is_refused(monkeypatch: pytest.MonkeyPatch) -> None:
+    connection.ensure_connection()
+    monkeypatch.setitem(connection.settings_dict, "AUTOCOMMIT", value=False)
+    with pytest.raises(ValueError, match="has AUTOCOMMIT off"):
+        live(partial(pay, 1, 1))
+
+
+async def asynchronous() -> None: ...
+
+
+@pytest.mark.parametrize(
+    ("function", "words"), [(asynchronous, "must be a plain def"), ("default", "must decorate")]
+)
+def test_what_cannot_be_atomic_is_refused_at_once(function: Any, words: str) -> None:
+    with pytest.raises(TypeError, match=words):
+        atomic(function)
+
+
+# ---------------------------------------------------------------- settings
+
+
+@pytest.mark.parametrize(
+    ("value", "words"),
+    [
+        (None, "must list the names of the modules"),
+        ("shop.workflows", "must list the names of the modules"),
+        ([fulfil], "must list the names of the modules"),
+        (["shop.workflow"], "'shop.workflow', which is no module"),
+        (["shop.workflows.fulfil"], "which is no module"),
+        (["shop.models"], "has no function with @program"),
+    ],
+)
+def test_djangos_check_explains_a_wrong_setting(settings: Any, value: object, words: str) -> None:
+    settings.EFFACTOR_WORKFLOWS = value
+    [error] = checks.run_checks()
+    assert words in error.msg
+
+
+@commits
+def test_the_migration_fits_the_model() -> None:
+    call_command("makemigrations", "effactor", check=True, dry_run=True)
+
+
+# ---------------------------------------------------------------- the simulator
+
+
+def reset() -> None:
+    Order(id=1, paid=0).save()
+
+
+async def reset_on_loop() -> None:
+    await sync_to_async(reset)()
+    await sync_to_async(connections.close_all)()
+
+
+@pytest.mark.django_db(transaction=True)
+@pytest.mark.parametrize(
+    "_",
+    [
+        pytest.param(each.__name__, marks=pytest.mark.explore(schedules=2, reset=each))
+        for each in (reset, reset_on_loop)
+    ],
+)
+def test_a_test_skips_time_and_its_reset_may_use_the_orm(client: Client, _: str) -> None:
+    client.post("/orders/2?undo")
+    with worker():
+        with transaction.atomic():
+            durable.start(fulfil(1), id="r")
+        time.sleep(2 * DAY)
+        assert paid() == [1]
+        assert durable.result("r") == "refunded"
+        assert ids() == ["r"]
+    assert paid() == [0]
+
+
+@pytest.mark.django_db(transaction=True)
+def test_the_sweep_passes_atomic_and_finds_a_plain_step_that_commits_twice() -> None:
+    def sweep(step: Callable[[], Program[Any]]) -> Any:
+        workflows.STEPS[:] = [step]
+        return crash_sweep(of_test(), lambda: paid() == [1], reset=reset, max_downtime=0)
+
+    verdict = sweep(partial(pay, 1, 1))
+    assert verdict.ok, str(verdict)
+    assert "ran twice" in str(sweep(partial(free_thread, pay.__wrapped__, 1, 1)))
+
+
+@pytest.mark.django_db(transaction=True)
+def test_the_sweep_of_a_view_shows_that_only_postgres_is_atomic() -> None:
+    async def customer(_durable: object) -> None:
+        for path in "/orders/1", "/orders/1/shipped":
+            await asyncio.to_thread(Client().post, path)
+
+    verdict = crash_sweep(
+        customer,
+        lambda exits: exits == {"order-1": Succeeded("shipped")} and paid() == [11],
+        programs=[fulfil],
+        reset=lambda: Order.objects.all().delete(),
+        orders=1,
+        max_downtime=0,
+    )
+    assert verdict.ok == IS_ON_POSTGRES, str(verdict)

@@ -1,0 +1,32 @@
+from django.core.wsgi import get_wsgi_application
+from django.db import transaction
+from django.http import HttpRequest, JsonResponse
+from django.urls import path
+
+application = get_wsgi_application()
+
+from effactor.django import durable  # noqa: E402
+from shop.models import Order  # noqa: E402 - gunicorn imports this module first
+from shop.workflows import fulfil  # noqa: E402
+
+
+@transaction.atomic
+def place(request: HttpRequest, order: int) -> JsonResponse:
+    if Order.objects.get_or_create(id=order)[1]:
+        durable.start(fulfil(order), id=f"order-{order}")
+    transaction.set_rollback("undo" in request.GET)
+    return JsonResponse({})
+
+
+def ship(request: HttpRequest, order: int) -> JsonResponse:
+    durable.signal(f"order-{order}", "shipped", 10, key="once")
+    return JsonResponse({})
+
+
+def warm_up() -> object:
+    """Return the application, after a call that makes the client connect before the fork."""
+    durable.runs(limit=1)
+    return application
+
+
+urlpatterns = [path("orders/<int:order>", place), path("orders/<int:order>/shipped", ship)]

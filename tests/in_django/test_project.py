@@ -1,0 +1,258 @@
+"""`effactor.django` in real processes: pytest-django, `manage.py` and gunicorn."""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+import signal
+import socket
+import subprocess
+import sys
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, Final
+from urllib.parse import urlsplit
+
+import httpx
+import pytest
+from sessions import ENVIRONMENT, plugin_options
+from waiting import TIMEOUT, block_until
+
+from effactor_interpreters.storage.django_databases import url_of
+from effactor_interpreters.storage.postgres import name_of
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from postgres_node import PostgresNode
+
+FOLDER: Final = Path(__file__).parent
+SQLITE: Final = {"ENGINE": "django.db.backends.sqlite3", "NAME": "shop.db"}
+POOL: Final = {"OPTIONS": {"pool": {"min_size": 1, "max_size": 5}}}
+PRELUDE: Final = "from effactor.django import durable; from shop.workflows import *; "
+
+
+def postgres(url: str) -> dict[str, object]:
+    parts = urlsplit(url)
+    return {
+        "ENGINE": "django.db.backends.postgresql",
+        "NAME": parts.path[1:],
+        "USER": parts.username,
+        "PASSWORD": parts.password,
+        "HOST": parts.hostname,
+        "PORT": parts.port,
+    }
+
+
+class Project:
+    """The project of this folder on one database, with its files in another folder."""
+
+    def __init__(self, folder: Path, processes: ExitStack) -> None:
+        self.folder = folder
+        self.variables = {
+            **os.environ,
+            **ENVIRONMENT,
+            "PYTHONPATH": os.pathsep.join([str(FOLDER), os.environ.get("PYTHONPATH", "")]),
+            "DJANGO_SETTINGS_MODULE": "settings",
+        }
+        self._processes = processes
+
+    def use(self, database: dict[str, Any]) -> None:
+        self.variables["SHOP_DATABASE"] = json.dumps(database)
+
+    def run(self, *arguments: str, status: int = 0) -> str:
+        command = [sys.executable, "-m", *arguments]
+        done = subprocess.run(
+            command,
+            cwd=self.folder,
+            env=self.variables,
+            capture_output=True,
+            text=True,
+            check=False,
+        )
+        assert done.returncode == status, done.stdout + done.stderr
+        return done.stdout + done.stderr
+
+    def migrate(self) -> None:
+        self.run("django", "migrate", "--run-syncdb")
+
+    def effactor(self, *arguments: str, status: int = 0) -> str:
+        return self.run("django", "effactor", *arguments, status=status)
+
+    def shell(self, code: str) -> str:
+        """Return the first line that some code prints. Logs come after it."""
+        return self.run("django", "shell", "-v", "0", "-c", PRELUDE + code).partition("\n")[0]
+
+    def start(self, *arguments: str, **options: Any) -> subprocess.Popen[str]:
+        command = [sys.executable, "-m", *arguments]
+        process = subprocess.Popen(
+            command, cwd=self.folder, env=self.variables, text=True, **options
+        )
+        self._processes.enter_context(process)
+        self._processes.callback(process.terminate)
+        return process
+
+    def start_worker(self) -> subprocess.Popen[str]:
+        return self.start("django", "effactor", "worker")
+
+
+@pytest.fixture
+def project(tmp_path: Path) -> Iterator[Project]:
+    with ExitStack() as processes:
+        yield Project(tmp_path, processes)
+
+
+def pass_tests(project: Project) -> None:
+    options = "-c", os.devnull, f"--rootdir={project.folder}", f"--confcutdir={FOLDER}"
+    plugins = *plugin_options(), "-p", "django", "--asyncio-mode=auto"
+    output = project.run("pytest", "-q", *options, *plugins, str(FOLDER / "in_project.py"))
+    assert re.search(r"\n\d+ passed in", output), output  # and no warning
+
+
+@pytest.mark.process
+@pytest.mark.parametrize(
+    "test_database", [None, pytest.param("test.db", marks=pytest.mark.campaign)]
+)
+def test_its_tests_pass_on_sqlite(project: Project, test_database: str | None) -> None:
+    project.use(SQLITE | {"TEST": {"NAME": test_database}})
+    pass_tests(project)
+    assert not list(project.folder.glob("shop.db*"))
+
+
+@pytest.mark.parametrize(
+    ("driver", "options"),
+    [("psycopg", {}), ("psycopg2", {}), pytest.param("psycopg", POOL, marks=pytest.mark.campaign)],
+)
+def test_its_tests_pass_on_postgres(
+    project: Project,
+    postgres_server: PostgresNode,
+    postgres_url: str,
+    driver: str,
+    options: dict[str, object],
+) -> None:
+    project.use(postgres(postgres_url) | options)
+    project.variables["SHOP_DRIVER"] = driver
+    pass_tests(project)
+    assert postgres_server.sql("SELECT to_regnamespace('effactor')", postgres_url) == [""]
+
+
+@pytest.mark.process
+def test_the_command_knows_the_database_and_the_workflows(project: Project) -> None:
+    project.use(SQLITE)
+    for command in ["worker"], ["runs", "list"]:
+        assert 'run "manage.py migrate" first' in project.effactor(*command, status=2)
+    project.migrate()
+    project.shell("durable.start(fulfil(1), id='a'); durable.start(fulfil(2), id='b')")
+    project.effactor("runs", "signal", "a", "shipped", "5", "--settings=settings")
+    worker = project.start_worker()
+    assert project.shell("print(durable.result('a', timeout=60))") == "shipped"
+    worker.send_signal(signal.SIGTERM)
+    assert worker.wait(TIMEOUT) == 0
+    assert project.effactor("check").startswith("no run would be stuck\n")
+    assert "DATABASE" not in project.effactor("ui", "--help")
+
+    records = "from effactor.django.models import *; print(TransactionRecord.objects.count())"
+    assert project.effactor("runs", "prune", "--older-than=0") == "deleted runs: 1\n"
+    assert project.shell(records) == "1"  # of the run that waits
+
+    page = project.start("django", "effactor", "ui", "--port=0", stdout=subprocess.PIPE)
+    assert page.stdout is not None
+    address = page.stdout.readline().split()[1]
+    with httpx.Client(follow_redirects=True, trust_env=False, timeout=TIMEOUT) as browser:
+        assert "fulfil(2)" in browser.get(address).text
+    page.terminate()
+    page.wait(TIMEOUT)
+
+    project.migrate()
+    project.run("django", "flush", "--no-input")
+    assert "fulfil(2)" in project.effactor("runs", "list")
+    (project.folder / "shop.db").unlink()
+    project.migrate()
+    assert project.effactor("runs", "list") == "no runs\n"
+
+
+@pytest.mark.parametrize("options", [{"CONN_MAX_AGE": None}, POOL], ids=["persistent", "pool"])
+def test_a_backlog_needs_few_connections_and_a_restart_of_the_server_spoils_no_step(
+    project: Project, postgres_server: PostgresNode, postgres_url: str, options: dict[str, Any]
+) -> None:
+    has_pool = options is POOL
+    count = 30 if has_pool else 120
+    project.use(postgres(postgres_url) | options)
+    project.migrate()
+    project.shell(f"[durable.start(slow(1), id=str(n)) for n in range({count})]")
+    project.start_worker()
+    most = f"print(max(durable.result(str(n), timeout=120) for n in range({count})))"
+    of_effactor = 12 + 4  # of the worker, and of the shell
+    assert int(project.shell(most)) <= (5 if has_pool else 21) + of_effactor
+    if not has_pool:
+        name = postgres_url.rpartition("/")[2]
+        of_steps = f"""
+            SELECT count(*) FROM pg_stat_activity
+            WHERE datname = '{name}' AND query ~ 'shop_order|^SELECT count.* pg_stat_activity'
+        """  # noqa: S608
+        block_until(lambda: postgres_server.sql(of_steps) == ["0"])
+    postgres_server.stop()
+    postgres_server.start()
+    project.shell("durable.run(slow(0), id='after', timeout=60)")
+
+
+def test_under_gunicorn_each_order_is_paid_once_although_workers_are_killed(
+    project: Project, postgres_server: PostgresNode, postgres_url: str
+) -> None:
+    project.use(postgres(postgres_url))
+    project.migrate()
+    workers = [project.start_worker(), project.start_worker()]
+    orders = range(1, 61)
+
+    def total() -> int:
+        return int(*postgres_server.sql("SELECT sum(paid) FROM public.shop_order", postgres_url))
+
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        options = "--preload", "--workers=2", "--threads=4", f"--bind=fd://{listener.fileno()}"
+        web = project.start(
+            "gunicorn", *options, "shop.views:warm_up()", pass_fds=[listener.fileno()]
+        )
+        address = f"http://127.0.0.1:{listener.getsockname()[1]}/orders/"
+    with (
+        httpx.Client(base_url=address, trust_env=False, timeout=TIMEOUT) as browser,
+        ThreadPoolExecutor(8) as pool,
+    ):
+
+        def post_all(path: str) -> None:
+            responses = pool.map(browser.post, map(path.format, orders))
+            assert {response.status_code for response in responses} == {200}
+
+        post_all("10{}?undo")
+        post_all("{}")
+        block_until(total)
+        workers[0].kill()
+        post_all("{}/shipped")
+    web.terminate()
+    assert web.wait(TIMEOUT) == 0
+    states = "SELECT state, count(*) FROM effactor_runs GROUP BY 1"
+    block_until(lambda: postgres_server.sql(states, postgres_url) == [f"succeeded|{len(orders)}"])
+    assert total() == 11 * len(orders)
+
+
+@pytest.mark.parametrize(
+    ("given", "url"),
+    [
+        ({}, "postgresql:///shop"),
+        ({"USER": "a@b", "PASSWORD": "p/w"}, "postgresql://a%40b:p%2Fw@/shop"),
+        ({"HOST": "::1", "PORT": 6432}, "postgresql://[::1]:6432/shop"),
+        ({"HOST": "a,b", "PORT": "1,2"}, "postgresql://a:1,b:2/shop"),
+        ({"HOST": "/run/pg", "PORT": 5}, "postgresql:///shop?host=%2Frun%2Fpg&port=5"),
+        ({"HOST": "a", "OPTIONS": {"host": "b", "user": "u"}}, "postgresql://u:@a/shop"),
+        (
+            {"OPTIONS": {"sslmode": "require", "assume_role": "owner", "pool": True}},
+            "postgresql:///shop?sslmode=require&role=owner",
+        ),
+        ({"DISABLE_SERVER_SIDE_CURSORS": True}, "postgresql:///shop?prepared_statements=off"),
+    ],
+)
+def test_an_entry_of_databases_becomes_a_url(given: dict[str, object], url: str) -> None:
+    empty = dict.fromkeys(["USER", "PASSWORD", "HOST", "PORT"], "")
+    assert url_of({"NAME": "shop", "OPTIONS": {}, **empty, **given}) == url
+    assert name_of("test", url)
