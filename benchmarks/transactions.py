@@ -59,7 +59,7 @@ async def _ours(url: str, engine: Engine) -> AsyncGenerator[Callable[[int], Awai
         yield lambda steps: durable.run(save_up(steps), id=next(ids))
 
 
-async def _cost_of(side: str, server: Server) -> float:
+async def cost_of(side: str, server: Server) -> float:
     """Return the processor time of one step."""
     engine = create_engine(server.url.replace("postgresql", "postgresql+psycopg"))
     with engine.begin() as connection:
@@ -138,7 +138,7 @@ async def rows(effort: Effort) -> list[Row]:
         for _ in range(effort.times(3)):
             for side in sides:
                 server = Server(node.new_database(), node.process.pid)
-                comparison.samples[side].append(in_a_process(in_a_loop, _cost_of, side, server))
+                comparison.samples[side].append(in_a_process(in_a_loop, cost_of, side, server))
         sweeps = [
             in_a_process(_sweep, Server(node.new_database(), node.process.pid), kind)
             for kind in ("def", "async def")

@@ -146,3 +146,13 @@ async def transactions(
         yield lambda steps: asyncio.to_thread(workflow, steps)
     finally:
         DBOS.destroy()
+
+
+def enqueuer(url: str) -> Callable[[str], object]:
+    """Create the tables, and give what a web process calls to start the workflow of an id."""
+    DBOS(config={"name": "bench", "system_database_url": url, "log_level": "CRITICAL"})
+    DBOS.launch()
+    DBOS.destroy()
+    client = import_module("dbos").DBOSClient(system_database_url=url)
+    options = {"queue_name": "queue", "workflow_name": "_count"}
+    return lambda run: client.enqueue({**options, "workflow_id": run}, 1)

@@ -11,7 +11,7 @@ from django.db import connections
 
 from effactor.django import _project
 from effactor.django._client import NEVER_COMMITS
-from effactor.django._internals import default_connection, is_in_test_transaction
+from effactor.django._internals import Wrapper, default_connection, is_in_test_transaction
 from effactor_interpreters.durable.interpreter import Durable
 from effactor_interpreters.runtime.interface.blocking import LoopThread, is_on_a_loop
 from effactor_interpreters.runtime.system.actor_system import ActorSystem
@@ -41,7 +41,8 @@ def _size_of_pool() -> int | None:
 
 def check_pooled_connections() -> None:
     """Let Django's pools test a connection before they lend it. Only these can become stale."""
-    for connection in connections.all():
+    wrappers: list[Wrapper] = list(connections.all())
+    for connection in wrappers:
         if connection.settings_dict["OPTIONS"].get("pool"):
             connection.close()
             connection.close_pool()  # a pool reads the setting when it is made

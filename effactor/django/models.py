@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from django.db import models
+from typing_extensions import override
 
 from effactor_interpreters.durable.transactions.records import TABLE
 
@@ -29,5 +30,6 @@ class TransactionRecord(models.Model):
             models.UniqueConstraint(fields=["journal", "key"], name="effactor_transactions_key")
         ]
 
+    @override
     def __str__(self) -> str:
         return str(self.key)

@@ -341,8 +341,8 @@ class OfAsyncPsycopg:
                     query = next(queries)
                     while True:
                         await cursor.execute(_for_psycopg(query.sql), query.values)
-                        rows = [] if cursor.description is None else await cursor.fetchall()
-                        query = queries.send(rows)
+                        has_rows = cursor.description is not None
+                        query = queries.send(await cursor.fetchall() if has_rows else ())
                 except StopIteration as end:
                     outcome: A = end.value
                     return outcome

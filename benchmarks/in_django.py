@@ -1,0 +1,172 @@
+"""A Django project on Postgres: a start from a view, an `@atomic` step, and a backlog.
+
+Processor time is that of the process and of the server together. The view inserts a row in a
+transaction, on a connection that stays open. We start the run in that transaction. DBOS takes no
+connection of Django, so its client enqueues after the commit. No worker runs meanwhile.
+
+Each sample has a process of its own, because Django can be configured only once.
+"""
+
+from __future__ import annotations
+
+import sys
+import time
+from collections.abc import Callable
+from importlib import import_module
+from importlib.util import find_spec
+from typing import Any, Final
+from urllib.parse import urlsplit
+
+import django
+from django.conf import settings
+from django.core.management import call_command
+from django.db import connection, transaction
+
+from benchmarks import transactions
+from benchmarks.durable import MILLI, OURS, in_a_loop, in_a_process
+from benchmarks.measuring import Comparison, Effort, Row
+from benchmarks.on_postgres import SETTINGS, Server, support
+from benchmarks.transactions import DBOS, STEPS
+from effactor import Do, Timeout, free_thread, program
+from effactor.django import atomic, durable, worker
+
+TOPIC = "django"
+
+VIEWS: Final = 300
+BACKLOG: Final = 300
+STEP_SECONDS: Final = 10
+STEP_TARGET: Final = 1.2
+POOLED: Final = "with Django's pool"
+UNPOOLED: Final = "without a pool"
+
+
+def _execute(sql: str) -> Any:
+    with connection.cursor() as cursor:
+        cursor.execute(sql)
+        return cursor.fetchall()[0][0] if cursor.description else None
+
+
+@atomic
+def add() -> int:
+    return int(_execute("UPDATE account SET cents = cents + 1 RETURNING cents"))
+
+
+@program
+def save_up(steps: int) -> Do[None]:
+    for _ in range(steps):
+        yield from add()
+
+
+def charge() -> int:
+    count = int(_execute("SELECT count(*) FROM pg_stat_activity WHERE datname IS NOT NULL"))
+    time.sleep(STEP_SECONDS)
+    return count
+
+
+@program
+def slow() -> Do[int, Timeout]:
+    return (yield from free_thread(charge).timeout(3 * STEP_SECONDS))
+
+
+def _set_up(server: Server, **options: object) -> None:
+    url = urlsplit(server.url)
+    database = {
+        "ENGINE": "django.db.backends.postgresql",
+        "NAME": url.path[1:],
+        "USER": url.username,
+        "PASSWORD": url.password,
+        "HOST": url.hostname,
+        "PORT": url.port,
+        "OPTIONS": options,
+    }
+    settings.configure(
+        DATABASES={"default": database},
+        INSTALLED_APPS=["effactor.django"],
+        EFFACTOR_WORKFLOWS=[__name__],
+    )
+    django.setup()
+    call_command("migrate", verbosity=0)
+    _execute("CREATE TABLE account AS SELECT 0 AS cents")
+
+
+def _cost_of_view(side: str, server: Server) -> float:
+    _set_up(server)
+    enqueue: Callable[[str], object] | None = None
+    if side == DBOS:
+        enqueue = import_module("benchmarks.with_dbos").enqueuer(server.url)
+    else:
+        with worker():  # as in any service that has run once
+            pass
+
+    def view(run: str) -> None:
+        with transaction.atomic():
+            _execute("INSERT INTO account VALUES (1)")
+            if enqueue is None:
+                durable.start(save_up(1), id=run)
+        if enqueue is not None:
+            enqueue(run)
+
+    for number in range(20):
+        view(f"warm-{number}")
+    before = server.processor_time()
+    for number in range(VIEWS):
+        view(str(number))
+    return (server.processor_time() - before) / VIEWS
+
+
+def _cost_of_step(side: str, server: Server) -> float:
+    _set_up(server, pool=side == POOLED)
+    with worker():
+        durable.run(save_up(20), id="warm")
+        before = server.processor_time()
+        durable.run(save_up(STEPS), id="measured")
+        cost = server.processor_time() - before
+    if _execute("SELECT cents FROM account") != 20 + STEPS:
+        raise AssertionError("not each step was committed once")
+    return cost / STEPS
+
+
+def _backlog(server: Server, runs: int) -> Row:
+    _set_up(server)
+    for number in range(runs):
+        durable.start(slow(), id=str(number))
+    began = time.perf_counter()
+    with worker():
+        most = max(durable.result(str(number)) for number in range(runs))  # it raises an error
+    what = f"a backlog of {runs} steps of {STEP_SECONDS} s, each with a timeout of 30 s"
+    detail = f"at most, and no error; {time.perf_counter() - began:.0f} s by the clock"
+    return Row(TOPIC, what, most, "connections", detail, 50, at_least=False)
+
+
+async def rows(effort: Effort) -> list[Row]:
+    sides = [OURS, DBOS]
+    if find_spec("dbos") is None:
+        way_out = "`make bench` brings it"
+        print(f"dbos is not installed: its row is left out; {way_out}", file=sys.stderr)
+        sides = [OURS]
+    views = Comparison({side: [] for side in sides}, {})
+    steps = Comparison({OURS: [], POOLED: [], UNPOOLED: []}, {})
+    with support("postgres_node").new_postgres(settings=SETTINGS) as node:
+
+        def new_server() -> Server:
+            return Server(node.new_database(), node.process.pid)
+
+        for _ in range(effort.repetitions):
+            for side in sides:
+                views.samples[side].append(in_a_process(_cost_of_view, side, new_server()))
+            of_session = in_a_process(in_a_loop, transactions.cost_of, OURS, new_server())
+            steps.samples[OURS].append(of_session)
+            for side in POOLED, UNPOOLED:
+                steps.samples[side].append(in_a_process(_cost_of_step, side, new_server()))
+        backlog = in_a_process(_backlog, new_server(), effort.times(BACKLOG))
+    what = "a view that inserts a row and starts a run"
+    made = [Row(TOPIC, what, views.seconds(OURS) * MILLI, "ms", "of CPU")]
+    if DBOS in sides:
+        detail = f"against {views.seconds(DBOS) * MILLI:.3g} ms"
+        made.append(Row(TOPIC, f"DBOS: {what}", views.ratio(DBOS, OURS), "x", detail, 1))
+    for side in POOLED, UNPOOLED:
+        detail = f"{steps.seconds(side) * MILLI:.3g} ms against {steps.seconds(OURS) * MILLI:.3g}"
+        what = f"an @atomic {side}, over a @transaction"
+        ratio = steps.ratio(side, OURS)
+        made.append(Row(TOPIC, what, ratio, "x", detail, STEP_TARGET, at_least=False))
+    return [*made, backlog]
