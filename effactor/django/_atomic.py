@@ -27,7 +27,6 @@ from effactor_interpreters.durable.transactions.attempts import (
     Attempt,
     DurableCall,
     Misuses,
-    sqlstate_of,
 )
 from effactor_interpreters.durable.transactions.records import (
     TABLE,
@@ -36,13 +35,13 @@ from effactor_interpreters.durable.transactions.records import (
     SqliteRecords,
 )
 from effactor_interpreters.durable.transactions.step import BlockingStep, check_function
+from effactor_interpreters.storage.postgres import NO_TABLE, sqlstate_of
 from effactor_interpreters.storage.transactions import Row
 
 A = TypeVar("A")
 P = ParamSpec("P")
 
 _NAME: Final = "@atomic"
-_NO_TABLE: Final = "42P01"
 _READ: Final = re.compile(r"(?i)[\s(]*select\b")
 _HAS_TWO_DATABASES: Final = (
     "has written to the database {!r}, which cannot commit together with the default one; do that "
@@ -98,7 +97,7 @@ def _fetch(connection: Wrapper, sql: str, values: Mapping[str, object]) -> Seque
             cursor.execute(_in_djangos_style(sql), values)
             return list(cursor.fetchall())
     except db.Error as error:
-        if sqlstate_of(error.__cause__) != _NO_TABLE and "no such table" not in str(error):
+        if sqlstate_of(error.__cause__) != NO_TABLE and "no such table" not in str(error):
             raise
     raise RuntimeError(
         f'{_NAME}: the table {TABLE} is missing; add "effactor.django" to INSTALLED_APPS, and run '

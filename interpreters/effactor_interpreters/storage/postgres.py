@@ -91,6 +91,8 @@ _END_STALLED: Final = r"""
 """
 _CHECKS_PER_IDLE_TIMEOUT: Final = 2
 
+NO_TABLE: Final = "42P01"
+"""The SQLSTATE of a table that does not exist."""
 _NO_SQLSTATE: Final = ""  # the error is of the network, not of the server
 _POOLER_ADVICE: Final = f"; behind a pooler, add {_PREPARED_OPTION}=off to the options in the URL"
 _ADVICE: Final = {
@@ -110,6 +112,11 @@ _ADVICE: Final = {
 # The beginnings of SQLSTATEs. With these the connection has ended: network, shutdown, idle timeout.
 _CONNECTION_ENDED: Final = ("08", "57P", "25P03")
 _PASSING: Final = ("40", "53", "57")  # a conflict or a deadlock, resources, a cancellation
+
+
+def sqlstate_of(error: BaseException | None) -> str | None:
+    """Return the code that Postgres has given to an error of any driver."""
+    return getattr(error, "sqlstate", None) or getattr(error, "pgcode", None)
 
 
 def name_of(where: str, url: str, argument: str = "store") -> str:
@@ -180,7 +187,8 @@ class _DriverError(Exception):
 
     def __init__(self, error: Exception, *, is_commit: bool = False) -> None:
         super().__init__()
-        sqlstate: str = getattr(error, "sqlstate", None) or _NO_SQLSTATE
+        sqlstate = sqlstate_of(error) or _NO_SQLSTATE
+        self.sqlstate: str = sqlstate
         is_bad_value = isinstance(error, UnicodeError)
         is_of_network = sqlstate == _NO_SQLSTATE and not is_bad_value
         has_ended = is_of_network or sqlstate.startswith(_CONNECTION_ENDED)
@@ -322,27 +330,35 @@ class PostgresDatabase:
         """
         if self._identity is None:
             await self._check_tables()
-        checked = self._in_these_tables(make())
-        if not isinstance(connection, OfAsyncpg):
-            return await connection.run(self.schema, checked)
-        driver = connection.in_transaction()
         try:
-            async with driver.transaction():
-                return await _run(driver, self.schema, checked)
+            return await self._run_within(connection, self._in_these_tables(make()))
         except _DriverError as error:
+            has_tables = error.sqlstate != NO_TABLE
             reason = error.reason
-        raise StoreFailed(self.path, reason)
+        except Exception as error:
+            # Looking into the catalog first would cost a third of the call.
+            if NO_TABLE not in {sqlstate_of(error), sqlstate_of(error.__cause__)}:
+                raise
+            raise self._other_tables() from None
+        raise StoreFailed(self.path, reason) if has_tables else self._other_tables()
+
+    async def _run_within(self, connection: UserConnection, transaction: Transaction[A]) -> A:
+        if not isinstance(connection, OfAsyncpg):
+            return await connection.run(self.schema, transaction)
+        driver = connection.in_transaction()
+        async with driver.transaction():
+            return await _run(driver, self.schema, transaction)
 
     def _in_these_tables(self, transaction: Transaction[A]) -> Transaction[A]:
-        rows: Sequence[Row] = ()
-        if (yield from _has_table(self.schema)):
-            rows = yield from execute("SELECT identity FROM effactor_format")
+        rows = yield from execute("SELECT identity FROM effactor_format")
         if [identity for [identity] in rows] != [self._identity]:
-            raise ValueError(
-                f"connection does not lead to the tables of {self.path}; connect it to that "
-                "database"
-            )
+            raise self._other_tables()
         return (yield from transaction)
+
+    def _other_tables(self) -> ValueError:
+        return ValueError(
+            f"connection does not lead to the tables of {self.path}; connect it to that database"
+        )
 
     async def _transact(
         self,

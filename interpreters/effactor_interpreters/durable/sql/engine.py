@@ -69,6 +69,7 @@ class SqlEngine:
 
     Attributes:
         database: Its tables.
+        shared_database: The same, if its writes can be a part of the user's transaction; else None.
         replica: This process under its present lease; None while it has none.
     """
 
@@ -84,6 +85,10 @@ class SqlEngine:
         An empty *service* is neither stored nor compared.
         """
         self.database: Final = store.database
+        # Here, because the check of a protocol is slow.
+        self.shared_database: Final = (
+            store.database if isinstance(store.database, TakesConnections) else None
+        )
         self.replica: Replica | None = None
         self._environment = environment
         self._world = environment.system.world
@@ -309,10 +314,10 @@ class SqlEngine:
         if not self._has_checked_service:  # this process has not entered, so others perform the run
             check = partial(service_name.check, self._service, self.database.path)
             self._has_checked_service = await self.database.read(check)
-        if connection is not None and isinstance(self.database, TakesConnections):
+        if connection is not None and self.shared_database is not None:
             # It does not wake an old run: the caller's transaction would keep that locked.
             create = partial(commands.create, run, call, self.now())
-            return (await self.database.write_within(connection, create)).run
+            return (await self.shared_database.write_within(connection, create)).run
         context = self._context.copy()
         for variable, value in self._environment.system.carrier.capture().items():
             context.run(variable.set, value)
@@ -388,11 +393,11 @@ class SqlEngine:
     ) -> bool:
         """Store a signal; return False if the run has ended without it."""
         item = NewItem(run, "signal", name, body, link)
-        if connection is not None and isinstance(self.database, TakesConnections):
+        if connection is not None and self.shared_database is not None:
             # No hint can follow the caller's commit, so the next poll finds the signal.
             with self._naming_unknown_runs():
                 deliver = partial(inbox.deliver, item, key, self.now())
-                return (await self.database.write_within(connection, deliver)).is_stored
+                return (await self.shared_database.write_within(connection, deliver)).is_stored
         return await self._send(item, key)
 
     async def cancel(self, run: str) -> bool:

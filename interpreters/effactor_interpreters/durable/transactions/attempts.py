@@ -25,6 +25,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, Final, NamedTuple, NoReturn, ca
 from effactor._fields import fields
 from effactor.errors import Undecodable, Unencodable
 from effactor.programs._exits import Succeeded
+from effactor_interpreters.storage.postgres import sqlstate_of
 from effactor_interpreters.storage.values.writing import is_mapped, why_not_mapped
 
 if TYPE_CHECKING:
@@ -137,11 +138,6 @@ def _is_conflict(error: BaseException | None) -> bool:
         # The other bits have details, such as that the snapshot is old.
         return getattr(error, "sqlite_errorcode", 0) & 0xFF in _CONFLICTS_OF_SQLITE
     return sqlstate_of(error) in _CONFLICTS
-
-
-def sqlstate_of(error: BaseException | None) -> str | None:
-    """Return the code that Postgres has given to an error of any driver."""
-    return getattr(error, "sqlstate", None) or getattr(error, "pgcode", None)
 
 
 class Attempt(ABC):
