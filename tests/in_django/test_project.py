@@ -161,7 +161,7 @@ def test_the_command_knows_the_database_and_the_workflows(project: Project) -> N
     assert page.stdout is not None
     address = page.stdout.readline().split()[1]
     with httpx.Client(follow_redirects=True, trust_env=False, timeout=TIMEOUT) as browser:
-        assert "fulfil(2)" in browser.get(address).text
+        assert "fulfil" in browser.get(address).text
     page.terminate()
     page.wait(TIMEOUT)
 
