@@ -14,7 +14,7 @@ from effactor_interpreters.testing.races.findings import Finding, accepted_for, 
 from effactor_interpreters.testing.races.ledger import Ledger
 from effactor_interpreters.testing.races.operations import Change, Operation, TargetRow
 from effactor_interpreters.testing.races.outcomes import Response
-from effactor_interpreters.testing.races.pair_race import PairResult
+from effactor_interpreters.testing.races.pair_race import PairResult, _origin
 from effactor_interpreters.testing.races.pairs import Pair, pairs_across_tests, twice
 from effactor_interpreters.testing.races.recording import RecordedRequest, State
 from effactor_interpreters.testing.races.requests import Content, SentRequest
@@ -70,6 +70,11 @@ def test_a_finding_that_a_marked_test_repeats_is_listed_once_with_its_folded_pai
     first, second, *_ = (line.text.split() for line in Summary(ledger, is_toml=True).lines())
     assert first[:3] == ["data", "POST", "/a"]
     assert second[:3] == ["also", "POST", "/b"]
+
+
+def test_the_address_of_an_object_is_no_part_of_the_cause_of_an_exception() -> None:
+    one, other = (KeyError(f"<Bill at {address}> is gone") for address in ("0x7fab", "0x7fcd"))
+    assert _origin(one) == _origin(other)
 
 
 def test_the_printed_baseline_accepts_what_was_found_and_no_more() -> None:

@@ -173,6 +173,16 @@ def test_shutdown_waits_for_the_calls_or_cancels_them(*, cancel: bool) -> None:
     passes(scenario)
 
 
+def test_anyio_uses_no_worker_from_outside_of_the_run_and_reuses_its_own() -> None:
+    async def scenario() -> list[int]:
+        return [await anyio.to_thread.run_sync(threading.get_ident) for _ in range(2)]
+
+    for _ in range(2):
+        anyio.run(scenario)  # which leaves an idle worker
+        first, second = simulate(scenario).value
+        assert first == second
+
+
 def test_anyio_keeps_its_limiter_and_its_cancellation() -> None:
     async def scenario() -> tuple[float, ...]:
         limiter = anyio.CapacityLimiter(2)

@@ -6,6 +6,7 @@ simulated network. The modules here are for the rest:
 * `pools`, `shared_clients`: a pool that outlives a run begins each run without connections
 * `sqlite_locks`, `sqlite_attempts`: statements of `sqlite3` are steps, and wait on virtual time
 * `aiosqlite`: the thread of a connection is one of the simulation
+* `anyio`: its pool of workers is per run
 * `libpq`: psycopg, whose socket is in C, is relayed to the simulated network
 * `psycopg2`: uses the same relays
 * `django`: its connections are per run, and its async views use the simulated loop

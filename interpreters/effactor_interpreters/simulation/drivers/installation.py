@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Final
 
 from effactor_interpreters.simulation.drivers import (
     aiosqlite,
+    anyio,
     django,
     libpq,
     psycopg2,
@@ -25,6 +26,7 @@ if TYPE_CHECKING:
 
 _INSTALLERS: Final[dict[str, Callable[[Patches, ModuleType], None]]] = {
     "aiosqlite": aiosqlite.install,
+    "anyio._backends._asyncio": anyio.install,
     "asgiref.sync": django.install_asgiref,
     "asyncpg": shared_clients.install_asyncpg,
     "django.db": django.install,

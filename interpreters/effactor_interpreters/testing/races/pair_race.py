@@ -431,7 +431,7 @@ def _origin(error: BaseException) -> str:
     """Write what two exceptions with one cause share, whichever endpoints have called that code."""
     lines = [f"{each.filename}:{each.lineno}" for each in frames_from_user(error)]
     # A database names its constraint in the first line, and the values in later ones.
-    message = re.sub(r"\d+", "", text_of(error).partition("\n")[0])
+    message = re.sub(r"0x[0-9a-f]+|\d+", "", text_of(error).partition("\n")[0])
     return " ".join([type(error).__name__, message, *lines])
 
 

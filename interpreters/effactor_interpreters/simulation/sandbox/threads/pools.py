@@ -125,6 +125,11 @@ class _WorkerQueue:
             self._threads.submit(pool, partial(self._run, item))
 
     def _run(self, item: object) -> None:
+        # From anyio 4.17 on, the end of `run` would also take the worker out of its pool.
+        run_job = getattr(self._worker, "_run_job", None)
+        if run_job is not None:
+            run_job(item)
+            return
         self._item = item
         self._worker.run()
 
