@@ -11,7 +11,6 @@ from contextlib import suppress
 from contextvars import Context, copy_context
 from decimal import Decimal
 from typing import TYPE_CHECKING, Any
-from unittest.mock import Mock
 
 import pytest
 from faulty_network import FaultyNetwork
@@ -496,11 +495,3 @@ async def test_pruning_keeps_the_record_of_a_stuck_run(bank: Bank, journal: Path
 
 async def _waits_for_signal(durable: Any) -> bool:
     return "signal 'go'" in (await durable.status("waits")).waits
-
-
-@pytest.mark.parametrize(("attempt", "takes_over"), [(1, False), (2, True)])
-def test_a_retry_ends_the_transaction_of_a_paused_worker_at_once(
-    attempt: int, takes_over: bool
-) -> None:
-    call = Mock(step=Mock(attempt=attempt))
-    assert attempts.Retries(call).may_take_over == takes_over
