@@ -68,10 +68,11 @@ def atomic(function: Callable[P, A], /) -> Callable[P, Program[A]]:
     In all else it is `effactor.sqlalchemy.transaction`.
 
     Returns:
-        The function that makes the step. That has these defects, and commits nothing then:
-        `RuntimeError` if the function commits, rolls back, closes the connection, writes to another
-        database, calls another `@atomic`, or continues after an error that has aborted the
-        transaction; `TypeError` if its result has a model or a `QuerySet`, or cannot be stored.
+        The function that makes the step. The step has a defect, and commits nothing, in these
+        cases. It is `RuntimeError` if the function commits, rolls back, closes the connection,
+        writes to another database, calls another `@atomic`, or continues after an error that has
+        aborted the transaction. It is `TypeError` if its result has a model or a `QuerySet`, or
+        cannot be stored.
 
     Raises:
         TypeError: If *function* is an `async def` or a generator function.

@@ -25,7 +25,7 @@ class TransactionRecord(models.Model):
         """Its options."""
 
         db_table = TABLE
-        default_permissions = ()
+        default_permissions: tuple[str, ...] = ()
         constraints: Any = [  # noqa: RUF012
             models.UniqueConstraint(fields=["journal", "key"], name="effactor_transactions_key")
         ]

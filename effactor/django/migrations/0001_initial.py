@@ -8,7 +8,7 @@ from django.db import migrations, models
 class Migration(migrations.Migration):
     """The first one."""
 
-    initial = True
+    initial: Any = True
 
     operations: Any = [  # noqa: RUF012
         migrations.CreateModel(
