@@ -85,9 +85,9 @@ class TransactionStep:
     def __init__(self, decorator: str, function: Callable[..., Any], supplied: int) -> None:
         signature = inspect.signature(function)
         parameters = list(signature.parameters.values())[supplied:]
-        self.__signature__ = signature.replace(parameters=parameters)
-        self.__name__ = function.__name__
-        self.__qualname__ = function.__qualname__
+        self.__signature__: inspect.Signature = signature.replace(parameters=parameters)
+        self.__name__: str = function.__name__
+        self.__qualname__: str = function.__qualname__
         self._decorator = decorator
         self._function = function
         self._counting = threading.Lock()
