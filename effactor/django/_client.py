@@ -12,10 +12,11 @@ Invariants:
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
 from typing import Any, Final, TypeVar, final
 
+from django import db
 from django.db import transaction
 from typing_extensions import override
 
@@ -31,8 +32,9 @@ from effactor.django._internals import (
 from effactor.programs._again import Again
 from effactor.programs._program import Program
 from effactor_interpreters.durable.client import ClientTarget, DurableClient
-from effactor_interpreters.durable.interpreter import Durable, check_signal, check_start
+from effactor_interpreters.durable.interpreter import Durable, stored_signal, stored_start
 from effactor_interpreters.durable.performer import LOG
+from effactor_interpreters.durable.programs import ProgramCall
 from effactor_interpreters.storage.django_databases import is_in_django_tests
 
 A = TypeVar("A")
@@ -50,11 +52,13 @@ class _Uncommitted:
 
     Attributes:
         store: Stores it after the commit, on SQLite; None if nothing is left to do then.
+        call: What it is going to start then.
     """
 
     run: str
     is_start: bool
-    store: Callable[[], None] | None
+    store: Callable[[], None] | None = None
+    call: ProgramCall | None = None
 
     def __call__(self) -> None:
         if self.store is None:
@@ -84,17 +88,27 @@ class ProjectClient(DurableClient):
     @override
     def start(self, program: Program[Any, Any, Any], *, id: str, connection: object = None) -> None:
         """Start a run unless this id has one. Inside of a transaction, only if that commits."""
-        start = partial(super().start, program, id=id)
-        if connection is not None or not has_transaction(default_connection()):
-            start(connection=connection)
+        if not _joins_transaction("start", connection):
+            super().start(program, id=id, connection=connection)
         elif _project.is_on_postgres():
-            start(connection=default_connection())
-            _note(_Uncommitted(id, is_start=True, store=None))
+            super().start(program, id=id, connection=default_connection())
+            _note(_Uncommitted(id, is_start=True))
         elif self._state_of(id) is None:
-            self._check("start", lambda each: check_start(each, program, id))
-            _note(_Uncommitted(id, is_start=True, store=start))
+            self._start_after_commit(program, id)
         else:
-            start()  # it starts nothing, and refuses another program
+            super().start(program, id=id)  # it starts nothing, and refuses another program
+
+    def _start_after_commit(self, program: Program[Any, Any, Any], run: str) -> None:
+        self._check_in_sweep("start", program)
+        stored = self._on_loop("start", lambda each: stored_start(each, program, run))
+        for earlier in _uncommitted(run):
+            if earlier.call is not None and earlier.call.digest != stored.call.digest:
+                raise ValueError(
+                    f"start: the id {quoted(run)} belongs to {earlier.call.text}, not to "
+                    f"{stored.call.text}; use another id"
+                )
+        start = partial(super().start, stored.program, id=run)
+        _note(_Uncommitted(run, is_start=True, store=start, call=stored.call))
 
     @override
     def signal(
@@ -107,29 +121,30 @@ class ProjectClient(DurableClient):
         connection: object = None,
     ) -> None:
         """Store a signal for a run. Inside of a transaction, the run gets it if that commits."""
-        signal = partial(super().signal, id, name, value, key=key)
-        if connection is not None or not has_transaction(default_connection()):
-            signal(connection=connection)
+        signal = partial(super().signal, id, name, key=key)
+        if not _joins_transaction("signal", connection):
+            signal(value, connection=connection)
         elif _project.is_on_postgres():
-            signal(connection=default_connection())
-            _note(_Uncommitted(id, is_start=False, store=None))
+            signal(value, connection=default_connection())
+            _note(_Uncommitted(id, is_start=False))
         elif _uncommitted(id) or self._state_of(id) in {"running", "stuck"}:
-            self._check("signal", lambda each: check_signal(each, id, name, value, key))
-            _note(_Uncommitted(id, is_start=False, store=signal))
+            copy = self._on_loop("signal", lambda each: stored_signal(each, id, name, value, key))
+            _note(_Uncommitted(id, is_start=False, store=partial(signal, copy)))
         else:
-            signal()  # it stores nothing, and raises unless the run has had this key
+            signal(value)  # it stores nothing, and raises unless the run has had this key
 
     def _state_of(self, run: str) -> str | None:
+        """Return that of a run which has been committed, or None."""
         try:
-            return super().status(run).state
+            return self._call("status", lambda each: each.status(run)).state
         except LookupError:
             return None
 
-    def _check(self, name: str, check: Callable[[Durable], object]) -> None:
-        async def call(each: Durable) -> None:
-            check(each)
+    def _on_loop(self, name: str, function: Callable[[Durable], A]) -> A:
+        async def call(each: Durable) -> A:
+            return function(each)
 
-        self._call(name, call)
+        return self._call(name, call)
 
     # ------------------------------------------------------------ calls that need the commit
 
@@ -156,13 +171,25 @@ class ProjectClient(DurableClient):
         raise _not_committed(name, run, "has started")
 
 
+def _joins_transaction(name: str, given: object) -> bool:
+    """Tell whether a call with this `connection=` is a part of the open `atomic` block."""
+    own = default_connection()
+    if given is not None:
+        is_own = given is own or given is db.connection
+        return is_own and own.in_atomic_block and _project.is_on_postgres()
+    if has_transaction(own) and not own.in_atomic_block:
+        raise RuntimeError(
+            f"{name}: autocommit is off, and Django does not tell when such a transaction ends; "
+            'call it inside of "with transaction.atomic()"'
+        )
+    return bool(own.in_atomic_block)
+
+
 def _note(call: _Uncommitted) -> None:
-    connection = default_connection()
-    if is_in_test_transaction(connection):
+    if is_in_test_transaction(default_connection()):
         # Such a test may run the callbacks, and no rollback would then remove the run.
-        transaction.on_commit(_Uncommitted(call.run, call.is_start, store=None))
-    elif connection.in_atomic_block or call.store is not None:
-        transaction.on_commit(call)  # which refuses a transaction that is managed by hand
+        call = replace(call, store=None)
+    transaction.on_commit(call)
 
 
 def _uncommitted(run: str) -> list[_Uncommitted]:

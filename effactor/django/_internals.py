@@ -51,9 +51,9 @@ def check_django() -> None:
 
 def has_transaction(connection: Wrapper) -> bool:
     """Tell whether a transaction is open, without connecting."""
-    return connection.in_atomic_block or not (
-        connection.connection is None or connection.autocommit
-    )
+    if connection.connection is None:
+        return connection.in_atomic_block or not connection.settings_dict["AUTOCOMMIT"]
+    return connection.in_atomic_block or not connection.autocommit
 
 
 def is_in_test_transaction(connection: Wrapper) -> bool:

@@ -11,13 +11,14 @@ from importlib import import_module
 from pathlib import Path
 from typing import Any, Final
 
+from django.apps import apps
 from django.conf import settings
 from django.core.exceptions import ImproperlyConfigured
 
 from effactor._quoting import quoted
 from effactor.django._internals import default_connection
 from effactor_interpreters.durable.programs import programs_in
-from effactor_interpreters.storage.django_databases import url_of
+from effactor_interpreters.storage.django_databases import is_in_django_tests, url_of
 
 SETTING: Final = "EFFACTOR_WORKFLOWS"
 _EXAMPLE: Final = f'{SETTING} = ["orders.workflows"]'
@@ -66,9 +67,26 @@ def is_on_postgres() -> bool:
     return bool(vendor == "postgresql")
 
 
+def _check_database() -> None:
+    """Our connections pass Django's guards, so a test could perform the runs of real orders."""
+    if not apps.is_installed("effactor.django"):
+        raise ImproperlyConfigured('add "effactor.django" to INSTALLED_APPS')
+    database = default_connection().settings_dict
+    config: Any = apps.get_app_config("effactor")
+    is_real = (
+        database["NAME"] != ":memory:" and str(database["NAME"]) == config.name_of_real_database
+    )
+    if is_real and is_in_django_tests() and database["NAME"] != database["TEST"]["NAME"]:
+        raise RuntimeError(
+            f"this test would reach the runs of the real database, {quoted(database['NAME'])}; "
+            "mark it with @pytest.mark.django_db, or use a TestCase"
+        )
+
+
 def address_of_runs() -> str:
     """Return the `where` of a `Durable` for the database that Django uses now, as in a test."""
     connection = default_connection()
+    _check_database()
     if is_on_postgres():
         return url_of(connection.settings_dict)
     if connection.is_in_memory_db():

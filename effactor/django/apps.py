@@ -28,9 +28,11 @@ class EffactorConfig(AppConfig):
     name = "effactor.django"
     label = "effactor"
     default_auto_field: Any = "django.db.models.BigAutoField"
+    name_of_real_database: str  # which Django replaces in the settings while it runs tests
 
     @override
     def ready(self) -> None:
+        self.name_of_real_database = str(default_connection().settings_dict["NAME"])
         checks.register(_check_settings)
         pre_migrate.connect(_before_migrate, sender=self)
         post_migrate.connect(_after_migrate_or_flush, sender=self)

@@ -147,6 +147,22 @@ def free_thread(function: Callable[P, A], /, *args: P.args, **kwargs: P.kwargs) 
     return Call(function, args, kwargs, in_thread=True)
 
 
+def builder_of_calls(
+    function: Callable[..., Any], check: Callable[[], None]
+) -> Callable[..., Program[Any]]:
+    """Make what builds a step that calls *function*, after *check*; a plain one runs in a thread.
+
+    It is in this package because a program that an interpreter builds never counts as discarded.
+    """
+    in_thread = not is_async(function)
+
+    def build(*args: object, **kwargs: object) -> Program[Any]:
+        check()
+        return Call(function, args, kwargs, in_thread)
+
+    return build
+
+
 def is_async(function: object) -> bool:
     """Tell whether a function, or the `__call__` of an object, is an `async def`."""
     candidates = (function, type(function).__call__)

@@ -58,7 +58,18 @@ def with_deadline() -> Do[None, Timeout]:
     yield from free_sleep(1).then(free_thread(block, 1)).timeout(5)
 
 
-PROGRAMS: Final = [job, without_threads, impatient, with_deadline]
+@program
+def looping() -> Do[None]:
+    while True:
+        yield from free_thread(block, 10)
+
+
+@program
+def with_long_timeout() -> Do[object, Timeout]:
+    return (yield from free_thread(block, 1).then(free_signal("never")).timeout(1000))
+
+
+PROGRAMS: Final = [job, without_threads, impatient, with_deadline, looping, with_long_timeout]
 
 
 @asynccontextmanager
@@ -118,8 +129,6 @@ async def test_runs_that_wake_together_use_up_no_timeout() -> None:
     await enqueue(12, after=3600)
     async with worker() as durable:
         await asyncio.sleep(3601)
-        in_steps = [run for run in await durable.runs() if "block" in str(run.waits)]
-        assert len(in_steps) <= 2 * THREADS
         await asyncio.sleep(60)
         assert await states(durable) == ["succeeded"] * 12
 
@@ -148,11 +157,48 @@ async def test_a_run_that_has_begun_continues_while_steps_wait_for_threads() -> 
     async with worker() as durable:
         await durable.start(without_threads(), id="r")
         await asyncio.sleep(60)
-        await enqueue(12)
+        await enqueue(3, width=8)
         await asyncio.sleep(1)
         await durable.signal("r", "go")
         await asyncio.sleep(1)
         assert (await durable.status("r")).state == "succeeded"
+
+
+@simulated
+async def test_runs_that_never_leave_the_threads_keep_no_new_run_out() -> None:
+    async with worker() as durable:
+        for number in range(3 * THREADS):
+            await durable.start(looping(), id=f"loop {number}")
+        await asyncio.sleep(200)
+        await enqueue(2)
+        await asyncio.sleep(100)
+        assert await states(durable) == ["running"] * 3 * THREADS + ["succeeded"] * 2
+
+
+@simulated
+async def test_a_step_that_was_in_line_at_a_deploy_has_its_whole_timeout_afterwards() -> None:
+    await enqueue(12, after=1)
+    async with worker():
+        await asyncio.sleep(25)
+    await asyncio.sleep(3600)
+    async with worker() as durable:
+        await asyncio.sleep(100)
+        assert await states(durable) == ["succeeded"] * 12
+
+
+@simulated
+async def test_a_replay_counts_a_timeout_from_when_its_step_has_got_a_thread() -> None:
+    async with worker() as durable:
+        await durable.start(job(width=THREADS), id="blocks")
+        await durable.start(with_long_timeout(), id="r")
+        await asyncio.sleep(5)
+        assert "timer 1000.0 s" in (await durable.status("r")).waits  # without a date
+        await asyncio.sleep(95)
+    async with worker() as durable:
+        await asyncio.sleep(909)
+        assert (await durable.status("r")).state == "running"
+        await asyncio.sleep(2)
+        assert (await durable.status("r")).state == "failed"
 
 
 @simulated

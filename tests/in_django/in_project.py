@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import asyncio
 import logging
+import threading
 import time
-from contextlib import suppress
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import nullcontext, suppress
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
@@ -13,12 +15,12 @@ import pytest
 from asgiref.sync import sync_to_async
 from django.core import checks
 from django.core.management import call_command
-from django.db import IntegrityError, connection, connections, transaction
+from django.db import IntegrityError, OperationalError, connection, connections, transaction
 from django.test import Client
 from shop.models import Order
-from shop.workflows import DAY, fulfil, of_test, pay
+from shop.workflows import DAY, echo, fulfil, of_test, pay
 
-from effactor import ActorSystem, Succeeded, free_thread, program
+from effactor import ActorSystem, Succeeded, free_call, free_thread, gather, program
 from effactor.django import atomic, durable, worker
 from effactor.errors import RunStuck, Unencodable
 from effactor.interpreters import crash_sweep
@@ -73,9 +75,43 @@ def test_a_start_and_a_signal_count_exactly_if_their_transaction_commits(cents: 
 def test_one_transaction_may_start_and_signal_a_run() -> None:
     with transaction.atomic():
         durable.start(fulfil(1), id="r")
+        durable.start(fulfil(1), id="r")
+        with pytest.raises(ValueError, match=r"belongs to fulfil\(1\), not to fulfil\(2\)"):
+            durable.start(fulfil(2), id="r")
         durable.signal("r", "shipped", 1)
     with worker():
         assert durable.run(fulfil(1), id="r", timeout=WAIT) == "shipped"
+
+
+@commits
+def test_a_later_change_of_an_argument_is_not_stored() -> None:
+    values = [1]
+    with transaction.atomic():
+        durable.start(echo(values), id="r")
+        durable.signal("r", "value", values)
+        values.append(2)
+    with worker():
+        assert durable.result("r", timeout=WAIT) == [1, 1]
+
+
+@commits
+@pytest.mark.parametrize("has_connected", [False, True])
+def test_a_transaction_that_is_managed_by_hand_is_refused(
+    monkeypatch: pytest.MonkeyPatch, *, has_connected: bool
+) -> None:
+    def view() -> None:
+        try:
+            if has_connected:
+                connection.ensure_connection()
+            durable.start(fulfil(1), id="r")
+        finally:
+            connections.close_all()
+
+    with monkeypatch.context() as patch, ThreadPoolExecutor(1) as thread:
+        patch.setitem(connection.settings_dict, "AUTOCOMMIT", value=False)
+        with pytest.raises(RuntimeError, match="start: autocommit is off"):
+            thread.submit(view).result()
+    assert ids() == []
 
 
 @commits
@@ -90,7 +126,7 @@ def test_a_wrong_call_is_refused_before_the_commit() -> None:
     durable.terminate("ended")
     with transaction.atomic():
         order = Order.objects.create()
-        with pytest.raises(ValueError, match="unknown is not among the programs"):
+        with pytest.raises(ValueError, match=r"unknown is not among.* EFFACTOR_WORKFLOWS"):
             durable.start(unknown(), id="r")
         with pytest.raises(Unencodable, match="Order belongs to Django's ORM"):
             durable.start(fulfil(order), id="r")
@@ -164,6 +200,8 @@ def test_djangos_connection_can_be_passed_on_postgres() -> None:
     if IS_ON_POSTGRES:
         with transaction.atomic():
             durable.start(fulfil(1), id="r", connection=connection)
+            with pytest.raises(RuntimeError, match="has started the run 'r'"):
+                durable.cancel("r")
             transaction.set_rollback(True)
             with pytest.raises(transaction.TransactionManagementError):
                 durable.start(fulfil(1), id="r", connection=connection)
@@ -210,6 +248,7 @@ MISUSES: dict[str, tuple[Callable[[], object], str]] = {
     "commit": (transaction.commit, "has tried to commit"),
     "rollback": (transaction.rollback, "has tried to commit or to roll back"),
     "COMMIT": (partial(execute, "COMMIT"), "has tried to commit"),
+    "ROLLBACK": (partial(execute, "ROLLBACK"), "has ended its transaction"),
     "caught COMMIT": (partial(catch, partial(execute, "COMMIT")), "has tried to commit"),
     "set_rollback": (partial(transaction.set_rollback, True), "has called set_rollback"),
     "caught error": (partial(catch, duplicate), "has caught an error"),
@@ -292,6 +331,58 @@ def test_callbacks_run_once_after_the_commit_and_cannot_fail_the_step(
     assert seen == [(False, [0])]
     [record] = [each for each in caplog.records if each.levelno == logging.ERROR]
     assert record.getMessage() == "order has committed, but its on_commit callback has raised"
+
+
+@commits
+def test_a_step_that_is_built_and_not_run_stops_its_run() -> None:
+    @program
+    def forgetful() -> Any:
+        pay(1, 1)
+        yield from pay(1, 2)
+
+    workflows.STEPS[:] = [forgetful]
+    with worker(), pytest.raises(RunStuck, match=r"builds the program `.*pay\(1, 1\)`"):
+        durable.run(of_test(), id="r", timeout=WAIT)
+
+
+@commits
+def test_no_async_step_waits_for_the_query_of_another() -> None:
+    has_begun = threading.Event()
+    may_end = threading.Event()
+
+    def query() -> None:
+        has_begun.set()
+        may_end.wait(WAIT)
+
+    async def report() -> None:
+        await sync_to_async(query)()
+
+    async def other() -> None:
+        await asyncio.to_thread(has_begun.wait, WAIT)
+
+    def steps() -> Program[Any]:
+        is_first = free_call(other).then(free_call(may_end.set))
+        return gather([free_call(report), is_first.timeout(WAIT / 2)])
+
+    durably(steps)
+
+
+@commits
+def test_a_step_that_gets_no_connection_tries_again(monkeypatch: pytest.MonkeyPatch) -> None:
+    Order.objects.create(id=1)
+    wrapper = type(connections["default"])
+    connect = wrapper.get_new_connection
+    refusals = [wrapper.Database.OperationalError("too many clients")]
+
+    def refuse_once(self: object, options: object) -> object:
+        if refusals:
+            raise refusals.pop()
+        return connect(self, options)
+
+    monkeypatch.setattr(wrapper, "get_new_connection", refuse_once)
+    with nullcontext() if IS_ON_POSTGRES else pytest.raises(OperationalError):
+        durably(partial(pay, 1, 1))
+    assert paid() == [1 if IS_ON_POSTGRES else 0]
 
 
 @commits
@@ -389,6 +480,19 @@ def test_the_sweep_passes_atomic_and_finds_a_plain_step_that_commits_twice() -> 
     verdict = sweep(partial(pay, 1, 1))
     assert verdict.ok, str(verdict)
     assert "ran twice" in str(sweep(partial(free_thread, pay.__wrapped__, 1, 1)))
+
+
+@pytest.mark.django_db(transaction=True)
+def test_the_sweep_notices_a_workflow_that_the_setting_lacks() -> None:
+    @program
+    def unknown() -> Any:
+        yield from pay(1, 1)
+
+    async def customer(_durable: object) -> None:
+        await asyncio.to_thread(durable.start, unknown(), id="r")
+
+    verdict = crash_sweep(customer, lambda: True, programs=[unknown], reset=reset)
+    assert "unknown is not among the programs" in str(verdict)
 
 
 @pytest.mark.django_db(transaction=True)

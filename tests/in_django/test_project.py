@@ -104,10 +104,16 @@ def project(tmp_path: Path) -> Iterator[Project]:
         yield Project(tmp_path, processes)
 
 
-def pass_tests(project: Project) -> None:
+def run_tests(project: Project, file: str, *arguments: str, status: int = 0) -> str:
     options = "-c", os.devnull, f"--rootdir={project.folder}", f"--confcutdir={FOLDER}"
     plugins = *plugin_options(), "-p", "django", "--asyncio-mode=auto"
-    output = project.run("pytest", "-q", *options, *plugins, str(FOLDER / "in_project.py"))
+    return project.run(
+        "pytest", "-q", *options, *plugins, str(FOLDER / file), *arguments, status=status
+    )
+
+
+def pass_tests(project: Project, file: str = "in_project.py") -> None:
+    output = run_tests(project, file)
     assert re.search(r"\n\d+ passed in", output), output  # and no warning
 
 
@@ -139,6 +145,21 @@ def test_its_tests_pass_on_postgres(
 
 
 @pytest.mark.process
+def test_a_test_without_a_database_does_not_reach_the_real_runs(project: Project) -> None:
+    project.use(SQLITE)
+    pass_tests(project, "without_database.py")
+    assert not list(project.folder.glob("shop.db*"))
+
+
+def test_views_that_start_and_signal_runs_are_raced(project: Project, postgres_url: str) -> None:
+    project.use(postgres(postgres_url))
+    server, _, name = postgres_url.rpartition("/")
+    output = run_tests(project, "of_views.py", f"--races={server}/test_{name}", status=1)
+    assert re.search(r"\ndata +POST /orders/{order}/once twice .* effactor.effactor_inbox", output)
+    assert "2 pairs raced: 1 data, 1 ok (2 of 2 operations)" in output
+
+
+@pytest.mark.process
 def test_the_command_knows_the_database_and_the_workflows(project: Project) -> None:
     project.use(SQLITE)
     for command in ["worker"], ["runs", "list"]:
@@ -166,7 +187,11 @@ def test_the_command_knows_the_database_and_the_workflows(project: Project) -> N
     page.wait(TIMEOUT)
 
     project.migrate()
-    project.run("django", "flush", "--no-input")
+    project.shell(
+        "from django.core import mail, management;"
+        "mail.get_connection('django.core.mail.backends.locmem.EmailBackend');"  # as in tests
+        "management.call_command('flush', interactive=False)"
+    )
     assert "fulfil(2)" in project.effactor("runs", "list")
     (project.folder / "shop.db").unlink()
     project.migrate()

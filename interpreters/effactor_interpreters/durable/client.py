@@ -168,6 +168,7 @@ class DurableClient:
                 or psycopg2, to the Postgres database of the runs. The run then exists only if the
                 transaction that is open on it commits. Until then, no other call sees the run.
         """
+        self._check_in_sweep("start", program)
         caller = CallerThread()
         within = None if connection is None else user_connection("start", connection, caller)
         self._call("start", lambda each: each.start(program, id=id, connection=within), caller)
@@ -187,6 +188,7 @@ class DurableClient:
             timeout: As for `result`.
         """
         limit = seconds("run", "timeout", timeout)
+        self._check_in_sweep("run", program)
 
         async def run(durable: Durable) -> object:
             await durable.start(program, id=id)
@@ -293,6 +295,11 @@ class DurableClient:
     def _target(self) -> ClientTarget:
         """Django's client reads its settings here, which tests change."""
         return self._given
+
+    def _check_in_sweep(self, name: str, program: object) -> None:
+        """The `Durable` of a sweep has programs of its own, and would start what a real one refuses."""
+        if self._thread.is_simulated:
+            Programs(name, self._target().programs, Values()).check_has(name, program)
 
     def _call_about(self, name: str, run: str, call: Callable[[Durable], Awaitable[A]]) -> A:
         """Read, change or wait for one run. Django's client knows which are not committed."""

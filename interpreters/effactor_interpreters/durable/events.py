@@ -31,6 +31,7 @@ EntryKind = Literal["step", "sleep", "pause", "signal", "group", "fork"]
 SUCCEEDED: Final = "succeeded"
 FAILED: Final = "failed"
 RESUMED: Final = "resumed"  # once an operator has set the event aside
+POSTPONED: Final = "postponed"  # that of a "continued" whose step waits for a thread
 
 # How the names of the reserved signals, and of the steps of a limit, begin; see `run_steps`.
 EXIT_SIGNAL: Final = f"{RESERVED_PREFIX}exit\t"
@@ -54,7 +55,8 @@ class JournalEvent(NamedTuple):
         kind: What has happened. "timer" is the end of a sleep or of a schedule's pause. "set aside"
             is the exception of a step that an operator has resumed, or else a signal of a foreign
             sender that could not be decoded. "stopped" is the end of a step that was cancelled.
-            "continued" says that the run was stuck, if no earlier event says so.
+            "continued" moves timeouts. Without a *key*, it says that the run was stuck, if no
+            earlier event says so. With one, that step waits for a thread, or has got one.
         key: The position of the step, timer or timeout; the name of the program or signal; or the
             state in which the run has ended.
         what: A text for readers.

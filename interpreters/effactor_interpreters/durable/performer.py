@@ -158,7 +158,7 @@ class Performer:
         operation = step.operation
         if self._orm_thread is None or not isinstance(operation, Call) or operation.in_thread:
             return await self._public.run_free(program)
-        async with self._orm_thread.used_by_step():
+        with self._orm_thread.used_by_step():
             return await self._public.run_free(program)
 
     def _encoded(

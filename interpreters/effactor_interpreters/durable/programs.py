@@ -7,7 +7,7 @@ import re
 from collections.abc import Collection, Iterable
 from functools import partial
 from types import CodeType, FunctionType
-from typing import TYPE_CHECKING, Any, NamedTuple, Protocol, final
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol, final
 from weakref import WeakKeyDictionary
 
 from effactor._arguments import check_type
@@ -16,6 +16,7 @@ from effactor._quoting import class_of, quoted
 from effactor.errors import Unencodable
 from effactor.programs._program import Block
 from effactor.programs._structure import a_program, function_name, is_program
+from effactor_interpreters.storage.django_databases import django_connections
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -58,6 +59,9 @@ class DecodedCall(NamedTuple):
     trace: dict[str, str]
 
 
+_ADD_IN_DJANGO: Final = "add it; for effactor.django, add its module to EFFACTOR_WORKFLOWS"
+
+
 class _ProgramDefinition(NamedTuple):
     body: Any  # the `function` of its blocks
     signature: inspect.Signature
@@ -97,6 +101,10 @@ class Programs:
     def names(self) -> Collection[str]:
         """Return the names of the programs."""
         return self._definitions.keys()
+
+    def check_has(self, where: str, program: object) -> None:
+        """Raise unless *program* is a call of one of these."""
+        self._signature_of(where, program)
 
     def call_of(
         self, where: str, program: Any, seed: str, trace: dict[str, str] | None = None
@@ -139,7 +147,7 @@ class Programs:
         is_former = any(body is program.function for body in self.former)
         if definition is not None and (definition.body is program.function or is_former):
             return definition.signature
-        way_out = "add it"
+        way_out = "add it" if django_connections() is None else _ADD_IN_DJANGO
         if definition is not None:
             way_out = "if its cell has run again, make a new Durable with the new function"
         listed = ", ".join(self._definitions)

@@ -57,6 +57,7 @@ from effactor_interpreters.durable.events import (
     CRON_CHANGED,
     EXIT_SIGNAL,
     FAILED,
+    POSTPONED,
     SUCCEEDED,
     JournalEvent,
     RunWait,
@@ -314,6 +315,15 @@ class Machine:
         if self.timers.has_timeouts and not self._has_continued:
             event = JournalEvent(self.next_number, at, "continued", what="timeouts begin anew")
             self._feed(marked_as_held(event))
+
+    def postpone_timeouts(self, position: str, at: float) -> None:
+        """Feed that a step waits for a thread, if timeouts begin with it."""
+        if self.timers.can_postpone(position):
+            self._feed_new(at, "continued", position, "waits for a thread", detail=POSTPONED)
+
+    def begin_timeouts(self, position: str, at: float) -> None:
+        """Feed that such a step begins."""
+        self._feed_new(at, "continued", position, "has a thread")
 
     def signal(
         self, name: str, body: str, at: float, link: str, *, is_foreign: bool = False
@@ -596,6 +606,10 @@ class Machine:
                     self._stepping.interrupt()
             case "set aside" if event.is_resumed_step:
                 self._take_resumption(event)
+            case "continued" if event.detail == POSTPONED:
+                self.timers.postpone(event.key)
+            case "continued" if event.key:
+                self.timers.begin_postponed(event.key, self.time)
             case "set aside" | "continued":
                 pass
             case _:

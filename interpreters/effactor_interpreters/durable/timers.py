@@ -17,7 +17,7 @@ Rejected:
 from __future__ import annotations
 
 import heapq
-from contextlib import contextmanager
+import math
 from dataclasses import dataclass
 from itertools import count
 from typing import TYPE_CHECKING, NamedTuple, final
@@ -25,7 +25,7 @@ from typing import TYPE_CHECKING, NamedTuple, final
 from effactor_interpreters.durable.events import RunWait, TimeoutRank
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Generator, Iterator
+    from collections.abc import Callable, Iterator
 
 
 @final
@@ -37,7 +37,7 @@ class RunTimer:
         key: Its name, which is unique in the run.
         position: What its event stores. Several timeouts can begin at one position.
         seconds: Its length.
-        due: In seconds since 1970.
+        due: In seconds since 1970; infinite while it is postponed.
         is_timeout: Whether it is a timeout; otherwise it is a sleep or a pause.
         fire: Lets the program continue.
         timers: The timers of its run.
@@ -76,7 +76,7 @@ class RunTimers:
     def __init__(self) -> None:
         self._open: dict[str, RunTimer] = {}
         self._timeouts: dict[str, list[RunTimer]] = {}  # by position, the outermost first
-        self._heap: list[_Queued] = []  # it also has closed ones, until they reach the top
+        self._heap: list[_Queued] = []  # it also has outdated ones, until they reach the top
         self._order = count()
 
     def __iter__(self) -> Iterator[RunTimer]:
@@ -87,6 +87,9 @@ class RunTimers:
         self._open[timer.key] = timer
         if timer.is_timeout:
             self._timeouts.setdefault(timer.position, []).append(timer)
+        self._queue(timer)
+
+    def _queue(self, timer: RunTimer) -> None:
         heapq.heappush(self._heap, _Queued(timer.due, next(self._order), timer))
 
     def remove(self, timer: RunTimer) -> None:
@@ -107,30 +110,39 @@ class RunTimers:
         return bool(self._timeouts)
 
     def begin_anew(self, now: float) -> None:
-        """Count each open timeout from now."""
+        """Count each open timeout from now, unless it is postponed."""
+        self._heap = list(filter(self._is_current, self._heap))
         for timer in self:
-            if timer.is_timeout:
+            if timer.is_timeout and timer.due < math.inf:
                 timer.due = now + timer.seconds
         self._heap = [queued._replace(due=queued.timer.due) for queued in self._heap]
         heapq.heapify(self._heap)
 
-    @contextmanager
-    def postponed(self, position: str, now: Callable[[], float]) -> Generator[None]:
-        """Let the timeouts that begin at a position begin only after the block."""
-        timeouts = list(self._timeouts.get(position, ()))
-        if timeouts:
-            self._heap = [queued for queued in self._heap if queued.timer not in timeouts]
-            heapq.heapify(self._heap)
-        try:
-            yield
-        finally:
-            for timer in timeouts:
-                timer.due = now() + timer.seconds
-                heapq.heappush(self._heap, _Queued(timer.due, next(self._order), timer))
+    def can_postpone(self, position: str) -> bool:
+        """Tell whether timeouts that have begun at a position are counting."""
+        return position in self._timeouts and not self.are_postponed(position)
+
+    def are_postponed(self, position: str) -> bool:
+        """Tell whether timeouts at a position wait for `begin_postponed`."""
+        return any(timer.due == math.inf for timer in self._timeouts.get(position, ()))
+
+    def postpone(self, position: str) -> None:
+        """Stop the timeouts that have begun at a position."""
+        for timer in self._timeouts.get(position, ()):
+            timer.due = math.inf
+
+    def begin_postponed(self, position: str, now: float) -> None:
+        """Count them from now."""
+        for timer in self._timeouts.get(position, ()):
+            timer.due = now + timer.seconds
+            self._queue(timer)
+
+    def _is_current(self, queued: _Queued) -> bool:
+        return self.is_open(queued.timer) and queued.due == queued.timer.due
 
     def next_due(self) -> float | None:
         """Return the time at which the first timer is due; None if there is none."""
-        while self._heap and not self.is_open(self._heap[0].timer):
+        while self._heap and not self._is_current(self._heap[0]):
             heapq.heappop(self._heap)
         return self._heap[0].due if self._heap else None
 
@@ -168,5 +180,7 @@ class RunTimers:
         return siblings[-1]
 
     def waits(self) -> Iterator[RunWait]:
-        """List the open timers for readers."""
-        return (RunWait(timer.position, "timer", timer.text, timer.due) for timer in self)
+        """List the open timers for readers. One that is postponed has no date."""
+        for timer in self:
+            due = None if timer.due == math.inf else timer.due
+            yield RunWait(timer.position, "timer", timer.text, due)

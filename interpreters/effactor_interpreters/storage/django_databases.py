@@ -28,8 +28,10 @@ def django_connections() -> Any:  # Django has no types
 
 
 def is_in_django_tests() -> bool:
-    """Tell whether Django's test environment is set up. Only then has `mail` an `outbox`."""
-    return hasattr(sys.modules.get("django.core.mail"), "outbox")
+    """Tell whether Django's test environment is set up."""
+    # Not `mail.outbox`, which the backend "locmem" also creates outside of tests.
+    state = getattr(sys.modules.get("django.test.utils"), "_TestState", None)
+    return hasattr(state, "saved_data")
 
 
 def url_of(database: Mapping[str, Any]) -> str:

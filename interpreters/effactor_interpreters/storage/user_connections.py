@@ -73,9 +73,8 @@ def user_connection(where: str, connection: Any, caller: Executor | None = None)
                 "connection=Session()"
             )
         connection = connection()
-    if _is_instance(connection, "sqlalchemy.orm", "Session"):
-        return OfSqlAlchemy(partial(_with_blocking, caller, connection))
-    if _is_instance(connection, "sqlalchemy.engine", "Connection"):
+    is_session = _is_instance(connection, "sqlalchemy.orm", "Session")
+    if is_session or _is_instance(connection, "sqlalchemy.engine", "Connection"):
         return OfSqlAlchemy(partial(_with_blocking, caller, connection))
     if _is_instance(connection, "django.utils.connection", "ConnectionProxy") or _is_instance(
         connection, "django.db.backends.base.base", "BaseDatabaseWrapper"

@@ -23,10 +23,22 @@ def ship(request: HttpRequest, order: int) -> JsonResponse:
     return JsonResponse({})
 
 
+def ship_once(request: HttpRequest, order: int) -> JsonResponse:
+    """It has a race: two requests can both send their signal."""
+    if not Order.objects.get(id=order).paid:
+        durable.signal(f"order-{order}", "shipped", 10)
+        Order.objects.filter(id=order).update(paid=1)
+    return JsonResponse({})
+
+
 def warm_up() -> object:
     """Return the application, after a call that makes the client connect before the fork."""
     durable.runs(limit=1)
     return application
 
 
-urlpatterns = [path("orders/<int:order>", place), path("orders/<int:order>/shipped", ship)]
+urlpatterns = [
+    path("orders/<int:order>", place),
+    path("orders/<int:order>/shipped", ship),
+    path("orders/<int:order>/once", ship_once),
+]

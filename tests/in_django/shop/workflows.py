@@ -32,6 +32,11 @@ def fulfil(order: int) -> Do[str]:
     return "shipped"
 
 
+@program
+def echo(values: list[int]) -> Do[list[int]]:
+    return [*values, *(yield from free_signal("value"))]
+
+
 def hold_connection(seconds: float) -> int:
     """Return how many connections the database has while this step has one."""
     with connection.cursor() as cursor:

@@ -21,7 +21,6 @@ from __future__ import annotations
 import asyncio
 import math
 from collections import deque
-from contextlib import contextmanager
 from functools import partial
 from typing import TYPE_CHECKING, Final, Protocol, TypeVar, final
 
@@ -47,7 +46,7 @@ from effactor_interpreters.durable.state_machine import Machine
 from effactor_interpreters.durable.step_errors import StepStuck
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Generator, Iterator
+    from collections.abc import Awaitable, Callable, Iterator
 
     from effactor_interpreters.durable.engine import Environment
     from effactor_interpreters.durable.events import JournalEvent
@@ -329,7 +328,8 @@ class SqlDriver:
                 if must_commit or machine.has_news:
                     await self._commit(machine)
                     must_commit = False
-                self._host.thread_turns.remove(self)  # its steps count by themselves now
+                if not self._tasks:
+                    self._host.thread_turns.remove_newcomer(self)
                 await self._wait(machine)
                 if not self._is_leaving:
                     await self._feed_inbox_and_timers(machine, may_fire=self._may_fire(machine))
@@ -563,22 +563,18 @@ class SqlDriver:
             task = asyncio.create_task(work, context=machine.context.copy())
             self._tasks[step.position] = task
             self._unstarted.add(step.position)
-            if needs_thread(step.operation):
-                self._host.thread_turns.add(task)
-                task.add_done_callback(self._host.thread_turns.remove)
 
-    @contextmanager
-    def _in_line(self, machine: Machine, step: DurableStep) -> Generator[None]:
-        """Enclose the wait for a thread. The other timers of the run do not wait for that."""
-        with machine.timers.postponed(step.position, self._host.now):
-            self._release_timers(machine, step)
-            yield
-        self._changed.set()
+    def _wait_in_line(self, machine: Machine, step: DurableStep) -> None:
+        """Learn that a step finds no thread. The other timers of the run do not wait for it."""
+        machine.postpone_timeouts(step.position, self._host.now())
+        self._release_timers(machine, step)
+        if machine.has_news:
+            self._changed.set()
 
     async def _perform(self, machine: Machine, step: DurableStep) -> None:
         try:
             if needs_thread(step.operation):
-                in_line = self._in_line(machine, step)
+                in_line = partial(self._wait_in_line, machine, step)
                 async with self._host.thread_turns.turn(step.operation, in_line):
                     await self._perform_in_turn(machine, step)
             else:
@@ -610,6 +606,10 @@ class SqlDriver:
             await observer.before_step(self.run, step)
         if self._is_leaving:
             return
+        self._host.thread_turns.remove_newcomer(self)
+        if machine.timers.are_postponed(step.position):
+            machine.begin_timeouts(step.position, self._host.now())
+            self._changed.set()
         outcome = await self._host.retrying(self.run, partial(self._attempt, step))
         for observer in self._environment.observers:
             outcome = await observer.after_step(machine, step, outcome)

@@ -54,6 +54,9 @@ MAX_RUNS: Final = 1000
 
 _CLAIMED_AT_ONCE: Final = 100
 _CONTENDED_PAUSE: Final = 0.01  # seconds after a claim that has lost all due runs to others
+_LEFT_TO_OTHERS: Final = (
+    1.0  # seconds before a replica whose steps wait for threads takes a new run
+)
 _IDLE_SECONDS: Final = 1.0  # for which a run that only waits stays in memory
 _IDLE_SECONDS_PER_REPLAY_SECOND: Final = 100  # more, so that its replays take at most 1 % of a core
 _REPLAY_SECONDS_PER_EVENT: Final = 0.0001  # an estimate, with the reading of the event
@@ -244,19 +247,19 @@ class Replica:
         if has_no_runs or self._is_leaving or not self.lease.is_valid():
             return math.inf
         now = self.now() + CLOCK_ERROR
-        later_wakes = [wake for wake in (news.begun_wake, news.new_wake) if wake > now]
+        new_wake = news.new_wake + (_LEFT_TO_OTHERS if self.thread_turns.is_line_waiting else 0)
+        later_wakes = [wake for wake in (news.begun_wake, new_wake) if wake > now]
         self._next_wake = min(later_wakes, default=math.inf)
         has_begun_runs = news.begun_wake <= now
-        has_new_runs = news.new_wake <= now
+        has_new_runs = new_wake <= now
         claimed = 0
         has_room = False
         if has_begun_runs:
-            room = self._room_to_claim(self._room, self.thread_turns.room_for_begun_runs)
+            room = self._room_to_claim(self._room)
             claimed += await self._take_runs(room, are_new=False)
             has_room = room > 0
         if has_new_runs and claimed < _CLAIMED_AT_ONCE:
-            threads = self.thread_turns.room_for_new_runs - claimed  # their tasks have not begun
-            room = self._room_to_claim(self._room_for_new_runs, threads)
+            room = min(self._room_to_claim(self._room_for_new_runs), self._threads_to_claim())
             claimed += await self._take_runs(room, are_new=True)
             has_room = has_room or room > 0
         if claimed:  # more runs may be due than one claim takes
@@ -265,16 +268,20 @@ class Replica:
             return _CONTENDED_PAUSE
         return self._next_wake - self.now()
 
-    def _room_to_claim(self, in_memory: int, for_threads: int) -> int:
-        """Return the smaller room. If there is none, what makes room causes the next poll."""
-        if in_memory <= 0:
+    def _room_to_claim(self, room: int) -> int:
+        """Return the *room* in memory. If there is none, what makes room causes the next poll."""
+        if room <= 0:
             self._report_full()
-        if for_threads <= 0:
-            self._lacks_threads = True
-        return min(in_memory, for_threads)
+        return room
+
+    def _threads_to_claim(self) -> int:
+        """Do the same for the room that the threads leave to new runs."""
+        room = self.thread_turns.room_for_new_runs
+        self._lacks_threads = room <= 0
+        return room
 
     def _thread_is_free(self) -> None:
-        if self._lacks_threads:
+        if self._lacks_threads and self.thread_turns.room_for_new_runs > 0:
             self._lacks_threads = False
             self._poller.poll_now()
 
@@ -288,7 +295,7 @@ class Replica:
                 text = "takeover of the run %s by the replica %s: its last owner is lost"
                 LOG.info(text, quoted(claim.ownership.run), self.lease.name)
                 self.environment.metrics.taken_over()
-            self._drive(claim)
+            self._drive(claim, is_new=are_new)
         return len(claims)
 
     async def _drop_terminated(self) -> None:
@@ -352,7 +359,7 @@ class Replica:
         finally:
             self._arriving -= 1
         if creation.start is not None:
-            self._drive(Claim(Ownership(run, name, 0)), creation.start, context)
+            self._drive(Claim(Ownership(run, name, 0)), creation.start, context, is_new=True)
         elif run not in self._runs:
             self.database.hints.send(DUE)
         return creation.run
@@ -360,13 +367,20 @@ class Replica:
     # ------------------------------------------------------------ one run
 
     def _drive(
-        self, claim: Claim, start: JournalEvent | None = None, context: Context | None = None
+        self,
+        claim: Claim,
+        start: JournalEvent | None = None,
+        context: Context | None = None,
+        *,
+        is_new: bool,
     ) -> None:
         """Give an owned run its task. One that was just created comes with its *start*."""
         if self._is_leaving:
             return  # leaving frees it, or else the next replica that finds it without a lease
         run = claim.ownership.run
         driver = SqlDriver(claim, self)
+        if is_new:
+            self.thread_turns.add_newcomer(driver)
         has_turn = self._probation.admit(claim)
         task = asyncio.create_task(
             self._own(driver, start, has_turn), context=context or self._context.copy()
@@ -378,7 +392,7 @@ class Replica:
 
     def _task_ended(self, driver: SqlDriver, task: asyncio.Task[None]) -> None:
         del self._tasks[task]
-        self.thread_turns.remove(driver)
+        self.thread_turns.remove_newcomer(driver)
         self._forget(driver)
         if task.cancelled() and not self._is_leaving:  # by other code, and so it has no task
             self.lease.end()
@@ -411,7 +425,6 @@ class Replica:
                 return
             if has_turn is not None:
                 await has_turn.wait()
-            self.thread_turns.add(driver)
             events = [start] if start is not None else await self._load(driver.claim)
             exit_body = await driver.drive(events, is_resumed=start is None)
         except Evicted as evicted:

@@ -1,11 +1,13 @@
 """`ThreadTurns`: a backlog waits for the threads of `free_thread` without using up its timeouts.
 
 Most of a backlog waits in the database, where no timeout has begun, and other replicas can take
-it. A step that finds no thread all the same, as in a wide `gather`, waits here. The timeouts
-directly around it then begin when it has its thread.
+it. A step that finds no thread all the same, as in a wide `gather`, waits in line here. Its journal
+says so, and the timeouts directly around it begin when it has its thread, in whichever replica.
 
-That later beginning is not stored. A replay counts from the event at which the step was stored, as
-it counts any downtime. So the replica claims few more runs than it has threads.
+Invariants:
+
+* Runs that have begun never wait to be claimed: most need no thread, as for a cancellation.
+* However busy the threads are, one new run is in line, or can be claimed. So none starves.
 """
 
 from __future__ import annotations
@@ -21,7 +23,6 @@ from effactor_interpreters.runtime.handling.thread_calls import thread_calls_of
 
 if TYPE_CHECKING:
     from collections.abc import AsyncGenerator, Callable
-    from contextlib import AbstractContextManager
 
     from effactor_interpreters.runtime.state.system import System
 
@@ -35,10 +36,10 @@ def needs_thread(operation: object) -> TypeGuard[Call[object]]:
 
 @final
 class ThreadTurns:
-    """Counts who needs a thread in one replica.
+    """The threads of one replica, and the steps that wait for them.
 
     Args:
-        has_room: Learns that fewer do.
+        has_room: Learns that `room_for_new_runs` may have grown.
     """
 
     def __init__(self, system: System, has_room: Callable[[], None]) -> None:
@@ -46,45 +47,40 @@ class ThreadTurns:
         self._size = dispatchers_of(system).for_free_thread.size or _UNLIMITED
         self._free = asyncio.Semaphore(self._size)
         self._has_room = has_room
-        self._users: dict[object, None] = {}
+        self._steps = 0  # that have a thread, or wait for one
+        self._newcomers: set[object] = set()
 
-    def add(self, user: object) -> None:
-        """Count the task of a step; or a claimed run, until its first steps are known."""
-        self._users[user] = None
+    def add_newcomer(self, run: object) -> None:
+        """Keep room for a new run, until it begins a step, or waits without one."""
+        self._newcomers.add(run)
 
-    def remove(self, user: object) -> None:
-        """Undo `add`, unless that is done."""
-        if user in self._users:
-            del self._users[user]
+    def remove_newcomer(self, run: object) -> None:
+        """Undo `add_newcomer`, unless that is done."""
+        if run in self._newcomers:
+            self._newcomers.remove(run)
             self._has_room()
 
     @property
     def is_line_waiting(self) -> bool:
         """Whether any step waits for a thread."""
-        return self._free.locked() and len(self._users) > self._size
+        return self._steps > self._size
 
     @property
     def room_for_new_runs(self) -> int:
-        """One more than the free threads, so that runs which need none still begin."""
-        return self._size + 1 - len(self._users)
-
-    @property
-    def room_for_begun_runs(self) -> int:
-        """These come first, and often need no thread, as for a cancellation or a timeout."""
-        return 2 * self._size - len(self._users)
+        """How many new runs to claim: one more than there are free threads."""
+        free_threads = max(0, self._size - self._steps)
+        return free_threads + 1 - len(self._newcomers)
 
     @asynccontextmanager
-    async def turn(
-        self, call: Call[object], wait: AbstractContextManager[None]
-    ) -> AsyncGenerator[None]:
-        """Keep a thread for a step. If it has to wait for one, it does so inside of *wait*."""
-        if self._free.locked():
-            thread_calls_of(self._system).warn_of_wait(name_of_function(call.function))
-            with wait:
-                await self._free.acquire()
-        else:
-            await self._free.acquire()
+    async def turn(self, call: Call[object], must_wait: Callable[[], None]) -> AsyncGenerator[None]:
+        """Keep a thread for a step. *must_wait* learns if none is free."""
+        self._steps += 1
         try:
-            yield
+            if self._free.locked():
+                thread_calls_of(self._system).warn_of_wait(name_of_function(call.function))
+                must_wait()
+            async with self._free:
+                yield
         finally:
-            self._free.release()
+            self._steps -= 1
+            self._has_room()

@@ -46,6 +46,7 @@ _CONFLICTS: Final = frozenset({"40001", "40P01"})  # a serialization failure, a 
 # The second is what the threads of a database in memory get, such as that of Django's tests.
 _CONFLICTS_OF_SQLITE: Final = frozenset({sqlite3.SQLITE_BUSY, sqlite3.SQLITE_LOCKED})
 _COMMIT: Final = re.compile(r"(?i)^\s*(?:commit|end)\b|;\s*commit[\s;]*$")
+_ROLLBACK: Final = re.compile(r"(?is)^\s*(?:rollback|abort)\b(?!.*\bto\b)")
 _ABORTED: Final = "25P02"  # an earlier statement of the transaction has failed
 _ATOMS: Final = frozenset({str, bytes, int, float, bool, type(None)})
 
@@ -292,6 +293,8 @@ class Attempt(ABC):
     def _check_statement(self, sql: str) -> None:
         if self._is_guarding and _COMMIT.search(sql):
             self._refuse(self._MISUSES.has_committed)
+        if self._is_guarding and _ROLLBACK.search(sql):  # SQLite would commit each later statement
+            self._refuse(self._MISUSES.has_ended)
 
     def _refuse(self, misuse: str) -> NoReturn:
         self._misuse = self._misuse or misuse

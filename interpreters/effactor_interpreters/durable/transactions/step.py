@@ -33,7 +33,7 @@ from typing import TYPE_CHECKING, Any, TypeAlias, final
 from typing_extensions import override
 
 from effactor._quoting import quoted
-from effactor.programs._call import Call, is_async
+from effactor.programs._call import builder_of_calls
 from effactor.programs._step_keys import (
     KeyScope,
     RunningCall,
@@ -95,20 +95,17 @@ class TransactionStep:
     def decorated(self) -> Callable[..., Program[Any]]:
         """Make what takes the place of the user's function: it returns the program of a call."""
         step: Any = self  # a subclass can be called
-        in_thread = not is_async(step)
-
-        @functools.wraps(self._function)
-        def make_step(*args: object, **kwargs: object) -> Program[Any]:
-            outer = current_attempt.get()
-            if outer is not None:
-                outer.refuse_inner_step(self.__name__)
-            return Call(step, args, kwargs, in_thread)
-
+        make_step = functools.wraps(self._function)(builder_of_calls(step, self._refuse_if_inner))
         vars(make_step)["__signature__"] = self.__signature__
         # Pickle, Temporal and `sim.answer` know only the decorated function.
         vars(make_step)["__effactor_step__"] = self
         self.__effactor_decorated__ = make_step
         return make_step
+
+    def _refuse_if_inner(self) -> None:
+        outer = current_attempt.get()
+        if outer is not None:
+            outer.refuse_inner_step(self.__name__)
 
     @override
     def __repr__(self) -> str:

@@ -6,14 +6,15 @@ here. No step then finds a stale one, and the number of threads bounds the numbe
 
 from __future__ import annotations
 
+import asyncio
 import sys
-from contextlib import asynccontextmanager, suppress
+from contextlib import contextmanager, suppress
 from typing import TYPE_CHECKING, Final, final
 
 from effactor_interpreters.storage.django_databases import django_connections
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncGenerator
+    from collections.abc import Generator
 
 DJANGO_THREADS: Final = 20
 """With its own 12 connections, a worker then has a third of the 100 that Postgres allows."""
@@ -34,21 +35,29 @@ class SharedOrmThread:
 
     def __init__(self) -> None:
         self._steps = 0
+        self._closing: set[asyncio.Task[None]] = set()  # the loop keeps no task alive
 
-    @asynccontextmanager
-    async def used_by_step(self) -> AsyncGenerator[None]:
-        """Enclose a step. The last one closes the connections, and any other those that broke."""
+    @contextmanager
+    def used_by_step(self) -> Generator[None]:
+        """Enclose a step. The last one closes the connections, and any other those that broke.
+
+        No step waits for that: the query of another may have the thread beyond its timeout.
+        """
         self._steps += 1
         try:
             yield
         finally:
             self._steps -= 1
             # Django has imported it. Another step may be amid a cursor, as that of `aiterator`.
-            await sys.modules["asgiref.sync"].sync_to_async(self._close_unused)()
+            close_unused = sys.modules["asgiref.sync"].sync_to_async(self._close_unused)
+            task = asyncio.create_task(close_unused())
+            self._closing.add(task)
+            task.add_done_callback(self._closing.remove)
 
     def _close_unused(self) -> None:
         for connection in django_connections().all(initialized_only=True):
             if connection.connection is None:
                 continue
             if not self._steps or (connection.errors_occurred and not connection.is_usable()):
-                connection.close()
+                with suppress(Exception):  # as in `close_connections`
+                    connection.close()

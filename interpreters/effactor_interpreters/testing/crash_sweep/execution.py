@@ -14,6 +14,7 @@ a second time to count or to explain: a trial without a crash lists its points w
 from __future__ import annotations
 
 import asyncio
+import math
 from contextlib import suppress
 from contextvars import copy_context
 from random import Random
@@ -440,7 +441,8 @@ class Execution:
     def _resumption(self) -> Resumption:
         now = self._world.now().timestamp()
         machines = self._latest.engine.machines()
-        timers = [timer.due - now for machine in machines for timer in machine.timers]
+        dates = [timer.due for machine in machines for timer in machine.timers]
+        timers = [due - now for due in dates if due < math.inf]  # the others have not begun
         return Resumption(timers, self._lacks_signal())
 
     # ------------------------------------------------------------ the story

@@ -45,6 +45,7 @@ from effactor_interpreters.simulation.scenario.run import MAX_STEPS, Setup
 from effactor_interpreters.simulation.scenario.server_setup import claim
 from effactor_interpreters.simulation.servers.interleaving import NEVER_INTERLEAVED
 from effactor_interpreters.simulation.servers.requests import DatabaseRequest
+from effactor_interpreters.simulation.stepping.simulated_world import current_world
 from effactor_interpreters.testing.races.child_process import ChildFailed, ChildProcess
 from effactor_interpreters.testing.races.databases import (
     Database,
@@ -328,7 +329,8 @@ class _Runs:
         databases = _RestoringDatabases(self._state, rewritten)
         databases.read_schemas()
         own, other = (_sender(each) for each in start)
-        self.scenario = RaceScenario([own, own if start.own is start.other else other], databases)
+        operations = [own, own if start.own is start.other else other]
+        self.scenario = RaceScenario(operations, databases, setup=_use_real_runs)
 
     def _reset(self) -> None:
         CONNECTOR.redirect(self._state.images, Path(mkdtemp(dir=self._folder)))
@@ -380,6 +382,13 @@ class _Runs:
             send(_Raised(ConnectionError(str(error))))
         else:
             send(_Returned(value))
+
+
+def _use_real_runs(_sim: Simulation) -> None:
+    """A request that has started or signalled a durable run in Postgres does so again."""
+    world = current_world.get()
+    assert world is not None
+    world.reaches_servers = True
 
 
 def _sender(request: RecordedRequest) -> Callable[[], object]:
