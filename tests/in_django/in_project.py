@@ -24,6 +24,7 @@ from effactor import ActorSystem, Succeeded, free_call, free_thread, gather, pro
 from effactor.django import atomic, durable, worker
 from effactor.errors import RunStuck, Unencodable
 from effactor.interpreters import crash_sweep
+from effactor.programs import free_cron
 from shop import workflows
 
 if TYPE_CHECKING:
@@ -469,6 +470,14 @@ def test_a_test_skips_time_and_its_reset_may_use_the_orm(client: Client, _: str)
         assert durable.result("r") == "refunded"
         assert ids() == ["r"]
     assert paid() == [0]
+
+
+@pytest.mark.django_db(transaction=True)
+@pytest.mark.explore(schedules=2)
+def test_a_test_skips_time_over_a_schedule() -> None:
+    workflows.STEPS[:] = [partial(free_cron, "0 3 * * *")]
+    with worker():
+        assert durable.run(of_test(), id="r").hour == 3
 
 
 @pytest.mark.django_db(transaction=True)

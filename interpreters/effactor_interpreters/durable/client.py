@@ -297,7 +297,7 @@ class DurableClient:
         return self._given
 
     def _check_in_sweep(self, name: str, program: object) -> None:
-        """The `Durable` of a sweep has programs of its own, and would start what a real one refuses."""
+        """The `Durable` of a sweep has its own programs, and may start what a real one refuses."""
         if self._thread.is_simulated:
             Programs(name, self._target().programs, Values()).check_has(name, program)
 

@@ -44,7 +44,9 @@ async def wait_for_event(event: asyncio.Event, seconds: float, world: World, wha
     if seconds == math.inf or event.is_set():
         await event.wait()
         return
-    alarm = world.call_later(max(seconds, 0), event.set, what)
+    # The time of day has whole microseconds. With the error of a float, a simulation that begins at
+    # the real time would wake just before its date in some runs, and so not be repeatable.
+    alarm = world.call_later(round(max(seconds, 0), 6), event.set, what)
     try:
         await event.wait()
     finally:
