@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import asyncio
 import threading
-from contextlib import suppress
+from contextlib import nullcontext, suppress
 from contextvars import Context, copy_context
 from decimal import Decimal
 from typing import TYPE_CHECKING, Any
@@ -111,6 +111,47 @@ async def test_inside_of_a_step_it_commits_once_although_a_repetition_has_other_
 
     await crash_after_first_step(free_call(deposit_some), journal)
     assert await life(free_call(deposit_some), path=journal) == 1
+    assert await bank.cents() == 1
+
+
+@on_one
+async def test_inside_of_a_step_each_function_has_its_own_record(bank: Bank, journal: Path) -> None:
+    def add_ten(session: Session) -> int:
+        return add(session, 10)
+
+    first = bank.transaction(add)
+    second = bank.transaction(add_ten)
+
+    async def deposit_both() -> int:
+        return await in_a_system(first().then(second()))
+
+    assert await life(free_call(deposit_both), path=journal) == 11
+
+
+@on_one
+@pytest.mark.parametrize("loss", [ConnectionError, TimeoutError])
+@pytest.mark.parametrize("cents", [1, 2])
+async def test_inside_of_a_step_only_an_equal_call_repeats_one_that_has_had_no_result(
+    bank: Bank, journal: Path, loss: type[Exception], cents: int
+) -> None:
+    def lose_answer(_: Session) -> None:
+        if loss is ConnectionError:
+            raise ConnectionError
+        wait_for_the_timeout()
+
+    def deposit(session: Session, cents: int) -> int:
+        at_commit(session, "after_commit", lose_answer)
+        return add(session, cents)
+
+    step = bank.transaction(deposit)
+
+    async def deposit_twice() -> int:
+        with pytest.raises(loss):
+            await in_a_system(step(1).timeout(1))
+        return await in_a_system(step(cents))
+
+    with nullcontext() if cents == 1 else pytest.raises(RunStuck, match="twice"):
+        await life(free_call(deposit_twice), path=journal)
     assert await bank.cents() == 1
 
 

@@ -274,6 +274,10 @@ def generator(session: object) -> Any:
     yield
 
 
+async def async_generator(session: object) -> Any:
+    yield
+
+
 def method(self: object, session: object) -> None: ...
 
 
@@ -285,6 +289,7 @@ def method(self: object, session: object) -> None: ...
         (sessionmaker(), on_loop, "needs an async_sessionmaker"),
         (async_sessionmaker(), add, "must be an async def"),
         (sessionmaker(), generator, "cannot yield"),
+        (async_sessionmaker(), async_generator, "cannot yield"),
         (sessionmaker(), method, "first parameter of method must be the session"),
         (sessionmaker(), lambda: None, "must be the session"),
         (sessionmaker(), Account, "must decorate a function"),
