@@ -7,7 +7,7 @@ import re
 from collections.abc import Collection, Iterable
 from functools import partial
 from types import CodeType, FunctionType
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol, final
+from typing import TYPE_CHECKING, Any, NamedTuple, Protocol, final
 from weakref import WeakKeyDictionary
 
 from effactor._arguments import check_type
@@ -16,7 +16,7 @@ from effactor._quoting import class_of, quoted
 from effactor.errors import Unencodable
 from effactor.programs._program import Block
 from effactor.programs._structure import a_program, function_name, is_program
-from effactor_interpreters.storage.django_databases import django_connections
+from effactor_interpreters.storage.django_databases import has_django_app
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -57,9 +57,6 @@ class DecodedCall(NamedTuple):
     seed: str
     program: Program[Any, Any, Any]
     trace: dict[str, str]
-
-
-_ADD_IN_DJANGO: Final = "add it; for effactor.django, add its module to EFFACTOR_WORKFLOWS"
 
 
 class _ProgramDefinition(NamedTuple):
@@ -147,7 +144,7 @@ class Programs:
         is_former = any(body is program.function for body in self.former)
         if definition is not None and (definition.body is program.function or is_former):
             return definition.signature
-        way_out = "add it" if django_connections() is None else _ADD_IN_DJANGO
+        way_out = "add its module to EFFACTOR_WORKFLOWS" if has_django_app() else "add it"
         if definition is not None:
             way_out = "if its cell has run again, make a new Durable with the new function"
         listed = ", ".join(self._definitions)

@@ -27,6 +27,12 @@ def django_connections() -> Any:  # Django has no types
     return connections
 
 
+def has_django_app() -> bool:
+    """Tell whether this is a project with `effactor.django`, which gets other advice."""
+    apps = getattr(sys.modules.get("django.apps"), "apps", None)
+    return apps is not None and apps.apps_ready and apps.is_installed("effactor.django")
+
+
 def is_in_django_tests() -> bool:
     """Tell whether Django's test environment is set up."""
     # Not `mail.outbox`, which the backend "locmem" also creates outside of tests.

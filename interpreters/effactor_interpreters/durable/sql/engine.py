@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import sys
 from contextlib import contextmanager, suppress
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, TypeVar, final
@@ -33,6 +32,7 @@ from effactor_interpreters.durable.sql.run_ownership import DUE, ENDED
 from effactor_interpreters.durable.state_machine import TERMINATED, Ending
 from effactor_interpreters.durable.steps import JournalName
 from effactor_interpreters.storage import checkpoints
+from effactor_interpreters.storage.django_databases import has_django_app
 from effactor_interpreters.storage.postgres import PostgresDatabase
 from effactor_interpreters.storage.postgres_schema import DEFAULT_SCHEMA
 from effactor_interpreters.storage.user_connections import TakesConnections
@@ -370,7 +370,7 @@ class SqlEngine:
         elif not self._has_warned and not await self.database.read(run_ownership.has_replicas):
             self._has_warned = True
             text = 'the run %s waits until a process enters a Durable of %s with "async with"'
-            if "effactor.django" in sys.modules:
+            if has_django_app():
                 text = 'the run %s waits for a worker of %s; start "manage.py effactor worker"'
             LOG.warning(text, quoted(run), self.database.path)
 

@@ -18,7 +18,6 @@ Rejected:
 from __future__ import annotations
 
 import asyncio
-import sys
 from collections import Counter
 from contextlib import suppress
 from contextvars import copy_context
@@ -35,6 +34,7 @@ from effactor.programs._structure import is_program
 from effactor_interpreters.runtime.handling.dispatchers import FREE_THREAD, dispatchers_of
 from effactor_interpreters.runtime.handling.django_steps import close_connections
 from effactor_interpreters.runtime.state.parts import Part
+from effactor_interpreters.storage.django_databases import has_django_app
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -98,7 +98,7 @@ class ThreadCalls(Part):
             return
         self._has_been_full = True
         way_out = f"write ActorSystem(dispatchers={{{FREE_THREAD!r}: {2 * size}}})"
-        if "effactor.django" in sys.modules:
+        if has_django_app():
             way_out = f'start the worker with "--threads {2 * size}"'
         self._log.warning(
             "free_thread: %s waits for a thread, because all %d are in use by %s; for more, %s",
