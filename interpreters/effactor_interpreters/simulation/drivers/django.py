@@ -87,22 +87,27 @@ def install_sqlite(patches: Patches, backend: Foreign) -> None:
 
 
 class _ConnectionPools:
-    """The pools of Django's option `pool` in one run, by the alias of their database."""
+    """The pools of Django's option `pool` in one run. A kill ends the threads of a pool."""
 
-    def __init__(self, _connections: OpenConnections) -> None:
-        self.pools: dict[str, Foreign] = {}
+    def __init__(self, connections: OpenConnections) -> None:
+        self._participants = connections.participants
+        self._by_process: dict[object, dict[str, Foreign]] = {}
+
+    def of_caller(self) -> dict[str, Foreign]:
+        """Return those of the current process, by the alias of their database."""
+        return self._by_process.setdefault(self._participants.current_process(), {})
 
     def end(self) -> None:
-        self.pools.clear()
+        self._by_process.clear()
 
 
 def install_postgres(patches: Patches, backend: Foreign) -> None:
-    """Give each run its own pools, which Django keeps in the class of its connections."""
+    """Give each run and each replica its own pools, which Django keeps in a class."""
     outside = getattr(backend.DatabaseWrapper, "_connection_pools", None)  # from Django 5.1 on
 
     def pools(_wrapper: Foreign) -> Foreign:
         connections = current_connections.get()
-        return outside if connections is None else connections.state(_ConnectionPools).pools
+        return outside if connections is None else connections.state(_ConnectionPools).of_caller()
 
     patches.put(backend.DatabaseWrapper, "_connection_pools", property(pools))
 
