@@ -8,8 +8,6 @@ from django.db import migrations, models
 class Migration(migrations.Migration):
     """The first one."""
 
-    initial: Any = True
-
     operations: Any = [  # noqa: RUF012
         migrations.CreateModel(
             name="TransactionRecord",
