@@ -3,10 +3,11 @@
 from effactor.stream_agents._agents import StreamAgent
 from effactor.stream_agents._app import App
 from effactor.stream_agents._events import Event
+from effactor.stream_agents._records import Record
 from effactor.stream_agents._serdes import Serde
 from effactor.stream_agents._streams import JoinSides, StreamT
 from effactor.stream_agents._tables import Table, WindowedTable
-from effactor.stream_agents._topics import AppTopic, Record
+from effactor.stream_agents._topics import AppTopic
 from effactor.stream_agents._window_kinds import hopping, tumbling
 
 __all__ = [

@@ -54,6 +54,7 @@ class AssignedTables:
 
     Attributes:
         definitions: The tables that the agent owns.
+        with_windows: Those of them that have windows.
         consumer: The consumer of its last topic, whose events use them.
         partitions: Their number of partitions, if it is declared or a changelog exists.
         sources: By how many ways events reach a partition. It is too high until it is known.
@@ -66,6 +67,7 @@ class AssignedTables:
         self, app_tables: AppTables, agent: StreamAgent[Any, Any], consumer: EventConsumer
     ) -> None:
         self.definitions: Final = app_tables.owned_by(agent)
+        self.with_windows: Final = [table for table in self.definitions if table.has_windows]
         self.partitions: int | None = app_tables.partitions_of(agent)
         self.failure: Exception | None = None
         self.is_verified: Final = asyncio.Event()

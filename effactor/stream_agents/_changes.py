@@ -7,7 +7,8 @@ Invariants:
   partition has an entry of the same key.
 - Nothing of an event counts before `count`, and `count` changes all its stores or none.
 - An event that has used a store which is no longer valid does not count. It comes again.
-- A replica is never changed, also not in place.
+- A replica is never changed, also not in place. Nor is any other copy of a value.
+- Each event moves the time of the windows of its partition, also one that changes no table.
 """
 
 from __future__ import annotations
@@ -205,6 +206,7 @@ class Changes(EventAttempt):
         if self._is_outdated:
             raise Outdated
         for store, draft in self._replica_drafts.items():
+            draft.check_copies()
             if draft.changed():
                 raise RuntimeError(
                     f"{store.table.where}: a value of the replica was changed in place; only the "
@@ -223,11 +225,13 @@ class Changes(EventAttempt):
 
     @override
     def count(self) -> None:
+        if self.tables.with_windows and not self.is_tick and self.resent_window is None:
+            self._move_time()
         has_reports = self.resent_window is not None or (self.timings and self._stores_to_report())
         if has_reports and not self.is_reporting:
             return  # `finish` comes first
         for draft, entries in self._entries().items():
-            if entries:
+            if entries or draft.store in self.timings:
                 draft.store.commit(entries, self)
                 draft.unsaved.update(entries)
             draft.undo()
@@ -237,6 +241,11 @@ class Changes(EventAttempt):
         if self.late_for is not None:
             reason = "it is late: its windows have closed"
             self.position.dead_letter(self.value, f"table {self.late_for.name}", reason, Loss.LATE)
+
+    def _move_time(self) -> None:
+        for table in self.tables.with_windows:
+            if self.owns(table):
+                cast("TimedStore", self.draft(table).store).see(self)
 
     @override
     def forget(self) -> None:

@@ -4,6 +4,9 @@ The changes of the open event are kept apart, so `undo` only has to drop them. W
 go to the store, and replace the `unsaved` entries of their keys. So the acknowledgement makes one
 record for each key, however many events have changed it.
 
+A value that was changed in place is noticed by its JSON. The user's `==` may compare only an id,
+and that of a dict ignores its order.
+
 Rejected: to encode the values only at the acknowledgement. A value that cannot be stored would then
 fail a whole batch, whose events have already replied, and not the event that has made it.
 """
@@ -13,8 +16,7 @@ from __future__ import annotations
 from copy import deepcopy
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, final
 
-from effactor._quoting import quoted
-from effactor.errors import Undecodable
+from effactor.errors import Undecodable, Unencodable
 from effactor.stream_agents._values import SCALARS, can_change
 
 if TYPE_CHECKING:
@@ -27,14 +29,10 @@ NO_VALUE: Final[Any] = object()
 
 
 class _Lent(NamedTuple):
-    """A value that code may change in place, and an equal one that tells whether it has."""
+    """A value that code may change in place, and its JSON from before that."""
 
     value: Any
-    original: Any
-
-    @property
-    def is_changed(self) -> bool:
-        return bool(self.value != self.original)
+    json: bytes
 
 
 @final
@@ -64,14 +62,16 @@ class Draft:
         self._assigned: dict[str, Any] = {}  # `NO_VALUE` removes a key
         self._lent: dict[str, _Lent] = {}
         self._lent_defaults: dict[str, None] = {}  # those of the lent keys that had no value
-        self._scalars: set[str] = set()  # keys whose entries were decoded, and have no fields
+        self._copies: list[_Lent] = []  # which code must not change
+        self._read_whole: set[str] = set()  # keys whose entries have nothing that this code lacks
         self._growth = 0  # of the number of keys, by `_assigned`
 
     def undo(self) -> None:
         """Forget the open event. If it has counted, the store has its changes."""
         self.read.clear()
         self._assigned.clear()
-        self._scalars.clear()
+        self._read_whole.clear()
+        self._copies.clear()
         self._growth = 0
         self.keys_to_pop = ()
         if self._lent:
@@ -92,20 +92,37 @@ class Draft:
             return value
         data = None if key in self._assigned else self._entry(key)
         if data is not None:
-            value = self.decode(data)
-            if type(value) in SCALARS:
-                self._scalars.add(key)
-                return value
-            return self._lend(key, value, self.decode(data)) if can_change(value) else value
+            return self._stored_value(key, data)
         default = self.store.table.default
         if default is None:
             return NO_VALUE
         value = default()
         if not can_change(value):
             return value
-        copy = self._lend(key, deepcopy(value), value)  # the function may return a shared object
+        lent = self._lend(deepcopy(value))  # the function may return a shared object
+        self._lent[key] = lent
         self._lent_defaults[key] = None
-        return copy
+        return lent.value
+
+    def _stored_value(self, key: str, data: bytes) -> Any:
+        value = self.decode(data)
+        if type(value) in SCALARS:
+            self._read_whole.add(key)
+        elif can_change(value):
+            lent = self._lend(value)
+            self._lent[key] = lent
+            if lent.json == self.store.json_of(data):
+                self._read_whole.add(key)
+        return value
+
+    def copy_of(self, key: str) -> Any:
+        """Return a copy of what `get` returns. If code changes that, the event fails."""
+        value = self.get(key)
+        if not can_change(value):
+            return value
+        copy = self._lend(deepcopy(value))
+        self._copies.append(copy)
+        return copy.value
 
     def decode(self, data: bytes) -> Any:
         """Return a new object with the value of an entry."""
@@ -119,19 +136,27 @@ class Draft:
         if self._on_undecodable is not None:
             self._on_undecodable(error)
 
-    def _lend(self, key: str, value: Any, original: Any) -> Any:
-        lent = _Lent(value, original)
-        if lent.is_changed:
-            what = "a change inside this value cannot be detected, because its copy is not equal"
-            hint = "use a Record or a dataclass, or define __eq__"
-            raise TypeError(f"{self.store.table.where}: {quoted(value)}: {what}; {hint}")
-        self._lent[key] = lent
-        return value
+    def _lend(self, value: Any) -> _Lent:
+        return _Lent(value, self.store.table.values.json_of(value))
+
+    def _is_changed(self, lent: _Lent) -> bool:
+        try:
+            return self.store.table.values.json_of(lent.value) != lent.json
+        except Unencodable:
+            return True  # it may be mended before the end of the event
+
+    def check_copies(self) -> None:
+        """Raise `RuntimeError` if code has changed a result of `copy_of`."""
+        if any(map(self._is_changed, self._copies)):
+            raise RuntimeError(
+                f"{self.store.table.where}: a value of windows(key) was changed, but it is only a "
+                "copy; change the values of table[key], or make a copy of your own"
+            )
 
     def has(self, key: str) -> bool:
         """Tell whether a key has a value. To read a key does not add it."""
         if key in self._lent_defaults:
-            return self._lent[key].is_changed
+            return self._is_changed(self._lent[key])
         if key in self._assigned:
             return self._assigned[key] is not NO_VALUE
         return self._entry(key) is not None
@@ -151,7 +176,7 @@ class Draft:
     def size(self) -> int:
         """Count the keys that have a value."""
         for key in list(self._lent_defaults):
-            if self._lent[key].is_changed:
+            if self._is_changed(self._lent[key]):
                 self.assign(key, self._lent[key].value)  # so that it is not compared again
         return max(0, len(self.store.visible()) + self._growth)
 
@@ -164,7 +189,7 @@ class Draft:
         """Return the new values, with those that were changed in place."""
         if not self._lent:
             return self._assigned
-        in_place = {key: lent.value for key, lent in self._lent.items() if lent.is_changed}
+        in_place = {key: lent.value for key, lent in self._lent.items() if self._is_changed(lent)}
         return self._assigned | in_place
 
     def encoded(self) -> Entries:
@@ -174,15 +199,26 @@ class Draft:
             Unencodable: If a new value cannot be stored.
             Undecodable: If it would replace a value that this code cannot read.
         """
-        store = self.store
+        if self._copies:
+            self.check_copies()
+        values = self.store.table.values
         entries: Entries = {}
-        for key, value in self.changed().items():
-            old = self.read[key]
-            if old is not None and key not in self._scalars:
-                try:
-                    store.table.values.check_replaceable(store.json_of(old))
-                except Undecodable as error:
-                    self._report(error)
-                    raise
-            entries[key] = None if value is NO_VALUE else store.encode(value)
+        for key, value in self._assigned.items():
+            self._check_replaceable(key)
+            entries[key] = None if value is NO_VALUE else self.store.entry_for(values.encode(value))
+        for key, lent in self._lent.items():
+            json = values.json_of(lent.value)
+            if json != lent.json:
+                self._check_replaceable(key)
+                entries[key] = self.store.entry_for(values.encode(lent.value, json))
         return entries
+
+    def _check_replaceable(self, key: str) -> None:
+        old = self.read[key]
+        if old is None or key in self._read_whole:
+            return
+        try:
+            self.store.table.values.check_replaceable(self.store.json_of(old))
+        except Undecodable as error:
+            self._report(error)
+            raise

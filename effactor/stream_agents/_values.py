@@ -48,8 +48,15 @@ class ValueCodec:
         """Use the types and the renamed classes of a system from now on."""
         self._codec = self._declared.including(registered)
 
-    def encode(self, value: Any) -> bytes:
-        """Return the JSON of a value.
+    def json_of(self, value: Any) -> bytes:
+        """Return the JSON of a value, even if that is read as another class; or `Unencodable`."""
+        try:
+            return self._codec.encode([value]).data[1:-1]
+        except Unencodable as error:
+            raise Unencodable(value, f"{self._where}: {error.reason}") from error
+
+    def encode(self, value: Any, known: bytes | None = None) -> bytes:
+        """Return the JSON to store for a value. *known* is the result of `json_of`, if it is known.
 
         Raises:
             Unencodable: If it would not be the same after a restart.
@@ -57,10 +64,7 @@ class ValueCodec:
         if type(value) is int and self._class is int:
             return b"%d" % value
         cls = class_of(value)
-        try:
-            data = self._codec.encode([value]).data[1:-1]
-        except Unencodable as error:
-            raise Unencodable(value, f"{self._where}: {error.reason}") from error
+        data = self.json_of(value) if known is None else known
         if cls is self._class or cls in SCALARS:
             return data
         decoded_class: type[Any] = class_of(self.decode(data))
@@ -96,7 +100,7 @@ class ValueCodec:
         if type(value) in SCALARS:
             return
         try:
-            known = self._codec.encode([value]).data[1:-1]
+            known = self.json_of(value)
         except Unencodable:
             return  # its class changes it when it is read, so there is nothing to compare
         if known == data:

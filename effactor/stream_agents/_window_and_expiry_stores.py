@@ -11,12 +11,13 @@ from __future__ import annotations
 
 from abc import ABC, abstractmethod
 from collections import OrderedDict
+from contextlib import suppress
 from dataclasses import dataclass, field
 from datetime import UTC, datetime, timedelta
 from functools import partial
 from inspect import isawaitable
 from itertools import islice
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, final
+from typing import TYPE_CHECKING, Final, NamedTuple, final
 
 from typing_extensions import TypeVar, override
 
@@ -91,6 +92,9 @@ class TimedStore(TableStore, ABC):
     def tick(self, changes: Changes) -> None:
         """Let a tick remove what has ended."""
 
+    def see(self, changes: Changes) -> None:
+        """Let an event of its partition move its time, whether or not that has used the table."""
+
     def has_reports(self, changes: Changes) -> bool:
         """Tell whether `report` must be called before an event counts."""
         del changes
@@ -121,10 +125,7 @@ class Expiring(TimedStore):
         self.entries = self._alive
 
     @override
-    def encode(self, value: Any) -> bytes:
-        return self._changed_now(super().encode(value))
-
-    def _changed_now(self, json: bytes) -> bytes:
+    def entry_for(self, json: bytes) -> bytes:
         return b"%b%f %b" % (CHANGED_AT, self.now().timestamp(), json)
 
     @override
@@ -137,7 +138,7 @@ class Expiring(TimedStore):
         if data.startswith(CHANGED_AT):
             self._alive[key] = data
         else:
-            self._alive[key] = self._changed_now(data)
+            self._alive[key] = self.entry_for(data)
             self._undated[key] = None
 
     @override
@@ -168,7 +169,7 @@ class Expiring(TimedStore):
     def _dated_entries(self) -> Entries:
         """Give some undated keys a time in the changelog. Else each restore would renew them."""
         keys = islice(self._undated, _DATED_AT_ONCE)
-        return {key: self._changed_now(self.json_of(self._alive[key])) for key in keys}
+        return {key: self.entry_for(self.json_of(self._alive[key])) for key in keys}
 
     @override
     def is_due(self) -> bool:
@@ -401,6 +402,14 @@ class Windowed(EventTimeStore):
         oldest = self._oldest_open(timing)
         return [start for start in self._windows.starts(timing.time) if start >= oldest]
 
+    @override
+    def see(self, changes: Changes) -> None:
+        if self in changes.timings:
+            return
+        # An event that does not use the table need not have a time, as a tombstone has none.
+        with suppress(Exception):
+            self.place(changes, self._time_of(changes))
+
     def _time_of(self, changes: Changes) -> object:
         if changes.is_list:
             hint = "loop over single events"
@@ -429,9 +438,7 @@ class Windowed(EventTimeStore):
     def _closes(self, changes: Changes) -> bool:
         """Tell whether an event moves the watermark past the end of a window."""
         timing = changes.timings.get(self)
-        if timing is None or self._oldest_open(timing) <= self._stored_oldest_open:
-            return False
-        return changes.is_tick or bool(changes.draft(self.table).changed())
+        return timing is not None and self._oldest_open(timing) > self._stored_oldest_open
 
     def _closed(self, changes: Changes) -> list[str]:
         """List the changelog's keys of the windows that an event closes, the oldest first."""
@@ -442,11 +449,11 @@ class Windowed(EventTimeStore):
     @override
     def entries_of(self, draft: Draft, changes: Changes) -> Entries:
         entries = draft.encoded()
-        if entries and self.marks.get(_WINDOWS) != self._shape:
-            entries[_WINDOWS] = self._shape
         if self._closes(changes):
             entries |= dict.fromkeys(self._closed(changes))
             entries[_OPEN] = self._oldest_open(changes.timings[self]).isoformat().encode()
+        if entries and self.marks.get(_WINDOWS) != self._shape:
+            entries[_WINDOWS] = self._shape
         return entries
 
     @override

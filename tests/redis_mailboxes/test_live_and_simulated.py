@@ -374,6 +374,43 @@ def test_a_told_message_is_a_dead_letter_after_its_attempts(run: Run) -> None:
     run(scenario)
 
 
+def test_the_declared_error_of_a_told_message_is_logged_also_in_memory(
+    run: Run, caplog: pytest.LogCaptureFixture
+) -> None:
+    async def scenario(site: Site) -> None:
+        for ref in await site.start(Worker()), await site.shop.spawn(Worker):
+            await ref.tell(Job("decline"))
+            with pytest.raises(Declined):
+                await ref.ask(Job("decline"))
+
+    run(scenario)
+    assert len(caplog.messages) == 2
+    for line in caplog.messages:
+        assert "has refused Job(name='decline'), which was told" in line
+        assert "no funds" in line
+
+
+@pytest.mark.usefixtures("serve_without_signals")
+@pytest.mark.parametrize("actor", [Worker, pool(Worker, 2)], ids=["one", "pool"])
+def test_a_message_that_stops_its_actor_ends_each_service_until_it_is_a_dead_letter(
+    run: Run, actor: Any
+) -> None:
+    async def scenario(site: Site) -> None:
+        await site.ref.tell(Job("huge"))
+        dead: list[object] = []
+        for _ in range(2):
+            async with ActorSystem("worker") as system:
+                await system.spawn(actor, mailbox=site.mailbox(max_attempts=2))
+                with pytest.raises(
+                    ActorStopped, match=r"MemoryError.* no longer reads the mailbox"
+                ):
+                    await system.serve()
+            dead += [each.message for each in system.dead_letters]
+        assert dead == [Job("huge")]
+
+    run(scenario)
+
+
 def test_after_a_failed_restart_the_next_message_starts_the_actor(run: Run) -> None:
     async def scenario(site: Site) -> None:
         names: list[str] = []
@@ -447,6 +484,23 @@ def test_a_sender_fails_if_the_mailbox_stays_full(
         with pytest.raises(MailboxFull, match="1 message"):
             await site.ref.tell(Job("b"))
         await ref.stop("now")
+
+    run(scenario)
+
+
+def test_the_limit_of_a_sender_counts_until_an_actor_has_set_one(
+    run: Run, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(clients, "SEND_TIMEOUT", 0.2)
+
+    async def scenario(site: Site) -> None:
+        ref = site.mailbox(maxlen=1).ref(site.web)
+        await ref.tell(Job("wait"))
+        with pytest.raises(MailboxFull, match="1 message"):
+            await ref.tell(Job("b"))
+        actor = await site.start(Worker(), maxlen=2)
+        await ref.tell(Job("b"))
+        await actor.stop("now")
 
     run(scenario)
 

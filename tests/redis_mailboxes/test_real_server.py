@@ -10,7 +10,7 @@ import sys
 import threading
 import time
 from collections.abc import Callable, Iterator
-from contextlib import AsyncExitStack, ExitStack
+from contextlib import AsyncExitStack, ExitStack, suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeAlias
 
@@ -21,7 +21,7 @@ from mailbox_worker import LEASE, Job, Worker, new_key
 from redis_servers import Proxy, RedisServer, free_port
 from waiting import block_until, eventually, until
 
-from effactor import Actor, ActorRef, ActorSystem, handler
+from effactor import Actor, ActorRef, ActorSystem, handler, pool
 from effactor.errors import ServerFull
 from effactor.interpreters import RedisMailbox, RedisRegistryStore, VirtualActorRegistry
 from effactor_interpreters.redis import clients, connection
@@ -144,6 +144,37 @@ async def test_a_crash_counts_as_an_attempt(redis_server: RedisServer) -> None:
         ref = await system.spawn(Worker, mailbox=mailbox)
         await ref.ask(Job("next"))
         assert system.dead_letters[0].message == Job("kills")
+
+
+@pytest.mark.parametrize("max_attempts", [2, 4])
+async def test_a_message_that_kills_a_pool_is_the_only_dead_letter(
+    redis_server: RedisServer, max_attempts: int
+) -> None:
+    key = new_key()
+    async with ActorSystem() as system:
+        for name in "a", "kills", "b", "c":
+            await RedisMailbox(redis_server.url, key).ref(system).tell(Job(name))
+    command = mailbox_worker.__file__, redis_server.url, key, str(max_attempts)
+    codes: list[int] = []
+    while length(redis_server, key) and len(codes) <= max_attempts:
+        child = await asyncio.create_subprocess_exec(sys.executable, *command)
+        await until(lambda: child.returncode is not None or not length(redis_server, key))  # noqa: B023
+        if child.returncode is None:
+            child.terminate()
+        codes.append(await child.wait())
+    assert codes.count(-signal.SIGKILL) == max_attempts
+    assert (length(redis_server, key), length(redis_server, f"{key}:dead-letters")) == (0, 1)
+
+
+async def test_a_pool_does_not_wait_for_the_claim_of_a_crashed_actor(
+    redis_server: RedisServer,
+) -> None:
+    mailbox = RedisMailbox(redis_server.url, new_key(), lease=1000)
+    async with ActorSystem() as system:
+        await mailbox.ref(system).tell(Job("claimed"))
+        claim_and_crash(redis_server, mailbox.key)
+        ref = await system.spawn(pool(Worker, 2), mailbox=mailbox)
+        assert await ref.ask(Job("next")) == "NEXT"
 
 
 async def test_an_actor_gives_up_a_message_that_another_has_taken_over(
@@ -326,8 +357,6 @@ async def test_a_full_server_refuses_a_tell_and_can_be_drained(start_redis: Star
     mailbox = RedisMailbox(server.url, "jobs", maxlen=100)
     worker = Worker()
     async with ActorSystem() as system:
-        await system.spawn(Worker, mailbox=mailbox)
-    async with ActorSystem() as system:
         ref = mailbox.ref(system)
         server.do("XADD", "jobs", "*", "odd", "field")  # no dead letter can be stored for it
         await ref.tell(Job("a"))
@@ -340,6 +369,19 @@ async def test_a_full_server_refuses_a_tell_and_can_be_drained(start_redis: Star
         await system.spawn(lambda: worker, mailbox=mailbox)
         await eventually(lambda: worker.names, ["a", "b"])
     assert length(server, "jobs") == 1
+    assert server.do("EXISTS", "jobs:maxlen") == b":1"
+
+
+async def test_a_server_that_may_evict_is_reported_unless_it_hides_that(
+    start_redis: StartRedis, caplog: pytest.LogCaptureFixture
+) -> None:
+    server = start_redis("--maxmemory-policy", "allkeys-lru")
+    async with ActorSystem() as system:
+        await system.spawn(Worker, mailbox=RedisMailbox(server.url, "jobs"))
+        server.do("ACL", "SETUSER", "default", "-info")
+        await system.spawn(Worker, mailbox=RedisMailbox(server.url, "jobs"))
+    [warning] = caplog.messages
+    assert "has maxmemory-policy allkeys-lru" in warning
 
 
 async def test_a_tell_after_the_server_has_lost_its_data_is_stored(start_redis: StartRedis) -> None:
@@ -436,6 +478,73 @@ async def test_a_tell_fails_in_a_long_outage(
             await ref.tell(Job("b"))
         ref.tell_nowait(Job("c"))
         await eventually(lambda: [each.message for each in system.dead_letters], [Job("c")])
+
+
+async def test_a_long_exchange_is_no_outage_but_silence_is(
+    redis_server: RedisServer, start_proxy: StartProxy, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(connection, "_REPLY_TIMEOUT", 1.0)
+    proxy = start_proxy(redis_server.port)
+    proxy.bytes_per_second = 4_000_000
+    link = connection.Connection(connection.settings_of("test", proxy.url))
+    key = new_key()
+    value = bytes(8_000_000)
+    assert await link.call(("SET", key, value), ("GET", key), ("DEL", key)) == [b"OK", value, 1]
+    proxy.silence()
+    with pytest.raises(ConnectionError, match="it was silent for 1 s"):
+        await link.call(("PING",))
+
+
+async def test_a_sender_follows_a_planned_failover_of_sentinel(
+    start_redis: StartRedis, tmp_path: Path
+) -> None:
+    old = start_redis()
+    new = start_redis()
+    new.follow(old.port)
+    port = free_port()
+    settings = tmp_path / "sentinel.conf"
+    settings.write_text(
+        f"port {port}\nbind 127.0.0.1\nsentinel monitor main 127.0.0.1 {old.port} 1\n"
+    )
+    process = await asyncio.create_subprocess_exec(
+        "redis-server", settings, "--sentinel", cwd=tmp_path, stdout=subprocess.DEVNULL
+    )
+    sentinel: Any = redis.asyncio.Sentinel([("127.0.0.1", port)])
+    [control] = sentinel.sentinels
+    stored: Any = redis.asyncio.Redis(port=new.port)  # a failover ends the connection of `new`
+
+    async def has_primary(server: RedisServer) -> bool:
+        with suppress(redis.RedisError):
+            return bool(await sentinel.discover_master("main") == ("127.0.0.1", server.port))
+        return False
+
+    async def fail_over() -> bool:
+        with suppress(redis.RedisError):  # it does not know the replica yet
+            return bool(await control.execute_command("SENTINEL", "FAILOVER", "main"))
+        return False
+
+    try:
+        await until(lambda: has_primary(old))
+        async with ActorSystem() as system:
+            ref = RedisMailbox(sentinel.master_for("main"), "jobs").ref(system)
+            await ref.tell(Job("before"))
+            await until(lambda: length(new, "jobs"))
+            await until(fail_over)
+            await until(lambda: has_primary(new))
+            await ref.tell(Job("after"))
+            assert await stored.xlen("jobs") == 2
+            process.kill()
+            for _ in range(2):  # without Sentinel, it stays with its primary
+                end = time.monotonic() + connection._SENTINEL_INTERVAL
+                await until(lambda: time.monotonic() > end)  # noqa: B023
+                await ref.tell(Job("alone"))
+            assert await stored.xlen("jobs") == 4
+    finally:
+        with suppress(ProcessLookupError):
+            process.kill()
+        await process.wait()
+        await control.aclose()
+        await stored.aclose()
 
 
 async def test_after_a_failover_the_new_primary_is_found(

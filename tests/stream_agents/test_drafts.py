@@ -12,7 +12,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from effactor.interpreters import MemoryBroker, simulate
-from effactor.stream_agents import App, Record, StreamT
+from effactor.stream_agents import App, Record, StreamT, tumbling
 
 if TYPE_CHECKING:
     from collections.abc import MutableMapping
@@ -94,6 +94,66 @@ def test_a_failed_event_leaves_no_trace_between_good_ones(
     if run.error is not None:
         raise run.error
     assert {number: views[number] for number in expected_views} == expected_views
+
+
+def test_another_order_of_a_dict_is_a_change_and_a_change_that_is_undone_is_none() -> None:
+    app = App("shop", broker=MemoryBroker())
+    viewed = app.Table("viewed", default=dict[str, int])
+    sizes: list[int] = []
+
+    @app.agent(name="views", tables=[viewed])
+    async def agent(stream: StreamT[str]) -> None:
+        async for item in stream:
+            viewed["ann"].pop(item, None)
+            viewed["ann"][item] = 1
+            viewed["bob"][item] = UNENCODABLE
+            sizes.append(sum(1 for _ in viewed))
+            viewed["bob"].clear()
+
+    async def scenario() -> None:
+        async with app:
+            for item in "aba":
+                await agent.cast(item)
+            await asyncio.sleep(10)
+            assert repr(await viewed.snapshot()) == "{'ann': {'b': 1, 'a': 1}}"
+
+    run = simulate(scenario)
+    if run.error is not None:
+        raise run.error
+    assert sizes == [2, 2, 2]
+
+
+def test_an_event_that_does_not_use_a_table_moves_its_time_if_it_has_one() -> None:
+    app = App("shop", broker=MemoryBroker())
+    closed: list[int] = []
+    errors = app.Table(
+        "errors",
+        default=int,
+        windows=tumbling(60, time=float),
+        on_window_close=lambda _key, _start, count: closed.append(count),
+    )
+
+    @app.agent(name="counts", tables=[errors], max_attempts=1)
+    async def agent(stream: StreamT[str]) -> None:
+        async for time in stream.filter(lambda time: time != "130"):
+            if time in {"1", "2", "70"}:
+                errors["site"] += 1
+
+    async def scenario() -> None:
+        async with app:
+            for times, counts in (
+                (["1", "2", "no time", "9e10", "59"], []),
+                (["60"], [2]),
+                (["70", "130"], [2, 1]),
+            ):
+                for time in times:
+                    await agent.cast(time)
+                await asyncio.sleep(10)
+                assert closed == counts
+
+    run = simulate(scenario)
+    if run.error is not None:
+        raise run.error
 
 
 def test_a_default_that_one_event_has_read_is_no_value_for_the_next() -> None:

@@ -10,7 +10,7 @@ import asyncio
 import re
 from collections import Counter
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
@@ -50,7 +50,15 @@ class Item(Record):
     fault: str = ""
     is_poison: bool = False
     is_slow: bool = False
+    is_counted: bool = True  # in the windows
     is_partner: bool = False  # whether it is of the other side of the join
+
+
+@dataclass
+class Account:
+    """It is equal to itself after each change, as a class that compares by its id is."""
+
+    effects: list[int] = field(default_factory=list[int], compare=False)
 
 
 @dataclass(frozen=True)
@@ -83,6 +91,7 @@ def plans(draw: st.DrawFn) -> Plan:
                 item.fault = ""
             item.is_poison = bool(item.fault) and draw(st.booleans())
             item.is_slow = draw(st.booleans())
+            item.is_counted = draw(st.booleans())
         items.append(item)
     kinds = st.sampled_from(["stop", "cancel", "crash", "second worker"])
     upsets = draw(st.dictionaries(st.integers(0, len(items) - 1), kinds, max_size=MOST_UPSETS))
@@ -185,7 +194,7 @@ class Run:
             await closed.send(value=[key, start.timestamp(), count])
 
         self.debits = debits = app.Table("debits", default=int)
-        self.credits = credits_ = app.Table("credits", default=list[int])
+        self.credits = credits_ = app.Table("credits", default=Account)
         tables: list[Any] = [debits, credits_]
         if self.plan.has_windows:
             windows = tumbling(WINDOW, time=Item.at)
@@ -200,13 +209,13 @@ class Run:
                         for item, effect in self.effects_of(unit):
                             debits[item.key] += effect
                             await sent.send(value=effect)
-                            for table in tables[2:]:
+                            for table in tables[2:] * item.is_counted:
                                 table[item.key] += 1
                             await asyncio.sleep(0.05 * item.is_slow)
                             if self.fails(item, *WAYS_TO_FAIL[:-1]):
                                 ways.append(item.fault)
                                 continue
-                            credits_[item.key].append(effect)
+                            credits_[item.key].effects.append(effect)
                             yield effect
                         if "raises" in ways:
                             raise ValueError(unit)
@@ -244,7 +253,8 @@ class Run:
         for item, effect in effects:
             by_key.setdefault(item.key, []).append(effect)
         numbers = sorted(effect for _, effect in effects)
-        counts = Counter((item.key, item.at - item.at % WINDOW) for item in own if plan.has_windows)
+        counted = [item for item in own if plan.has_windows and item.is_counted]
+        counts = Counter((item.key, item.at - item.at % WINDOW) for item in counted)
         return Effects(
             debits={key: sum(each) for key, each in by_key.items()},
             credits={key: sorted(each) for key, each in by_key.items()},
@@ -258,7 +268,7 @@ class Run:
         for table in self.windows:
             for key, counts in (await table.snapshot()).items():
                 windows += [(key, at.astimezone(UTC).timestamp(), n) for at, n in counts.items()]
-        credits_ = await self.credits.snapshot()
+        credits_ = {key: each.effects for key, each in (await self.credits.snapshot()).items()}
         if self.plan.last != "join":
             assert all(each == sorted(each) for each in credits_.values()), "a key is out of order"
         return Effects(
@@ -279,6 +289,15 @@ class Run:
         item = self.plan.items[number]
         partners = [each for each in self.plan.items if item.is_partner and each.key == item.key]
         return item.is_poison or any(each.is_poison for each in partners)
+
+    async def check_closed_windows(self, dead: list[int]) -> None:
+        """No window is open whose end a later event of its key has passed, counted or not."""
+        plan = self.plan
+        alive = [item for item in plan.items if item.number not in dead and plan.is_kept(item)]
+        for table in self.windows if plan.last == "plain" else ():
+            for key, counts in (await table.snapshot()).items():
+                latest = max(item.at for item in alive if item.key == key)
+                assert latest < min(counts).timestamp() + WINDOW
 
     async def is_settled(self) -> bool:
         return await self.found() == self.expected(await self.dead())
@@ -303,6 +322,7 @@ class Run:
         await asyncio.sleep(3)  # for what must not come
         dead = await self.dead()
         assert await self.found() == self.expected(dead)
+        await self.check_closed_windows(dead)
         assert len(dead) == len(set(dead))
         assert all(map(self.is_at_fault, dead))
         assert [worker.connected().ended for worker in workers] == [None] * len(workers)

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import asyncio
 from collections import defaultdict
+from copy import deepcopy
+from datetime import UTC, datetime
 from enum import StrEnum
 from typing import TYPE_CHECKING, Any, Final
 
@@ -42,8 +44,6 @@ async def test_a_table_holds_what_a_restart_would_read(world: World) -> None:
     async def stores(stream: StreamT[int | None]) -> AsyncIterator[None]:
         async for number in stream:
             if number is None:
-                for copy in windowed.windows("a").values():
-                    copy.append(2)
                 read.extend([plain["a"], colors["a"], *windowed.windows("a").values()])
             else:
                 plain["a"] = values[number]
@@ -79,6 +79,58 @@ async def test_a_counter_may_be_negative_or_get_a_fraction(world: World) -> None
 
     async with app:
         assert [await adds.ask(amount) for amount in (-2, 0.5, 3, 0)] == [-2, -1.5, 1.5, 1.5]
+
+
+def append_to_copy(table: Any) -> None:
+    for copy in table.windows("a").values():
+        copy.append(2)
+
+
+def assign_to_a_window(table: Any) -> None:
+    for start in table["a"]:
+        table["a"][start] = [2]
+
+
+def assign_another_window(table: Any) -> None:
+    values = table["a"]
+    table["a"] = type(values)({datetime(1999, 1, 1, tzinfo=UTC): [2]})
+
+
+@in_one_world
+@pytest.mark.parametrize(
+    ("write", "words"),
+    [
+        (append_to_copy, "a value of windows.key. was changed"),
+        (assign_to_a_window, "a change would not be stored"),
+        (assign_another_window, "not in the window from 1999"),
+        (lambda table: table.windows("a").clear(), "a change would not be stored"),
+        (lambda table: table["a"].popitem(), "a change would not be stored"),
+    ],
+)
+async def test_a_write_that_would_have_no_effect_fails_its_event(
+    world: World, write: Any, words: str
+) -> None:
+    app = App("shop")
+    table = app.Table("windowed", default=list[int], windows=tumbling(1e9))
+
+    @app.agent(name="writes", tables=[table])
+    async def writes(stream: StreamT[bool]) -> AsyncIterator[None]:
+        async for is_wrong in stream:
+            table["a"] += [1]
+            if is_wrong:
+                write(table)
+            yield
+
+    async with app:
+        await writes.ask(value=False)
+        with pytest.raises((RuntimeError, TypeError, ValueError), match=words):
+            await writes.ask(value=True)
+        snapshot = await table.snapshot()
+    assert list(snapshot["a"].values()) == [[1]]
+    for copy in snapshot, snapshot["a"]:
+        with pytest.raises(TypeError, match="a change would not be stored"):
+            copy.clear()
+    deepcopy(snapshot)["a"].clear()
 
 
 class Line(Record):

@@ -1,18 +1,21 @@
 """Actors for the tests of `RedisMailbox`. `python mailbox_worker.py URL KEY` is a worker process.
 
-That process prints a line when it is ready, and the id of each job when its handler begins.
+That process prints a line when it is ready, and the id of each job when its handler begins. With
+MAX_ATTEMPTS as a third argument, it is a pool that the job "kills" kills.
 """
 
 from __future__ import annotations
 
 import asyncio
+import os
+import signal
 import sys
 from dataclasses import dataclass
 from itertools import count
 from multiprocessing import get_context
 from typing import Final
 
-from effactor import Actor, ActorSystem, Message, handler
+from effactor import Actor, ActorSystem, Message, handler, pool
 from effactor.interpreters import RedisMailbox
 
 LEASE: Final = 1.0
@@ -61,6 +64,8 @@ class Worker(Actor[Job | NewJob]):
         self.ids.append(self.context.message.id)
         if message.name == "raise":
             raise KeyError("sku")
+        if message.name == "huge":
+            raise MemoryError
         if message.name == "decline":
             raise Declined("no funds")
         if message.name == "wait":
@@ -83,6 +88,23 @@ async def serve(url: str, key: str) -> None:
         await system.spawn(Printer, mailbox=RedisMailbox(url, key, lease=LEASE))
         sys.stdout.write("ready\n")
         sys.stdout.flush()
+        await system.serve()
+
+
+class Fragile(Actor[Job]):
+    @handler
+    async def job(self, message: Job) -> str:
+        if message.name == "kills":
+            await asyncio.sleep(0.1)
+            os.kill(os.getpid(), signal.SIGKILL)
+        await asyncio.sleep(0.3)  # so the others never end before it
+        return message.name
+
+
+async def serve_pool(url: str, key: str, max_attempts: str) -> None:
+    mailbox = RedisMailbox(url, key, lease=LEASE, max_attempts=int(max_attempts))
+    async with ActorSystem() as system:
+        await system.spawn(pool(Fragile, 4), mailbox=mailbox)
         await system.serve()
 
 
@@ -111,4 +133,4 @@ def ask_in_forks(url: str, key: str) -> None:
 
 
 if __name__ == "__main__":
-    asyncio.run(serve(*sys.argv[1:]))
+    asyncio.run(serve_pool(*sys.argv[1:]) if sys.argv[3:] else serve(*sys.argv[1:]))

@@ -5,10 +5,12 @@ The root conftest.py loads the fixtures. `make test` leaves out the tests that u
 
 from __future__ import annotations
 
+import math
 import select
 import socket
 import subprocess
 import threading
+import time
 from contextlib import suppress
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final, Literal
@@ -117,12 +119,14 @@ class Proxy:
     Attributes:
         target: The port for new connections. It can be changed, as the address of a name can.
         refuses: Whether new connections are closed at once.
+        bytes_per_second: The limit of each connection; 0 for none.
         connections: How many have been accepted.
     """
 
     def __init__(self, target: int) -> None:
         self.target = target
         self.refuses = False
+        self.bytes_per_second = 0
         self.connections = 0
         self._links: set[_Link] = set()
         self._listener = socket.create_server(("127.0.0.1", 0))
@@ -170,11 +174,12 @@ class Proxy:
                 readable, _, _ = select.select([near, far], [], [], 0.02)
                 for source in readable:
                     destination = far if source is near else near
-                    data = source.recv(1 << 18)
+                    data = source.recv(self.bytes_per_second // 50 or 1 << 18)
                     if not data or link.is_cut:
                         link.is_cut = True
                     elif link.loses == "nothing" or (link.loses == "replies" and source is near):
                         destination.sendall(data)
+                        time.sleep(len(data) / (self.bytes_per_second or math.inf))
         self._links.discard(link)
 
 

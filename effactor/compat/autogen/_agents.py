@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Coroutine, Iterable, Mapping
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from dis import opmap
 from inspect import isawaitable, iscoroutinefunction, unwrap
@@ -18,6 +19,7 @@ from effactor.compat.autogen._contexts import (
     CancellationToken,
     MessageContext,
     also_spelled,
+    is_building,
 )
 from effactor.compat.autogen._ids import (
     AgentId,
@@ -208,8 +210,7 @@ class RoutedAgent:
         runtime: The engine that runs the agent.
         engine: Another name of `runtime`.
 
-    Raises:
-        RuntimeError: If it is not created by the builder of an engine.
+    An agent that no builder of an engine has created has these only after `register_instance`.
     """
 
     topics: ClassVar[tuple[str, ...]] = ()
@@ -223,12 +224,27 @@ class RoutedAgent:
     _unconditional_handlers: ClassVar[dict[type[Any], Method]] = {}
 
     def __init__(self, description: str) -> None:
-        """Get the id from the engine that creates the agent."""
-        self.runtime: autogen.AgentEngine = AgentInstantiationContext.current_engine()
-        self.engine: autogen.AgentEngine = self.runtime
-        self.id: AgentId = AgentInstantiationContext.current_agent_id()
-        self.type: str = self.id.type
+        """Get the id from the engine that creates the agent, if one does."""
         self._description = description
+        if is_building():
+            context = AgentInstantiationContext
+            self._bind(context.current_agent_id(), context.current_engine())
+
+    def _bind(self, agent_id: AgentId, runtime: autogen.AgentEngine) -> None:
+        self.runtime: autogen.AgentEngine = runtime
+        self.engine: autogen.AgentEngine = runtime
+        self.id: AgentId = agent_id
+        self.type: str = agent_id.type
+
+    async def bind_id_and_runtime(self, id: AgentId, runtime: autogen.AgentEngine) -> None:  # noqa: A002
+        """Give the agent its id and its engine; `register_agent_instance` calls this.
+
+        Raises:
+            RuntimeError: If it has others already.
+        """
+        if hasattr(self, "id") and (self.id != id or self.runtime is not runtime):
+            raise RuntimeError(f"this agent is {self.id} already; make a new one for {id}")
+        self._bind(id, runtime)
 
     @override
     def __init_subclass__(cls, **kwargs: Any) -> None:
@@ -317,6 +333,9 @@ class RoutedAgent:
         runtime: autogen.AgentEngine,
         type: str | AgentType,  # noqa: A002 - the name that AutoGen has for it
         factory: Callable[[], Self | Awaitable[Self]],
+        *,
+        skip_class_subscriptions: bool = False,
+        skip_direct_message_subscription: bool = False,
     ) -> AgentType:
         """Register a builder of such agents, and subscribe them.
 
@@ -327,6 +346,9 @@ class RoutedAgent:
             type: The name of the new type.
             factory: A function without arguments, `def` or `async def`, that returns an agent. It
                 is called for the first message to the agent.
+            skip_class_subscriptions: Whether to ignore `topics`.
+            skip_direct_message_subscription: Whether to leave out the topics that start with the
+                type and a colon.
 
         Returns:
             The type.
@@ -335,10 +357,53 @@ class RoutedAgent:
             ValueError: If the type is registered already.
         """
         agent_type = await runtime.register_agent_builder(type, factory, expected_class=cls)
-        for topic in dict.fromkeys(cls.topics):
-            await runtime.subscribe(TopicSubscription(topic, agent_type.type))
-        await runtime.subscribe(TopicPrefixSubscription(f"{agent_type.type}:", agent_type.type))
+        for subscription in cls._new_subscriptions(
+            agent_type.type,
+            has_topics=not skip_class_subscriptions,
+            is_direct=not skip_direct_message_subscription,
+        ):
+            await runtime.subscribe(subscription)
         return agent_type
+
+    @also_spelled(engine="runtime")
+    async def register_instance(
+        self,
+        runtime: autogen.AgentEngine,
+        agent_id: AgentId,
+        *,
+        skip_class_subscriptions: bool = True,
+        skip_direct_message_subscription: bool = False,
+    ) -> AgentId:
+        """Register this object as the agent of one id, and return that id.
+
+        Args:
+            runtime: The engine.
+            agent_id: Its id. Other objects of this class may have other keys of the same type.
+            skip_class_subscriptions: As for `register`, but with another default, as in AutoGen.
+            skip_direct_message_subscription: As for `register`.
+
+        Raises:
+            ValueError: As for `LocalAgentEngine.register_agent_instance`.
+        """
+        await runtime.register_agent_instance(self, agent_id)
+        for subscription in self._new_subscriptions(
+            agent_id.type,
+            has_topics=not skip_class_subscriptions,
+            is_direct=not skip_direct_message_subscription,
+        ):
+            with suppress(ValueError):  # an earlier agent of the type has made it
+                await runtime.subscribe(subscription)
+        return agent_id
+
+    @classmethod
+    def _new_subscriptions(
+        cls, agent_type: str, *, has_topics: bool, is_direct: bool
+    ) -> Subscriptions:
+        if has_topics:
+            for topic in dict.fromkeys(cls.topics):
+                yield TopicSubscription(topic, agent_type)
+        if is_direct:
+            yield TopicPrefixSubscription(f"{agent_type}:", agent_type)
 
 
 class ClosureAgent(RoutedAgent):
@@ -353,6 +418,7 @@ class ClosureAgent(RoutedAgent):
         *,
         description: str = "",
         subscriptions: Callable[[], Subscriptions | Awaitable[Subscriptions]] = tuple,
+        skip_direct_message_subscription: bool = False,
     ) -> AgentType:
         """Register a function as the handler of a new type of agents.
 
@@ -363,6 +429,7 @@ class ClosureAgent(RoutedAgent):
                 annotation of the message defines which messages it handles.
             description: What the agents do.
             subscriptions: Returns the subscriptions, such as `[DefaultSubscription()]`.
+            skip_direct_message_subscription: As for `register`.
 
         Returns:
             The type.
@@ -371,7 +438,12 @@ class ClosureAgent(RoutedAgent):
         class Closure(ClosureAgent):
             handle = message_handler(closure)
 
-        agent_type = await Closure.register(runtime, type, lambda: Closure(description))
+        agent_type = await Closure.register(
+            runtime,
+            type,
+            lambda: Closure(description),
+            skip_direct_message_subscription=skip_direct_message_subscription,
+        )
         # `DefaultSubscription()` reads the type of its agents from this context.
         with AgentInstantiationContext.populate_context((runtime, AgentId(agent_type, "default"))):
             wanted = subscriptions()

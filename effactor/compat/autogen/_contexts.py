@@ -158,6 +158,11 @@ class AgentInstantiationContext:
             _BUILDING.reset(token)
 
 
+def is_building() -> bool:
+    """Tell whether the builder of an engine is running."""
+    return _BUILDING.get() is not None
+
+
 def _building() -> tuple[autogen.AgentEngine, autogen.AgentId]:
     context = _BUILDING.get()
     if context is None:

@@ -313,6 +313,21 @@ class LocalAgentEngine:
         self._set_subscriptions(self._subscriptions)
         return agent_type
 
+    async def register_agent_instance(self, agent_instance: Agent, agent_id: AgentId) -> AgentId:
+        """Register an object as the agent of one id, and return that id. It is never idle.
+
+        Raises:
+            ValueError: If the id has an agent, or its type has a builder or another class.
+        """
+        check_type("register_agent_instance", "agent_id", agent_id, AgentId, "an AgentId")
+        self._agents.check_instance(agent_instance, agent_id)
+        bind = getattr(agent_instance, "bind_id_and_runtime", None)
+        if bind is not None:
+            await bind(id=agent_id, runtime=self)
+        self._agents.add_instance(agent_instance, agent_id)
+        self._set_subscriptions(self._subscriptions)  # as for a builder
+        return agent_id
+
     async def get(
         self, id_or_type: AgentId | AgentType | str, /, key: str = "default", *, lazy: bool = True
     ) -> AgentId:

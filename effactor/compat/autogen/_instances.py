@@ -41,6 +41,7 @@ class AgentInstances:
         self.unfinished: dict[AgentId, Awaitable[Agent] | Exception] = {}
         self._engine = engine
         self._builders: dict[str, _Builder] = {}
+        self._given: set[AgentId] = set()  # whose agents the user has built
 
     def register(
         self,
@@ -65,6 +66,28 @@ class AgentInstances:
             )
             warnings.warn(text, DeprecationWarning, stacklevel=3)
         self._builders[type_] = _Builder(function, takes_engine_and_id, expected_class or Agent)
+
+    def check_instance(self, agent: Agent, agent_id: AgentId) -> None:
+        """Raise `ValueError` unless `add_instance` may follow."""
+        builder = self._builders.get(agent_id.type)
+        if builder is None:
+            return
+        if builder.function is not _refuse_other_key:
+            problem = f"the type {agent_id.type!r} has a builder; use another type"
+        elif builder.expected_class is not type(agent):
+            expected = builder.expected_class.__name__
+            problem = f"the agents of {agent_id.type!r} have the class {expected}; use another type"
+        elif agent_id in self._given:
+            problem = f"the agent {agent_id} is already registered"
+        else:
+            return
+        raise ValueError(f"register_agent_instance: {problem}")
+
+    def add_instance(self, agent: Agent, agent_id: AgentId) -> None:
+        """Take an agent that the user has built."""
+        self._builders[agent_id.type] = _Builder(_refuse_other_key, False, type(agent))  # noqa: FBT003
+        self._given.add(agent_id)
+        self.built[agent_id] = agent
 
     def check(self, where: str, type_: str) -> None:
         """Refuse a type that has no builder."""
@@ -130,6 +153,8 @@ class AgentInstances:
 
     async def forget(self, agent_id: AgentId) -> None:
         """Close the agent of an id, which has been idle; the next message builds another."""
+        if agent_id in self._given:
+            return  # nobody could build it again
         agent = self.built.pop(agent_id, None)
         if agent is not None:
             await agent.close()
@@ -138,11 +163,21 @@ class AgentInstances:
         """Close all agents, the oldest first; add what they raise to *errors*."""
         agents = self.built
         self.built = {}
+        self._given.clear()
         for agent in agents.values():
             try:
                 await agent.close()
             except Exception as error:
                 errors.append(error)
+
+
+def _refuse_other_key() -> Agent:
+    """Be the builder of a type whose agents were registered one by one."""
+    agent_id = AgentInstantiationContext.current_agent_id()
+    raise LookupError(
+        f"there is no agent {agent_id}, and its type has no builder; call register_instance for "
+        "this key, too"
+    )
 
 
 def _count_required_parameters(function: Callable[..., object]) -> int | None:

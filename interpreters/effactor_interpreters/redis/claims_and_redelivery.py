@@ -1,17 +1,16 @@
 """`StreamReader`: claims and acknowledges entries on a real server, and takes over ended claims.
 
 A full server refuses XADD, XGROUP CREATE and each MULTI. A consumer needs none of these to handle
-and delete a message, so a full server can be drained.
+and delete a message, and it joins by a script that is exempt. So a full server can be drained.
 """
 
 from __future__ import annotations
 
 import logging
+import re
 import time
-from contextlib import suppress
 from typing import Any, Final, NamedTuple, final
 
-from effactor.errors import ServerFull
 from effactor_interpreters.redis.connection import Command, CommandRefused, Connection
 from effactor_interpreters.redis.keys_and_entries import (
     BLOCK_MILLISECONDS,
@@ -33,6 +32,9 @@ _MIN_BLOCK_MILLISECONDS: Final = 10
 _END: Final = 2**63  # a position behind all entries
 _REPLY_SECONDS: Final = 300
 """For how long the replies to a client are kept after the last one, if the client is gone."""
+
+
+_ALSO_IF_FULL: Final = "#!lua flags=allow-oom\nreturn redis.call(unpack(ARGV))"
 
 
 # XCLAIM alone would take back a claim that another consumer has taken over during a pause.
@@ -114,12 +116,25 @@ class StreamReader:
         if self._maxlen is None:
             await self._call(("DEL", maxlen_key(key)))
         else:
-            with suppress(ServerFull):  # it refuses all messages anyway
-                await self._call(("SET", maxlen_key(key), self._maxlen))
+            await self._call_also_if_full(maxlen_key(key), ("SET", maxlen_key(key), self._maxlen))
+
+    async def _call_also_if_full(self, key: str, command: Command) -> None:
+        await self._call(("EVAL", _ALSO_IF_FULL, 1, key, *command))
+
+    async def eviction_policy(self) -> str:
+        """Read it from INFO, because most providers forbid CONFIG."""
+        try:
+            info: bytes = await self._call(("INFO", "memory"))
+        except CommandRefused:
+            return ""
+        found = re.search(r"maxmemory_policy:(\S+)", info.decode())
+        return "" if found is None or found[1] == "noeviction" else found[1]
 
     async def _create_group(self) -> None:
         try:
-            await self._call(("XGROUP", "CREATE", self._key, GROUP, 0, "MKSTREAM"))
+            await self._call_also_if_full(
+                self._key, ("XGROUP", "CREATE", self._key, GROUP, 0, "MKSTREAM")
+            )
         except CommandRefused as error:
             if "BUSYGROUP" not in str(error):  # else another actor has just created it
                 raise
@@ -157,7 +172,7 @@ class StreamReader:
         if claims:
             # An older one is a dead letter that could not be stored, and waits for its lease.
             latest = min(claims, key=lambda claim: claim.idle_milliseconds)
-            entry = await self._claim(latest, 0, attempt=latest.deliveries)
+            entry = await self._claim(latest, 0)
         self._must_recover = False
         return entry
 
@@ -167,18 +182,18 @@ class StreamReader:
             return None
         lease = self._lease_milliseconds
         for claim in await self._claims("IDLE", lease, "-", "+", PAGE):
-            entry = await self._claim(claim, lease, attempt=claim.deliveries + 1)
+            entry = await self._claim(claim, lease)
             if entry is not None:
                 await self._delete_idle_consumers()
-                return entry
+                return entry._replace(attempt=entry.attempt + 1, is_taken_over=True)
         self._next_search = time.monotonic() + self._block_milliseconds / 1000
         return None
 
-    async def _claim(self, claim: _Claim, min_idle: int, attempt: int) -> Entry | None:
-        """Return None if the entry is deleted, or another consumer has just claimed it."""
+    async def _claim(self, claim: _Claim, min_idle: int) -> Entry | None:
+        """Count no attempt. Return None if the entry is deleted, or another has just claimed it."""
         command = ("XCLAIM", self._key, GROUP, self._name, min_idle, claim.position)
-        for entry in entries_of(await self._call((*command, "RETRYCOUNT", attempt))):
-            return entry._replace(attempt=attempt)
+        for entry in entries_of(await self._call((*command, "RETRYCOUNT", claim.deliveries))):
+            return entry._replace(attempt=claim.deliveries)
         return None
 
     async def _read(self) -> Entry | None:
@@ -215,7 +230,7 @@ class StreamReader:
     async def leave(self, tried: Entry | None) -> None:
         """Make its claims older than any lease, and delete the consumer if it has none."""
         for claim in await self._own_claims():
-            attempts = claim.deliveries - 1  # if a canceled read has claimed it
+            attempts = max(0, claim.deliveries - 1)  # if a canceled read has claimed it
             if tried is not None and tried.position == claim.position:
                 attempts = tried.attempt
             await self._set_claim(claim.position, "TIME", 1, "RETRYCOUNT", attempts)

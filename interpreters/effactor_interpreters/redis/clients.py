@@ -16,6 +16,7 @@ from effactor.actors._addresses import remote_address
 from effactor.errors import AskLost, Failed, MailboxFull, ServerFull
 from effactor_interpreters.redis.connection import server_name
 from effactor_interpreters.redis.encoding import read_error, read_value, write_message
+from effactor_interpreters.redis.suspects import SuspectLine
 from effactor_interpreters.runtime.actors.remote_cell import RemoteCell
 from effactor_interpreters.runtime.asking.ask import expire
 from effactor_interpreters.runtime.lifecycle.shutdown_gate import check_outside
@@ -94,11 +95,13 @@ class Client:
     Attributes:
         server: Consumers make their readers with it.
         has_reached_server: Until a message is stored or an actor has started, the URL may be wrong.
+        limits: The `maxlen` of each key whose mailbox has given this system a ref.
     """
 
     def __init__(self, system: System, name: str, server: Server) -> None:
         self.server: Final = server
         self.has_reached_server: bool = False
+        self.limits: Final[dict[str, int | None]] = {}
         self._system = system
         self._name = name
         self._unsent: dict[str, deque[_Unsent]] = {}  # by key; a task stores each queue
@@ -172,7 +175,7 @@ class Client:
         first = islice(unsent, _BATCH_SIZE)
         batch = [each.fields for each in takewhile(lambda each: not each.outcome.done(), first)]
         try:
-            added = await self.server.add(key, batch)
+            added = await self.server.add(key, batch, self.limits.get(key))
         except Exception as error:
             is_outage = isinstance(error, ConnectionError) and self.has_reached_server
             if is_outage and not is_last_attempt:
@@ -292,10 +295,12 @@ class RedisClients(Part):
 
     Attributes:
         consumers: Each task, with the function that makes it end.
+        suspects: The line of the messages that may have killed earlier processes.
     """
 
     def __init__(self, system: System, connect: Connect) -> None:
         self.consumers: dict[asyncio.Task[None], Callable[[], None]] = {}
+        self.suspects: Final = SuspectLine()
         self._system = system
         self._connect = connect
         self._clients: dict[_Account, Client] = {}

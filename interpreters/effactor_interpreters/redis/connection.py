@@ -14,6 +14,7 @@ from typing_extensions import override
 from effactor._arguments import imported
 from effactor._quoting import quoted
 from effactor.errors import ServerFull
+from effactor_interpreters.redis.silence import Traffic
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -22,7 +23,9 @@ Command: TypeAlias = tuple[bytes | str | int, ...]
 
 _DEFAULT_PORT: Final = 6379
 _REPLY_TIMEOUT: Final = 5.0
-"""Seconds after which a silent server counts as unreachable. No command blocks for so long."""
+"""Seconds without a moving byte after which a server is unreachable. No command blocks so long."""
+_SENTINEL_INTERVAL: Final = 0.5
+"""Seconds after which Sentinel is asked again. Its old primary takes writes, and drops them."""
 
 
 class CommandRefused(OSError):
@@ -142,6 +145,8 @@ class Connection:
         self._pack: Final[Callable[[Command], bytes]] = import_module("hiredis").pack_command
         self._connection: Any = None
         self._lock = asyncio.Lock()
+        self._traffic = Traffic()
+        self._primary_is_known_until = 0.0  # on the loop's clock
 
     async def call(self, *commands: Command) -> list[Any]:
         """Send commands together, and return their replies; raise the first refusal.
@@ -163,7 +168,9 @@ class Connection:
         """Send commands together, and append each reply or refusal to a list as it arrives."""
         async with self._lock:
             try:
-                await self._exchange_in_time(commands, replies)
+                async with asyncio.timeout(None) as timeout:
+                    with self._traffic.watched(timeout, _REPLY_TIMEOUT):
+                        await self._exchange(commands, replies)
             except BaseException as error:
                 # Replies may be outstanding, and the next call would take them for its own.
                 await self.close()
@@ -171,21 +178,11 @@ class Connection:
                     raise self._connection_error(error) from None
                 raise
 
-    async def _exchange_in_time(self, commands: Sequence[Command], replies: list[Any]) -> None:
-        """Wait in two halves, so that the replies are read after a handler has blocked the loop."""
-        loop = asyncio.get_running_loop()
-        half = _REPLY_TIMEOUT / 2
-        async with asyncio.timeout(None) as second_half:
-            first_half = loop.call_later(half, lambda: second_half.reschedule(loop.time() + half))
-            try:
-                await self._exchange(commands, replies)
-            finally:
-                first_half.cancel()
-
     async def _connect(self) -> Any:
         connection = self._settings.new_connection()
         self._connection = connection
         await connection.connect()
+        self._traffic.follow(connection)
         # A server that wants a password says so only to a short command.
         await connection.send_packed_command(self._pack(("PING",)), check_health=False)
         with suppress(self._errors.NoPermissionError):
@@ -193,7 +190,22 @@ class Connection:
         self.has_connected = True
         return connection
 
+    async def _leave_old_primary(self) -> None:
+        """Disconnect if Sentinel names another server. While it is silent, nothing changes."""
+        connection = self._connection
+        clock = asyncio.get_running_loop().time
+        if clock() < self._primary_is_known_until:
+            return
+        with suppress(self._errors.RedisError, OSError):
+            async with asyncio.timeout(_SENTINEL_INTERVAL / 2):
+                primary = await connection.connection_pool.get_master_address()
+            if primary != (connection.host, connection.port):
+                await self.close()
+        self._primary_is_known_until = clock() + _SENTINEL_INTERVAL
+
     async def _exchange(self, commands: Sequence[Command], replies: list[Any]) -> None:
+        if hasattr(self._connection, "connect_to"):  # which only those of Sentinel have
+            await self._leave_old_primary()
         connection = self._connection or await self._connect()
         packed = b"".join(map(self._pack, commands))
         await connection.send_packed_command(packed, check_health=False)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
+from asyncio import FIRST_COMPLETED
 from math import inf
 from typing import TYPE_CHECKING, Final, final
 
@@ -18,13 +19,14 @@ from effactor.errors import (
     Unhandled,
 )
 from effactor.topics._codecs import Encoded
-from effactor_interpreters.redis.clients import RETRY_PAUSE
+from effactor_interpreters.redis.clients import RETRY_PAUSE, clients_of
 from effactor_interpreters.redis.encoding import (
     read_message,
     write_raised,
     write_refusal,
     write_result,
 )
+from effactor_interpreters.redis.suspects import is_suspect
 from effactor_interpreters.runtime.asking.ask import run_inline
 from effactor_interpreters.runtime.state.dead_letters import (
     FAILED,
@@ -34,6 +36,7 @@ from effactor_interpreters.runtime.state.dead_letters import (
     refuse,
 )
 from effactor_interpreters.runtime.state.envelope import MessageEnvelope, item_of
+from effactor_interpreters.runtime.state.handler_outcomes import log_declared
 from effactor_interpreters.runtime.state.replies import settle
 from effactor_interpreters.runtime.turns.turn import STOPPED
 
@@ -94,12 +97,22 @@ class _Attempt:
 class Consumer:
     """Reads a mailbox for an actor.
 
+    Args:
+        is_only_one: Whether the actor takes one message at a time, and so keeps their order.
+
     Attributes:
         delivering: The message that it is giving to the actor. The inbox must not store it again.
     """
 
     def __init__(
-        self, cell: Cell, reader: Reader, codec: Codec, *, lease: float, max_attempts: int
+        self,
+        cell: Cell,
+        reader: Reader,
+        codec: Codec,
+        *,
+        lease: float,
+        max_attempts: int,
+        is_only_one: bool,
     ) -> None:
         self.delivering: MessageEnvelope | None = None
         self._cell = cell
@@ -111,7 +124,7 @@ class Consumer:
         self._stopping: asyncio.Future[None] = cell.system.loop.create_future()
         self._idle_task: asyncio.Task[None] | None = None  # set while `stop` may cancel it
         self._unfinished: Entry | None = None  # what it leaves to the next actor
-        self._is_new = True
+        self._must_keep_order = is_only_one  # until the claims of earlier actors have ended
         self._is_failing = False
 
     def stop(self) -> None:
@@ -157,11 +170,11 @@ class Consumer:
     async def _take(self) -> Entry | None:
         self._idle_task = asyncio.current_task()
         try:
-            if self._is_new:
+            if self._must_keep_order:
                 if self._is_failing:
                     await self._reader.join()  # the server may have lost the mailbox
                 await self._wait_for_earlier_claims()
-                self._is_new = False
+                self._must_keep_order = False
             entry = await self._reader.take()
         finally:
             self._idle_task = None
@@ -205,7 +218,8 @@ class Consumer:
             await self._dead_letter(entry, read.message, reason, FAILED, reply)
             return
         pause = _FIRST_PAUSE
-        while not await self._try(entry, read):
+        is_done = await self._try_first(entry, read)
+        while not is_done:
             await self._keep_claim(entry, self._stopping, pause)
             pause = min(2 * pause, _LONGEST_PAUSE)
             if self._stopping.done():
@@ -215,6 +229,23 @@ class Consumer:
             if not await self._renew(entry):
                 return
             read = read_message(entry, self._codec)  # the handler may have changed the message
+            is_done = await self._try(entry, read)
+
+    async def _try_first(self, entry: Entry, read: ReadMessage) -> bool:
+        """Do as `_try`. An attempt after a takeover counts only when its handler begins."""
+        if not is_suspect(entry, self._max_attempts):
+            is_lost = entry.is_taken_over and not await self._renew(entry)
+            return is_lost or await self._try(entry, read)
+        uncounted = entry._replace(attempt=entry.attempt - 1)
+        with clients_of(self._cell.system).suspects.place() as turn:
+            while not turn.done() and not self._stopping.done():
+                ends = [turn, self._stopping]
+                await asyncio.wait(
+                    ends, timeout=self._renewal_interval, return_when=FIRST_COMPLETED
+                )
+                await self._renew(uncounted)
+            is_lost = not await self._renew(entry)
+            return is_lost or await self._try(entry, read)
 
     async def _try(self, entry: Entry, read: ReadMessage) -> bool:
         """Make one attempt; return False if it has failed, and another attempt follows."""
@@ -264,6 +295,7 @@ class Consumer:
         if entry.is_ask:  # its sender decides whether to ask again
             self._reader.acknowledge(entry, write_raised(entry, message, error, self._codec))
         elif is_expected:  # a declared failure is a reply, which a tell does not want
+            log_declared(self._cell, message, error)
             self._reader.acknowledge(entry, None)
         else:
             return await self._failed(entry, message, error)

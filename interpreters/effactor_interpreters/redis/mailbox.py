@@ -56,7 +56,8 @@ class RedisMailbox(Mailbox):
         key: The key of the stream, without `/`, `?` and `@`.
         maxlen: Number of messages that the mailbox holds, with those that are being handled; None
             for no limit. A sender waits for room, and gets `MailboxFull` if no message has left
-            for 10 seconds. The limit counts for all senders, from the start of an actor on.
+            for 10 seconds. The limit of the latest actor counts for all senders. Without one,
+            that of the sender's own mailbox counts, if it has called `ref`.
         max_attempts: Number of attempts to handle a message that was told, or whose process
             crashes. Then it becomes a dead letter, which `effactor mailbox` lists and resends.
             The pause between attempts doubles from 0.1 to 10 seconds.
@@ -107,7 +108,8 @@ class RedisMailbox(Mailbox):
         check_type("RedisMailbox.ref", "system", system, ActorSystem, "an ActorSystem")
         state = system_of(system)
         state.bind()
-        clients_of(state).client(self._settings.url, self._settings)
+        client = clients_of(state).client(self._settings.url, self._settings)
+        client.limits[self.key] = self.capacity
         return ref_at(state, self.address)
 
     @override
@@ -150,8 +152,12 @@ class _RedisInbox(Inbox):
         try:
             await reader.join()
             await reader.leave(None)
+            policy = await reader.eviction_policy()
         finally:
             await reader.close()
+        if policy:
+            text = "%s has maxmemory-policy %s, and so may delete messages; set it to noeviction"
+            self._cell.system.log.warning(text, self._settings.url, policy)
         self._client.has_reached_server = True
 
     @override
@@ -159,6 +165,7 @@ class _RedisInbox(Inbox):
         if self._is_closed or self._cell.system.closing:
             return
         self._codec = _codec_for(self._cell)
+        self._cell.extras.consumes.append(f"the mailbox {self._mailbox.address}")
         for _ in range(self._concurrency()):
             self._start_consumer()
 
@@ -173,7 +180,12 @@ class _RedisInbox(Inbox):
         mailbox = self._mailbox
         reader = self._new_reader()
         consumer = Consumer(
-            cell, reader, self._codec, lease=mailbox.lease, max_attempts=mailbox.max_attempts
+            cell,
+            reader,
+            self._codec,
+            lease=mailbox.lease,
+            max_attempts=mailbox.max_attempts,
+            is_only_one=self._concurrency() == 1,
         )
         self._consumers.append(consumer)
         running = clients_of(cell.system).consumers

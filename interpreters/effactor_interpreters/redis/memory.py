@@ -85,18 +85,19 @@ class MemoryServer:
         self._name = name
         self._client = client
 
-    async def add(self, key: str, entries: Sequence[Fields]) -> Added:
+    async def add(self, key: str, entries: Sequence[Fields], maxlen: int | None) -> Added:
         """Append the entries for which there is room."""
         await self._servers.step()
         stream = self._servers.streams[self._name, key]
-        if stream.maxlen is not None:
-            room = max(0, stream.maxlen - len(stream.entries))
+        maxlen = stream.maxlen or maxlen
+        if maxlen is not None:
+            room = max(0, maxlen - len(stream.entries))
             entries = entries[:room]
         for fields in entries:
             stream.added += 1
             stream.entries[b"%d-0" % stream.added] = _Stored(fields)
         stream.wake()
-        return Added(len(entries), stream.maxlen or 0)
+        return Added(len(entries), maxlen or 0)
 
     def reader(self, key: str, name: str, lease: float, maxlen: int | None) -> MemoryReader:
         """Make a consumer."""
@@ -130,6 +131,10 @@ class MemoryReader:
         await self._servers.step()
         self._stream.maxlen = self._maxlen
 
+    async def eviction_policy(self) -> str:
+        """It deletes nothing."""
+        return ""
+
     async def claim_ages(self) -> dict[bytes, float]:
         """Return the ages of all claims."""
         await self._servers.step()
@@ -147,10 +152,13 @@ class MemoryReader:
         entries = self._stream.entries
         for position, stored in entries.items():
             if now - stored.renewed >= self._lease:
+                is_taken_over = stored.consumer is not None
+                entry = Entry(position, stored.fields, stored.attempts + 1, is_taken_over)
                 stored.consumer = self._name
                 stored.renewed = now
-                stored.attempts += 1
-                return Entry(position, stored.fields, stored.attempts)
+                if not is_taken_over:
+                    stored.attempts = entry.attempt
+                return entry
         changed: asyncio.Future[None] = asyncio.get_running_loop().create_future()
         self._stream.waiters.append(changed)
         # As on Redis, the end of a lease is noticed within a quarter of the lease.
@@ -183,7 +191,7 @@ class MemoryReader:
         for stored in self._stream.entries.values():
             if stored.consumer == self._name:
                 stored.renewed = -inf
-                stored.attempts = stored.attempts - 1 if tried is None else tried.attempt
+                stored.attempts = max(0, stored.attempts - 1) if tried is None else tried.attempt
         self._stream.wake()
 
     async def close(self) -> None:

@@ -25,12 +25,12 @@ if TYPE_CHECKING:
 
 # The check for room must be atomic with the XADD, and Redis has no command for that.
 _ADD_IF_ROOM: Final = """
-local maxlen = tonumber(redis.call('GET', KEYS[2]))
-local width = tonumber(ARGV[1])
-local count = (#ARGV - 1) / width
+local maxlen = tonumber(redis.call('GET', KEYS[2]) or ARGV[1])
+local width = tonumber(ARGV[2])
+local count = (#ARGV - 2) / width
 if maxlen then count = math.max(0, math.min(count, maxlen - redis.call('XLEN', KEYS[1]))) end
 for i = 0, count - 1 do
-  redis.call('XADD', KEYS[1], '*', unpack(ARGV, 2 + i * width, 1 + (i + 1) * width))
+  redis.call('XADD', KEYS[1], '*', unpack(ARGV, 3 + i * width, 2 + (i + 1) * width))
 end
 return {count, maxlen or 0}
 """
@@ -49,11 +49,20 @@ class RedisStreams:
         self._replies_key = replies_key(client)
         self._taken: list[bytes] = []  # the positions of replies that are yet to be deleted
 
-    async def add(self, key: str, entries: Sequence[Fields]) -> Added:
+    async def add(self, key: str, entries: Sequence[Fields], maxlen: int | None) -> Added:
         """Append entries, which all have the same number of fields."""
         parts = [part for fields in entries for part in flattened(fields)]
         width = len(parts) // len(entries)
-        command: Command = ("EVAL", _ADD_IF_ROOM, 2, key, maxlen_key(key), width, *parts)
+        command: Command = (
+            "EVAL",
+            _ADD_IF_ROOM,
+            2,
+            key,
+            maxlen_key(key),
+            maxlen or "",
+            width,
+            *parts,
+        )
         [added] = await self._sending.call(command)
         return Added(*added)
 

@@ -19,11 +19,13 @@ class Entry(NamedTuple):
     Attributes:
         position: The id that the server has given it.
         attempt: The number of this delivery, from 1.
+        is_taken_over: Whether an earlier claim has ended. Then only `renew` counts the attempt.
     """
 
     position: bytes
     fields: Fields
     attempt: int = 1
+    is_taken_over: bool = False
 
     def text(self, name: bytes) -> str:
         """Return a field as text; it is empty if the entry lacks the field."""
@@ -72,6 +74,10 @@ class Reader(Protocol):
     async def join(self) -> None:
         """Create the mailbox if it is missing, and store its `maxlen`."""
 
+    async def eviction_policy(self) -> str:
+        """Return how a full server deletes keys; "" if it does not, or hides that."""
+        ...
+
     async def claim_ages(self) -> dict[bytes, float]:
         """Return the seconds since each claim of the mailbox was renewed, by its position."""
         ...
@@ -108,8 +114,8 @@ class Reader(Protocol):
 class Server(Protocol):
     """A server, as one client uses it."""
 
-    async def add(self, key: str, entries: Sequence[Fields]) -> Added:
-        """Append entries to a mailbox in order, as far as it has room."""
+    async def add(self, key: str, entries: Sequence[Fields], maxlen: int | None) -> Added:
+        """Append entries in order, as far as there is room. An actor's limit replaces *maxlen*."""
         ...
 
     def reader(self, key: str, name: str, lease: float, maxlen: int | None) -> Reader:

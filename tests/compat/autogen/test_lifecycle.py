@@ -305,7 +305,7 @@ async def test_builders_of_each_kind_make_agents(world: World) -> None:
         with pytest.raises(ValueError, match=f"must return an agent of the class {expected}"):
             await engine.get(name, lazy=False)
     with pytest.raises(RuntimeError, match="an agent is made by its engine"):
-        Recorder([])
+        AgentInstantiationContext.current_agent_id()
     await engine.stop()
 
 

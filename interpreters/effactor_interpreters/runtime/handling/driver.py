@@ -41,6 +41,7 @@ from effactor_interpreters.runtime.state.handler_outcomes import (
     as_raised,
     is_fatal,
     is_unhandled,
+    log_declared,
     note_handling,
 )
 from effactor_interpreters.runtime.state.replies import (
@@ -269,6 +270,8 @@ def _failed(
     is_heard = reply is not None and not reply.done()
     if reply is not None:
         handler_failed(reply, failure)
+    elif is_expected:
+        log_declared(cell, message, failure)
     if is_expected or cell.state == STOPPED:
         return
     if not is_heard:  # it was sent with `tell`, or its sender has left

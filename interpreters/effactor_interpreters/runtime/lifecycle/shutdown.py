@@ -36,6 +36,7 @@ import math
 from contextlib import suppress
 from contextvars import Context
 from enum import Enum
+from functools import partial
 from inspect import isawaitable
 from itertools import islice
 from sys import maxsize
@@ -143,6 +144,8 @@ class Shutdown(Part):
         self._suspending: asyncio.Task[None] | None = None
         self._draining: asyncio.Task[None] | None = None
         self._waiting_calls: list[_ShutdownCall] = []  # until the end of SUSPENDING
+        self._lost_consumer: Exception | None = None  # why `serve` fails
+        self._end_serving: Callable[[], None] | None = None  # while that waits
 
     # ------------------------------------------------------------ callers
 
@@ -191,8 +194,24 @@ class Shutdown(Part):
             system.log.info("%s: the system %r %s", name, system.name, how)
             self._begin("now" if urgent else "drain", timeout)
 
-        with system.world.signals(system, on_signal):
-            await self._ended.wait()
+        self._end_serving = partial(self._begin, "drain", timeout)
+        if self._lost_consumer is not None:
+            self._end_serving()
+        try:
+            with system.world.signals(system, on_signal):
+                await self._ended.wait()
+        finally:
+            self._end_serving = None
+        if self._lost_consumer is not None:
+            raise self._lost_consumer
+
+    def lose_consumer(self, error: Exception) -> None:
+        """Let `serve` shut down and raise: the process would look healthy, and do no work."""
+        if self.phase is not ShutdownPhase.RUNNING or self._lost_consumer is not None:
+            return
+        self._lost_consumer = error
+        if self._end_serving is not None:
+            self._system.loop.call_soon(self._end_serving, context=Context())  # outside of actors
 
     def kill(self) -> None:
         """Count the system as shut down, because a simulation has killed its process."""

@@ -3,6 +3,9 @@
 All of it runs in the driver of the actor that failed. If siblings are concerned, they get a system
 message that comes before their other messages: each first ends the message that it handles. The
 siblings restart independently, because a sibling may be waiting for the actor that failed.
+
+A failure that stops a consumer for good ends `serve`. After an escalation, that is so unless a
+supervisor restarts: its new instance is expected to spawn the consumer again.
 """
 
 from __future__ import annotations
@@ -19,9 +22,10 @@ from effactor.actors._supervision import (
     a_strategy,
     restart_or_escalate,
 )
-from effactor.errors import StoreFailed, is_one_of
+from effactor.errors import ActorStopped, StoreFailed, is_one_of
 from effactor_interpreters.fibers.outcomes import FATAL
 from effactor_interpreters.runtime.lifecycle import restart, start_and_stop
+from effactor_interpreters.runtime.lifecycle.shutdown import shutdown_of
 from effactor_interpreters.runtime.state.cell_extras import instance_of
 from effactor_interpreters.runtime.state.restart_limit import Restarts
 from effactor_interpreters.runtime.state.system import DEFAULT_STRATEGY
@@ -67,13 +71,16 @@ class _Verdict(NamedTuple):
 def handle_failure(cell: Cell, failure: FailureNotice) -> Steps[None]:
     """Supervise a cell with which something else has failed: a child, or one of its handlers."""
     if not failure.is_over(cell):
-        yield from supervise(cell, failure.error, failure.message)
+        yield from supervise(cell, failure.error, failure.message, failure.unread)
 
 
-def supervise(cell: Cell, error: BaseException, message: object) -> Steps[None]:
+def supervise(
+    cell: Cell, error: BaseException, message: object, unread: tuple[str, ...] = ()
+) -> Steps[None]:
     """Let the strategy of its supervisor decide about a cell whose handler raised *error*.
 
     *message* is what was being handled; None, or a system message, if it was no user's.
+    *unread* is as in `FailureNotice`.
     """
     if isinstance(message, SystemMessage):
         message = None
@@ -82,7 +89,7 @@ def supervise(cell: Cell, error: BaseException, message: object) -> Steps[None]:
         # A restart needs a turn of its own in two cases. Overlapping handlers share the instance of
         # their front, which must wait for all of them. And a worker of a pool must start its new
         # instance with its own context variables, and not with those of the handler.
-        front.fail_soon(FailureNotice(error, message, instance_of(front)))
+        front.fail_soon(FailureNotice(error, message, instance_of(front), unread=unread))
         return
     while cell.is_alive:  # else it stops anyway, as the next thing that it does
         try:
@@ -92,19 +99,23 @@ def supervise(cell: Cell, error: BaseException, message: object) -> Steps[None]:
         except BaseException as strategy_error:  # the strategy is the user's code
             cell.system.log.exception("the supervisor strategy of %s failed", cell.full_path)
             reason = f"its supervisor strategy failed: {quoted(strategy_error)}"
-            yield from start_and_stop.terminate(cell, reason, "now")
+            yield from _stop_for_good(cell, reason, unread)
             return
         if verdict.directive is Directive.RESUME:
+            _report_unread(cell, f"has resumed without its child: {quoted(error)}", unread)
             return
         if verdict.directive is Directive.ESCALATE:
-            yield from _escalate(cell, error)
+            yield from _escalate(cell, error, unread)
             return
         if verdict.directive is Directive.STOP:
             _stop_siblings(cell, verdict)
-            yield from start_and_stop.terminate(cell, verdict.reason, "now")
+            yield from _stop_for_good(cell, verdict.reason, unread)
             return
         _restart_siblings(error, verdict)
-        failure = yield from _restart(cell, error, message, verdict.delay, verdict.if_it_fails)
+        unread += _consumed_by(cell)  # a restart that fails has already ended that
+        failure = yield from _restart(
+            cell, error, message, verdict.delay, verdict.if_it_fails, unread
+        )
         if failure is None:
             return
         # The restart has failed, and that is supervised in the next round.
@@ -115,6 +126,7 @@ def supervise(cell: Cell, error: BaseException, message: object) -> Steps[None]:
 def _stop_siblings(cell: Cell, verdict: _Verdict) -> None:
     for sibling in verdict.siblings:
         why = f"stopped with {cell.full_path}, which was {verdict.reason}"
+        _report_unread(sibling, why, _consumed_by(sibling))
         request = StopRequest("current", cell.full_path, why)
         cell.system.world.deliver(sibling, request, urgent=True)
 
@@ -130,13 +142,21 @@ def restart_with_others(cell: Cell, request: Restart) -> Steps[None]:
     """Restart because a sibling failed."""
     if request.is_over(cell):
         return
-    failure = yield from _restart(cell, request.error, None, request.delay, request.if_it_fails)
+    unread = _consumed_by(cell)
+    failure = yield from _restart(
+        cell, request.error, None, request.delay, request.if_it_fails, unread
+    )
     if failure is not None:
-        yield from supervise(cell, failure, None)
+        yield from supervise(cell, failure, None, unread)
 
 
 def _restart(
-    cell: Cell, error: BaseException, message: object, delay: float, if_it_fails: IfRestartFails
+    cell: Cell,
+    error: BaseException,
+    message: object,
+    delay: float,
+    if_it_fails: IfRestartFails,
+    unread: tuple[str, ...],
 ) -> Steps[BaseException | None]:
     """Restart an actor; return why that failed, if it is to be supervised."""
     failure = yield from restart.restart(cell, error, message, delay)
@@ -149,19 +169,42 @@ def _restart(
     elif if_it_fails == "supervise":
         return failure
     else:
-        yield from start_and_stop.terminate(cell, f"failed to restart: {quoted(failure)}", "now")
+        yield from _stop_for_good(cell, f"failed to restart: {quoted(failure)}", unread)
     return None
 
 
-def _escalate(cell: Cell, error: BaseException) -> Steps[None]:
+def _escalate(cell: Cell, error: BaseException, unread: tuple[str, ...]) -> Steps[None]:
     """Stop the cell; then its parent has failed, unless that is another instance by then."""
     parent = cell.parent
-    failure = FailureNotice(error, None, instance_of(parent or cell))
+    reason = f"stopped by its supervisor: {quoted(error)}"
     if parent is None:
         cell.system.log.error("%s failed", cell.full_path, exc_info=error)
-    yield from start_and_stop.terminate(cell, f"stopped by its supervisor: {quoted(error)}", "now")
-    if parent is not None:
-        parent.fail_soon(failure)
+        yield from _stop_for_good(cell, reason, unread)
+        return
+    failure = FailureNotice(error, None, instance_of(parent), unread=unread + _consumed_by(cell))
+    yield from start_and_stop.terminate(cell, reason, "now")
+    parent.fail_soon(failure)
+
+
+def _stop_for_good(cell: Cell, reason: str, unread: tuple[str, ...]) -> Steps[None]:
+    _report_unread(cell, reason, unread + _consumed_by(cell))
+    yield from start_and_stop.terminate(cell, reason, "now")
+
+
+def _consumed_by(cell: Cell) -> tuple[str, ...]:
+    """List what an actor and its descendants read for their service."""
+    extras = cell.extras_if_made
+    if extras is None:
+        return ()
+    of_children = (source for child in extras.children.values() for source in _consumed_by(child))
+    return (*extras.consumes, *of_children)
+
+
+def _report_unread(cell: Cell, reason: str, unread: tuple[str, ...]) -> None:
+    if unread:
+        sources = " and ".join(dict.fromkeys(unread))
+        why = f"{reason}; so this process no longer reads {sources}, and must be started again"
+        shutdown_of(cell.system).lose_consumer(ActorStopped(cell.full_path, None, why))
 
 
 def _decide(cell: Cell, error: BaseException, message: object) -> _Verdict:

@@ -39,6 +39,9 @@ class CellExtras:
     ephemeral: bool = False  # whether it is an ephemeral child, which is never restarted
     is_traceable: bool = False  # whether this actor and all older ones get messages in envelopes
 
+    # What it reads for its service, in words: a mailbox at a server, or a topic in a group.
+    consumes: list[str] = field(default_factory=list)
+
     # Children.
     children: dict[str, Cell] = field(default_factory=dict)  # living ones, in order of start
     snapshot: ReferenceType[ChildrenSnapshot] | None = None  # the one that still reads `children`

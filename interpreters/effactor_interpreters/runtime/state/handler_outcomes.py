@@ -10,6 +10,7 @@ from asyncio import CancelledError, Future
 from typing import TYPE_CHECKING, Any, Final
 
 from effactor._fields import brief
+from effactor._quoting import quoted
 from effactor.actors._behavior import NoGuardHolds
 from effactor.actors._message import is_declared
 from effactor.errors import Failed, HandlerFailed, Unhandled
@@ -81,6 +82,13 @@ def is_unhandled(target: Cell, message: object, error: BaseException) -> bool:
 def note_handling(cell: Cell, message: object, error: BaseException) -> None:
     """Note on what a handler raised whose handler it was, and of which message."""
     note(error, f"in {cell.full_path}: handling {brief(message)}")
+
+
+def log_declared(cell: Cell, message: object, error: BaseException) -> None:
+    """Log the declared error of a told message. It is a reply, but nobody waits for one."""
+    failure = error.error if type(error) is Failed else error
+    text = "%s has refused %s, which was told, so its sender does not know: %s"
+    cell.system.log.warning(text, cell.full_path, quoted(message), quoted(failure))
 
 
 def as_failure(target: Cell, message: object, error: BaseException) -> object:

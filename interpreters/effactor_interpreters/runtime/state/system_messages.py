@@ -6,7 +6,7 @@ explores it. `Wiring.reactions` maps each of them to the function that handles i
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Literal, TypeAlias, final
 
 from typing_extensions import override
@@ -105,6 +105,8 @@ class FailureNotice(SystemMessage):
     error: BaseException
     message: object  # what was being handled; None if it was a child that failed
     instance: int  # the number of the instance that failed
+    # What a child that has escalated had consumed.
+    unread: tuple[str, ...] = field(default=(), kw_only=True)
 
     def is_over(self, cell: Cell) -> bool:
         """Tell whether the instance that this is about has been replaced."""

@@ -76,6 +76,8 @@ class GroupConsumer:
         owner.consumer_tasks |= self._tasks
         for task in self._tasks:
             task.add_done_callback(self._task_has_ended, context=Context())
+        self._source = f"the group {subscription.group!r}"
+        cell.extras.consumes.append(self._source)
         self._stop_watching = call_when_stopped(cell, lambda _: self._unsubscribe())
 
     def _concurrency(self) -> int:
@@ -89,6 +91,7 @@ class GroupConsumer:
     def leave(self) -> None:
         """Leave the group, after the messages that are being handled."""
         self._is_leaving = True
+        self._cell.extras.consumes.remove(self._source)
         self._stop_watching()
         self._wake()
         self._member.end()

@@ -1,0 +1,99 @@
+"""`Record`: the model of an event, as in Faust."""
+
+from __future__ import annotations
+
+from copy import copy
+from dataclasses import MISSING, Field, InitVar, dataclass, field, fields, make_dataclass
+from inspect import get_annotations
+from typing import TYPE_CHECKING, Any, Optional, Self, final
+
+from typing_extensions import dataclass_transform, override
+
+from effactor._quoting import quoted
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+
+@dataclass_transform(field_specifiers=(field,))
+class Record:
+    """Base class of models: `class Transfer(Record): account_id: str`. Subclasses are dataclasses.
+
+    As an attribute of the class, a field is its name: `Transfer.account_id == "account_id"`.
+
+    A field whose default is None may be None. The constructor takes the required fields first, so a
+    subclass may add one. Records of one class are hashed and ordered by their fields.
+    """
+
+    @override
+    def __init_subclass__(cls, *, serializer: str = "json") -> None:
+        """Make a dataclass of the subclass. The only *serializer* is "json"."""
+        if serializer != "json":
+            raise ValueError(f'{cls.__name__}: serializer must be "json", got {quoted(serializer)}')
+        super().__init_subclass__()
+        written = dict(cls.__dict__)
+        for name in get_annotations(cls):
+            if name not in written:
+                setattr(cls, name, field())  # otherwise the `_Name` of a base would be its default
+        model: Any = dataclass(cls, init=False)
+        if "__init__" not in written:
+            model.__init__ = _constructor_of(model)
+        if "__hash__" not in written:  # Python writes None there for a class with its own `__eq__`
+            model.__hash__ = Record.__hash__
+        for each in fields(model):
+            if each.default is None and each.name in written:
+                each.type = Optional[each.type]  # noqa: UP045 - it may be a string
+                model.__annotations__[each.name] = each.type
+            setattr(cls, each.name, _Name(each))
+
+    @override
+    def __hash__(self) -> int:
+        return hash(_compared(self))
+
+    def __lt__(self, other: Self) -> bool:
+        return _compared(self) < _compared(other) if type(other) is type(self) else NotImplemented
+
+    def __le__(self, other: Self) -> bool:
+        return _compared(self) <= _compared(other) if type(other) is type(self) else NotImplemented
+
+
+def _compared(record: Any) -> tuple[Any, ...]:
+    return tuple(getattr(record, each.name) for each in fields(record) if each.compare)
+
+
+def _constructor_of(model: Any) -> Callable[..., None]:
+    """Borrow that of a dataclass which has the same fields, with the required ones first."""
+    real = fields(model)
+    parameters: list[Field[Any]] = [
+        each
+        for each in model.__dataclass_fields__.values()
+        if each in real or "InitVar" in str(each.type)
+    ]
+    parameters.sort(key=_is_optional)
+    ordered = make_dataclass(
+        model.__name__,
+        [(each.name, each.type if each in real else InitVar, copy(each)) for each in parameters],
+        namespace={"__post_init__": None} if hasattr(model, "__post_init__") else None,
+    )
+    constructor: Callable[..., None] = ordered.__init__  # type: ignore[misc]
+    return constructor
+
+
+def _is_optional(described: Field[Any]) -> bool:
+    return described.default is not MISSING or described.default_factory is not MISSING
+
+
+@final
+class _Name:
+    """The name of a field, for those who ask the class. An object has its own value."""
+
+    def __init__(self, described: Field[Any]) -> None:
+        self._field = described
+
+    def __get__(self, instance: object, owner: type) -> Any:
+        if instance is None:
+            return self._field.name
+        # Only a field with `init=False` has no value in its object.
+        if self._field.default is MISSING:
+            raise AttributeError(self._field.name)
+        return self._field.default

@@ -1,0 +1,80 @@
+"""`Traffic`: tells a silent connection from one whose exchange is only long."""
+
+from __future__ import annotations
+
+import asyncio
+import sys
+from contextlib import contextmanager, suppress
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, final
+
+if TYPE_CHECKING:
+    from collections.abc import Generator
+
+_CHECKS: Final = 4
+"""In so many checks nothing must have moved. A handler that blocks the loop delays only one."""
+
+
+class _Bytes(NamedTuple):
+    """The state of a connection, which changes whenever bytes move."""
+
+    received: int
+    unsent: int
+
+
+@final
+class Traffic:
+    """The bytes of one connection at a time."""
+
+    def __init__(self) -> None:
+        self._received = 0
+        self._transport: asyncio.WriteTransport | None = None
+
+    def follow(self, connection: Any) -> None:
+        """Count those of a new connection of redis-py, which only tells of whole replies."""
+        reader = connection._reader  # noqa: SLF001
+        feed_data = reader.feed_data
+
+        def count_and_feed(data: bytes) -> None:
+            self._received += len(data)
+            feed_data(data)
+
+        reader.feed_data = count_and_feed
+        self._transport = connection._writer.transport  # noqa: SLF001
+
+    @contextmanager
+    def watched(self, timeout: asyncio.Timeout, seconds: float) -> Generator[None]:
+        """Let a timeout expire when no bytes have moved for some *seconds*."""
+        loop = asyncio.get_running_loop()
+
+        def check(before: _Bytes, checks_left: int) -> None:
+            nonlocal timer
+            now = _Bytes(self._received, self._unsent())
+            checks_left = checks_left - 1 if now == before else _CHECKS
+            if checks_left:
+                timer = loop.call_later(seconds / _CHECKS, check, now, checks_left)
+            else:
+                timeout.reschedule(loop.time())
+
+        timer = loop.call_later(seconds / _CHECKS, check, _Bytes(self._received, 0), _CHECKS)
+        try:
+            yield
+        finally:
+            timer.cancel()
+
+    def _unsent(self) -> int:
+        transport = self._transport
+        if transport is None or transport.is_closing():
+            return 0
+        return transport.get_write_buffer_size() + _in_kernel(transport.get_extra_info("socket"))
+
+
+def _in_kernel(socket: Any) -> int:
+    """Count the bytes that the peer has not confirmed. A slow link may need long for these."""
+    if sys.platform == "linux" and socket is not None:
+        import fcntl
+        import termios
+
+        with suppress(OSError):
+            answer = fcntl.ioctl(socket.fileno(), termios.TIOCOUTQ, bytes(4))
+            return int.from_bytes(answer, sys.byteorder)
+    return 0

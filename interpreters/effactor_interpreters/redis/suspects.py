@@ -1,0 +1,47 @@
+"""`SuspectLine`: messages that may have killed earlier processes are handled one at a time.
+
+A message that kills its process costs each other message of that process an attempt. They come
+again together, so all would become dead letters. In the line, only the guilty one is counted.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from contextlib import contextmanager
+from typing import TYPE_CHECKING, Final, final
+
+if TYPE_CHECKING:
+    from collections.abc import Generator
+
+    from effactor_interpreters.redis.server import Entry
+
+_FIRST_SUSPECT_ATTEMPT: Final = 3  # one crash says nothing about a message
+
+
+def is_suspect(entry: Entry, max_attempts: int) -> bool:
+    """Tell whether the next attempt of an entry must wait for its turn."""
+    return entry.is_taken_over and entry.attempt >= min(_FIRST_SUSPECT_ATTEMPT, max_attempts)
+
+
+@final
+class SuspectLine:
+    """Those of all mailboxes of one system."""
+
+    def __init__(self) -> None:
+        self._turns: list[asyncio.Future[None]] = []
+
+    @contextmanager
+    def place(self) -> Generator[asyncio.Future[None]]:
+        """Stand in line during the block, and get a future that is done when it is one's turn."""
+        turn: asyncio.Future[None] = asyncio.get_running_loop().create_future()
+        self._turns.append(turn)
+        self._give_turn()
+        try:
+            yield turn
+        finally:
+            self._turns.remove(turn)
+            self._give_turn()
+
+    def _give_turn(self) -> None:
+        if self._turns and not self._turns[0].done():
+            self._turns[0].set_result(None)

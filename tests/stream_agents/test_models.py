@@ -1,0 +1,73 @@
+"""A `Record` behaves as that of Faust."""
+
+from __future__ import annotations
+
+from dataclasses import InitVar, field, replace
+from typing import Any, ClassVar
+
+import pytest
+
+from effactor.errors import Unencodable
+from effactor.stream_agents import Record
+from effactor.topics import Codec
+
+
+class Order(Record):
+    kind: ClassVar[str] = "order"
+    cents: int
+    note: str = None  # type: ignore[assignment]
+
+
+class Gift(Order):
+    to: str  # type: ignore[misc]
+    seen: int = field(default=0, compare=False)
+
+
+def test_a_default_of_none_makes_a_field_optional() -> None:
+    codec = Codec(Order)
+    for order in Order(5), Order(5, "a"):
+        assert codec.decode(codec.encode(order)) == order
+    wrong: Any = None
+    with pytest.raises(Unencodable):
+        codec.encode(Order(wrong))
+
+
+def test_a_subclass_may_add_a_required_field_which_comes_before_the_optional_ones() -> None:
+    gift = Gift(5, "Ada")
+    assert (gift.cents, gift.to, gift.note) == (5, "Ada", None)
+    codec = Codec(Gift)
+    assert codec.decode(codec.encode(gift)) == gift == replace(gift, seen=1)
+    untyped: Any = Gift
+    with pytest.raises(TypeError, match=r"Gift.__init__\(\) missing .* 'to'"):
+        untyped(5)
+
+
+def test_records_are_hashed_and_ordered_by_the_fields_that_are_compared() -> None:
+    gifts: Any = [Gift(2, to="a"), Gift(1, to="b"), Gift(1, to="a"), Gift(1, to="a", seen=1)]  # type: ignore[call-arg]
+    assert len(set(gifts)) == 3
+    assert [(gift.cents, gift.to) for gift in sorted(gifts)] == [
+        (1, "a"),
+        (1, "a"),
+        (1, "b"),
+        (2, "a"),
+    ]
+    assert Order(1) <= Order(1) < Order(2) >= Order(2)
+    with pytest.raises(TypeError, match="not supported"):
+        sorted([Order(1), gifts[0]])
+
+
+def test_what_a_record_defines_itself_is_kept() -> None:
+    class Account(Record):  # noqa: PLW1641
+        id: str
+        bonus: InitVar[int] = 0
+        cents: list[int] = field(default_factory=list[int])
+
+        def __post_init__(self, bonus: int) -> None:
+            self.cents.append(bonus)
+
+        def __eq__(self, other: object) -> bool:
+            return isinstance(other, Account) and self.id == other.id
+
+    assert Account("a", 3).cents == [3]
+    assert Account("a", 3) == Account("a")
+    assert vars(Account)["__hash__"] is None
