@@ -14,15 +14,17 @@ fail a whole batch, whose events have already replied, and not the event that ha
 from __future__ import annotations
 
 from copy import deepcopy
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, final
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar, final
 
 from effactor.errors import Undecodable, Unencodable
 from effactor.stream_agents._values import SCALARS, can_change
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable
+    from collections.abc import Callable, Iterable, Mapping
 
     from effactor.stream_agents._stores import Entries, TableStore
+
+K = TypeVar("K")
 
 NO_VALUE: Final[Any] = object()
 """Stands for the value of a key that has none."""
@@ -33,6 +35,21 @@ class _Lent(NamedTuple):
 
     value: Any
     json: bytes
+
+
+class _Copies(NamedTuple):
+    """A dict that code must not change, with its items and its mutable values as they were."""
+
+    given: dict[Any, Any]
+    original: dict[Any, Any]
+    parts: list[_Lent]
+
+    @property
+    def has_same_items(self) -> bool:
+        """Not by `==`, which is the user's."""
+        if self.given.keys() != self.original.keys():
+            return False
+        return all(self.given[name] is value for name, value in self.original.items())
 
 
 @final
@@ -62,7 +79,7 @@ class Draft:
         self._assigned: dict[str, Any] = {}  # `NO_VALUE` removes a key
         self._lent: dict[str, _Lent] = {}
         self._lent_defaults: dict[str, None] = {}  # those of the lent keys that had no value
-        self._copies: list[_Lent] = []  # which code must not change
+        self._copies: list[_Copies] = []
         self._read_whole: set[str] = set()  # keys whose entries have nothing that this code lacks
         self._growth = 0  # of the number of keys, by `_assigned`
 
@@ -115,14 +132,12 @@ class Draft:
                 self._read_whole.add(key)
         return value
 
-    def copy_of(self, key: str) -> Any:
-        """Return a copy of what `get` returns. If code changes that, the event fails."""
-        value = self.get(key)
-        if not can_change(value):
-            return value
-        copy = self._lend(deepcopy(value))
-        self._copies.append(copy)
-        return copy.value
+    def copies_of(self, keys: Mapping[K, str]) -> dict[K, Any]:
+        """Return a dict with copies of what `get` returns. If code changes any, the event fails."""
+        values = {name: deepcopy(self.get(key)) for name, key in keys.items()}
+        parts = [self._lend(value) for value in values.values() if can_change(value)]
+        self._copies.append(_Copies(values, dict(values), parts))
+        return values
 
     def decode(self, data: bytes) -> Any:
         """Return a new object with the value of an entry."""
@@ -146,12 +161,13 @@ class Draft:
             return True  # it may be mended before the end of the event
 
     def check_copies(self) -> None:
-        """Raise `RuntimeError` if code has changed a result of `copy_of`."""
-        if any(map(self._is_changed, self._copies)):
-            raise RuntimeError(
-                f"{self.store.table.where}: a value of windows(key) was changed, but it is only a "
-                "copy; change the values of table[key], or make a copy of your own"
-            )
+        """Raise `RuntimeError` if code has changed a result of `copies_of`."""
+        for copies in self._copies:
+            if not copies.has_same_items or any(map(self._is_changed, copies.parts)):
+                raise RuntimeError(
+                    f"{self.store.table.where}: the result of windows(key) was changed, but it is "
+                    "only a copy; change table[key], or make a copy of your own"
+                )
 
     def has(self, key: str) -> bool:
         """Tell whether a key has a value. To read a key does not add it."""

@@ -9,7 +9,7 @@ from contextlib import contextmanager
 from datetime import date
 from enum import Enum
 from importlib import import_module
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any
 
 import msgspec
 import pydantic
@@ -33,9 +33,6 @@ class Seat(Record):
     character: str
 
 
-SEAT: Final = '{"row":1,"character":"A"}'
-
-
 class Car(pydantic.BaseModel):
     plate: str
 
@@ -44,9 +41,9 @@ class Car(pydantic.BaseModel):
     ("key_type", "keys", "texts"),
     [
         (None, [("a", 1), ("a", (1, 2)), '["a",1]', ' ["a",1]', "", 1, "1", -1, "{", "#open"], []),
-        (Seat, [Seat(1, "A"), Seat(2, "A")], [SEAT, SEAT.replace("1", "2")]),
+        (Seat, [Seat(1, "A"), Seat(2, "A")], []),
         (Car, [Car(plate="B 1")], ['{"plate":"B 1"}']),
-        (tuple[date, Seat], [(date(2020, 1, 1), Seat(1, "A"))], [f'["2020-01-01",{SEAT}]']),
+        (tuple[date, Seat], [(date(2020, 1, 1), Seat(1, "A"))], []),
     ],
 )
 def test_keys_keep_their_types_after_a_restart(

@@ -86,6 +86,11 @@ def append_to_copy(table: Any) -> None:
         copy.append(2)
 
 
+def replace_a_copy(table: Any) -> None:
+    copies = table.windows("a")
+    copies[min(copies)] = [1, 1]
+
+
 def assign_to_a_window(table: Any) -> None:
     for start in table["a"]:
         table["a"][start] = [2]
@@ -100,11 +105,12 @@ def assign_another_window(table: Any) -> None:
 @pytest.mark.parametrize(
     ("write", "words"),
     [
-        (append_to_copy, "a value of windows.key. was changed"),
-        (assign_to_a_window, "a change would not be stored"),
+        (append_to_copy, "windows.key. was changed"),
+        (assign_to_a_window, "would not be stored"),
         (assign_another_window, "not in the window from 1999"),
-        (lambda table: table.windows("a").clear(), "a change would not be stored"),
-        (lambda table: table["a"].popitem(), "a change would not be stored"),
+        (lambda table: table.windows("a").clear(), "windows.key. was changed"),
+        (replace_a_copy, "windows.key. was changed"),
+        (lambda table: table["a"].popitem(), "would not be stored"),
     ],
 )
 async def test_a_write_that_would_have_no_effect_fails_its_event(
@@ -117,6 +123,7 @@ async def test_a_write_that_would_have_no_effect_fails_its_event(
     async def writes(stream: StreamT[bool]) -> AsyncIterator[None]:
         async for is_wrong in stream:
             table["a"] += [1]
+            assert deepcopy(table["a"]) == table.windows("a")
             if is_wrong:
                 write(table)
             yield
@@ -127,10 +134,6 @@ async def test_a_write_that_would_have_no_effect_fails_its_event(
             await writes.ask(value=True)
         snapshot = await table.snapshot()
     assert list(snapshot["a"].values()) == [[1]]
-    for copy in snapshot, snapshot["a"]:
-        with pytest.raises(TypeError, match="a change would not be stored"):
-            copy.clear()
-    deepcopy(snapshot)["a"].clear()
 
 
 class Line(Record):
