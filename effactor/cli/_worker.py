@@ -9,7 +9,7 @@ import click
 import effactor.cli._console as console
 from effactor.cli._console import FAILURE, SUCCESS, WrongInput, level_option, progress
 from effactor.cli._targets import load, load_module
-from effactor.stream_agents._app import App
+from effactor.stream_agents._app.app import App
 
 
 @click.command

@@ -1,14 +1,18 @@
-"""Stream agents, as in Faust: an `App` with agents that handle the events of topics, and tables."""
+"""Stream agents, as in Faust: an `App` with agents that handle the events of topics, and tables.
 
-from effactor.stream_agents._agents import StreamAgent
-from effactor.stream_agents._app import App
-from effactor.stream_agents._events import Event
-from effactor.stream_agents._records import Record
-from effactor.stream_agents._serdes import Serde
-from effactor.stream_agents._streams import JoinSides, StreamT
-from effactor.stream_agents._tables import Table, WindowedTable
-from effactor.stream_agents._topics import AppTopic
-from effactor.stream_agents._window_kinds import hopping, tumbling
+Its folders import only downwards: `_app`, `_joins`, `_windows`, `_tables`, `_loop`, `_records`.
+"""
+
+from effactor.stream_agents._app.agents import StreamAgent
+from effactor.stream_agents._app.app import App
+from effactor.stream_agents._app.streams import JoinSides, StreamT
+from effactor.stream_agents._loop.events import Event
+from effactor.stream_agents._records.models import Record
+from effactor.stream_agents._records.serdes import Serde
+from effactor.stream_agents._records.topics import AppTopic
+from effactor.stream_agents._tables.table import Table
+from effactor.stream_agents._windows.kinds import hopping, tumbling
+from effactor.stream_agents._windows.table import WindowedTable
 
 __all__ = [
     "App",

@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 
     from worlds import World
 
-    from effactor.stream_agents._window_kinds import Windows
+    from effactor.stream_agents._windows.kinds import Windows
     from effactor.topics import Broker
 
 simulated = pytest.mark.parametrize("world", [Simulated(0)], ids=["simulated-0"])

@@ -6,7 +6,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from effactor.interpreters import MemoryBroker
-from effactor.stream_agents._keys import MARK
+from effactor.stream_agents._records.keys import MARK
 from effactor.topics._changelog import Changelog
 
 if TYPE_CHECKING:

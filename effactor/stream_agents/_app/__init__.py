@@ -1,0 +1,1 @@
+"""What a user writes: the app, its agents, their streams, and timers."""

@@ -1,0 +1,507 @@
+"""`StreamAgent`: an async function that handles a stream of events, and what calls it."""
+
+from __future__ import annotations
+
+import ast
+import asyncio
+import inspect
+from collections.abc import (
+    AsyncGenerator,
+    AsyncIterable,
+    AsyncIterator,
+    Callable,
+    Coroutine,
+    Iterable,
+)
+from contextlib import aclosing, asynccontextmanager
+from functools import partial
+from textwrap import dedent
+from types import SimpleNamespace
+from typing import (
+    Any,
+    Final,
+    Generic,
+    TypeAlias,
+    final,
+    get_args,
+    get_origin,
+    get_type_hints,
+)
+
+from typing_extensions import override
+
+from effactor._arguments import Duration, check_type, waiting_time
+from effactor._quoting import quoted
+from effactor._typevars import R, V
+from effactor.errors import ActorStopped, AskFailed, HandlerFailed, MessageDropped
+from effactor.programs._call import free_call
+from effactor.programs._program import Program
+from effactor.stream_agents._app.streams import StreamT
+from effactor.stream_agents._loop.agent_loop import AgentLoop
+from effactor.stream_agents._loop.attempts import Attempts
+from effactor.stream_agents._loop.consumer import EventConsumer
+from effactor.stream_agents._records.handling import agents_event, send
+from effactor.stream_agents._records.topics import AppTopic
+from effactor.stream_agents._tables.assignment import AssignedTables
+from effactor.stream_agents._tables.stores import TableDefinition
+from effactor.stream_agents._tables.table import BaseTable
+from effactor.stream_agents._windows.watermarks import PassingTime
+from effactor.streams._sources import stream_of
+from effactor.streams._stream import Stream
+from effactor.topics._codecs import TopicEnvelope
+from effactor.topics._metadata import (
+    NO_METADATA,
+    Headers,
+    MessageMetadata,
+    Timestamp,
+    checked_metadata,
+)
+from effactor.topics._topic import Topic
+from effactor.topics._topic import topic as named_topic
+
+Many: TypeAlias = Iterable[V] | AsyncIterable[V]
+"""The values for `map` and `join`: an iterable or an async iterable."""
+
+_AT_ONCE: Final = 100
+"""How many asks of `map` and `join` wait for replies at the same time."""
+
+
+@final
+class StreamAgent(Generic[V, R]):
+    """The agent that `@app.agent(...)` makes from a function.
+
+    Events have the type `V`, replies the type `R`.
+
+    Attributes:
+        name: Name of the agent.
+        group: Its consumer group: the id of the app and the name of the agent.
+        topic: The topic that it reads.
+        concurrency: Number of events that it handles at the same time in each process.
+    """
+
+    def __init__(
+        self,
+        function: Callable[[StreamT[V]], Any],
+        name: str,
+        topic: AppTopic[V],
+        concurrency: int,
+        sinks: tuple[Any, ...],
+        rules: dict[str, Any],
+    ) -> None:
+        """Define the agent."""
+        try:
+            inspect.signature(function).bind(None)
+        except TypeError as error:
+            what = "the function must have one parameter, the stream"
+            raise TypeError(f"agent {name}: {what} ({error})") from None
+        self.function: Final = function
+        self.name: Final = name
+        self.group: Final = f"{topic.app.id}-{name}"
+        self.topic: Final = topic
+        self.concurrency: Final = concurrency
+        self.rules: Final = rules  # for its subscriptions
+        self.listed_tables: list[TableDefinition] = []  #: :meta private:
+        self.skip_replayed: bool = False  #: :meta private:
+        self.sinks: Final = [self._sink(sink) for sink in sinks]
+        if not yields(f"agent {name}", function) and sinks:
+            what = "the function never yields, so its sinks would receive nothing"
+            raise TypeError(f"agent {name}: {what}; write `yield value`")
+        if concurrency > 1 and (step := needs_order(function)):
+            hint = "write concurrency=1, and start more workers"
+            raise ValueError(f"agent {name}: {step} needs events in order; {hint}")
+        topic.check_readable()
+        topic.serve(*types_of(function).values())
+
+    def _sink(self, sink: Any) -> Callable[[Any], Any]:
+        """Return the function that gives a sink what the agent yields."""
+        to: Any = sink  # which `isinstance` does not narrow to unknown types
+        if isinstance(sink, StreamAgent):
+            return to.cast  # type: ignore[no-any-return]
+        if isinstance(sink, AppTopic):
+            return lambda value: to.send(value=value)
+        if isinstance(sink, Topic):
+            return lambda value: send(self.topic.app.connected().system, to, value, None)
+        what = "a function, a topic or an agent"
+        check_type(f"agent {self.name}", "a sink", sink, Callable, what)
+        return to  # type: ignore[no-any-return]
+
+    # ------------------------------------------------------------ one event
+
+    def cast(
+        self,
+        value: V,
+        *,
+        key: object = None,
+        partition: int | None = None,
+        timestamp: Timestamp | None = None,
+        headers: Headers | None = None,
+    ) -> Coroutine[Any, Any, None]:
+        """Send an event to the agent, without waiting for a reply.
+
+        The call returns when the broker has stored the event, which waits there until a worker runs
+        the agent. Inside an agent, it returns at once:
+        the event is sent when the agent's own event has been handled, and not if that fails.
+
+        Args:
+            value: The event.
+            key: Key of the event. Events with the same key stay in order.
+            partition: Number of the partition; None lets the key choose it.
+            timestamp: The time of the event, as in `AppTopic.send`.
+            headers: Its headers, as in `AppTopic.send`.
+
+        Raises:
+            ActorStopped: If the app has not started, and has no broker.
+            Unencodable: If the event cannot be encoded.
+            TypeError: If the event has the wrong type, or the key is no string, integer, tuple or
+                model.
+            ValueError: If there is no such partition, or the timestamp or a header is refused.
+        """
+        return self.topic.send(
+            value=value, key=key, partition=partition, timestamp=timestamp, headers=headers
+        )
+
+    async def ask(
+        self,
+        value: V,
+        *,
+        key: object = None,
+        partition: int | None = None,
+        timestamp: Timestamp | None = None,
+        headers: Headers | None = None,
+        reply_to: StreamAgent[Any, Any] | AppTopic[Any] | str | None = None,
+        correlation_id: str | None = None,
+        timeout: Duration | None = None,
+    ) -> R:
+        """Send an event to the agent, and wait for the reply.
+
+        The reply is the first value that the agent yields for the event.
+
+        Args:
+            value: The event.
+            key: See `cast`.
+            partition: See `cast`.
+            timestamp: See `cast`.
+            headers: See `cast`.
+            reply_to: Topic for the reply, which others can then read too; None for a topic of this
+                process. The agent's app must allow it: see `reply_topics` of `App`.
+            correlation_id: Id of the event and its reply; None for a new id.
+            timeout: Seconds to wait for the reply; None for the app's `ask_timeout`.
+
+        Returns:
+            The reply.
+
+        Raises:
+            Exception: What the agent raises, if its class is one of Python's own; else a
+                `RuntimeError` with the name of the class. Only the text is kept. If the agent runs
+                in this process, its exception is the `__cause__`.
+            ActorStopped: If the app stops, or a broker in memory has no worker for the agent.
+            AskTimeout: If there is no reply within the timeout.
+            MessageDropped: If the agent sends no reply, for example because it filters out the
+                event.
+            ValueError: If the app runs here, and does not allow *reply_to*.
+        """
+        request = TopicEnvelope(value, correlation_id or "", self._reply_topic(reply_to))
+        metadata = checked_metadata("ask", timestamp, headers)
+        try:
+            return await self._ask(request, key, partition, timeout, metadata)
+        except HandlerFailed as failed:
+            raise failed.cause from failed.cause.__cause__
+
+    async def send(
+        self,
+        key: object = None,
+        value: Any = None,
+        partition: int | None = None,
+        reply_to: StreamAgent[Any, Any] | AppTopic[Any] | str | None = None,
+        correlation_id: str | None = None,
+        *,
+        timestamp: Timestamp | None = None,
+        headers: Headers | None = None,
+    ) -> None:
+        """Send an event to the agent, and send the reply to another agent or topic.
+
+        The arguments are those of `ask`. The other agent receives the reply as an event.
+        """
+        metadata = checked_metadata("send", timestamp, headers)
+        event = self.topic.outgoing(value, key, partition, metadata)
+        if reply_to is not None:
+            event = event.in_envelope(correlation_id or "", self._reply_topic(reply_to))
+        await event.send(self.topic.app.connected().system)
+
+    def _reply_topic(self, reply_to: StreamAgent[Any, Any] | AppTopic[Any] | str | None) -> str:
+        """Return the name of the topic for a reply; "" for None."""
+        name = _name_of(reply_to)
+        app = self.topic.app
+        # If the app only asks here, the agent may belong to a program with other rules.
+        if name and app.connected().has_begun and (why := app.reply_rules.why_refused(name)):
+            raise ValueError(f"agent {self.name} cannot reply there: {why}")
+        return name
+
+    def runs_nowhere(self) -> bool:
+        """Tell whether this is certain; a broker on a server does not know it at once.
+
+        :meta private:
+        """
+        broker = self.topic.app.connected().system.groups.broker
+        return broker.members(self.topic.name, self.group) == 0
+
+    async def _ask(
+        self,
+        request: TopicEnvelope,
+        key: object,
+        partition: int | None,
+        timeout: Duration | None,
+        metadata: MessageMetadata = NO_METADATA,
+    ) -> R:
+        """Do what `ask` does, but raise `HandlerFailed` if the agent has failed."""
+        timeout = waiting_time("ask", timeout)
+        topic = self.topic
+        value = request.value
+        here = topic.app.connected()
+        if self.runs_nowhere():
+            why = "does not run in any worker; write await app.start()"
+            raise ActorStopped(self.name, value, why)
+        event = topic.outgoing(value, key, partition, metadata)
+        seconds = topic.app.ask_timeout if timeout is None else timeout
+        reply = await here.replies.ask(self.name, request, event, seconds)
+        if reply.dropped:
+            raise MessageDropped(self.name, value, reply.dropped)
+        if reply.error is not None:
+            raise HandlerFailed(self.name, value, reply.error)
+        return here.system.groups.decode(topic.codec, reply.value)  # type: ignore[no-any-return]
+
+    # ------------------------------------------------------------ many events
+
+    def map(self, values: Many[V]) -> AsyncIterator[R]:
+        """Ask for each value, and yield the replies in the order of their arrival.
+
+        Write `async for reply in agent.map(values)`, with an iterable or an async iterable. The
+        number of values is unlimited; at most 100 asks wait at the same time.
+        """
+        return aiter(self.topic.app.connected().actor_system.items(self.free_map(values)))
+
+    def kvmap(self, items: Many[tuple[Any, V]]) -> AsyncIterator[R]:
+        """Ask like `map`, with pairs of a key and a value."""
+        return aiter(self.topic.app.connected().actor_system.items(self.free_kvmap(items)))
+
+    async def join(self, values: Many[V]) -> list[R]:
+        """Ask for each value, and return all replies in the order of the values."""
+        return await self.topic.app.connected().actor_system.run_free(self.free_join(values))
+
+    async def kvjoin(self, items: Many[tuple[Any, V]]) -> list[R]:
+        """Ask like `join`, with pairs of a key and a value."""
+        return await self.topic.app.connected().actor_system.run_free(self.free_kvjoin(items))
+
+    # ------------------------------------------------------------ as programs
+
+    def free_cast(self, value: V, *, key: object = None) -> Program[None, AskFailed]:
+        """Return a program that sends an event, like `cast`."""
+        return free_call(partial(self.cast, value, key=key)).refine(AskFailed)
+
+    def free_ask(
+        self, value: V, *, key: object = None, timeout: Duration | None = None
+    ) -> Program[R, AskFailed]:
+        """Return a program that asks, like `ask`. Exceptions of the agent are `HandlerFailed`."""
+        return free_call(self._ask, TopicEnvelope(value), key, None, timeout).refine(AskFailed)
+
+    def free_map(self, values: Many[V]) -> Stream[R, AskFailed]:
+        """Return the replies of `map` as a stream for programs."""
+        return stream_of(values).traverse(self.free_ask, _AT_ONCE, ordered=False)
+
+    def free_kvmap(self, items: Many[tuple[Any, V]]) -> Stream[R, AskFailed]:
+        """Return the replies of `kvmap` as a stream for programs."""
+        return stream_of(items).traverse(self._ask_pair, _AT_ONCE, ordered=False)
+
+    def free_join(self, values: Many[V]) -> Program[list[R], AskFailed]:
+        """Return a program that asks, like `join`."""
+        return stream_of(values).traverse(self.free_ask, _AT_ONCE).to_list()
+
+    def free_kvjoin(self, items: Many[tuple[Any, V]]) -> Program[list[R], AskFailed]:
+        """Return a program that asks, like `kvjoin`."""
+        return stream_of(items).traverse(self._ask_pair, _AT_ONCE).to_list()
+
+    def _ask_pair(self, item: tuple[Any, V]) -> Program[R, AskFailed]:
+        hint = "; for a dict, write .items()"
+        check_type(self.name, "each of items", item, tuple | list, "a key and a value", hint)
+        key, value = item
+        return self.free_ask(value, key=key)
+
+    @asynccontextmanager
+    async def test_context(self) -> AsyncGenerator[TestedAgent[V, R]]:
+        """Run the app's agents in a test, with a broker in memory, without tasks and timers.
+
+        `async with adding.test_context() as agent: assert await agent.put(Add(2, 2)) == 4`
+        """
+        async with self.topic.app.test_context():
+            yield TestedAgent(self)
+
+    @override
+    def __repr__(self) -> str:
+        return f"<agent {self.name}>"
+
+
+def _name_of(target: StreamAgent[Any, Any] | AppTopic[Any] | str | None) -> str:
+    """Return the name of the topic that replies go to; "" for None."""
+    kinds: Any = StreamAgent, AppTopic, Topic, str, type(None)
+    check_type("ask", "reply_to", target, kinds, "an agent, a topic or its name")
+    if isinstance(target, str):
+        return named_topic(target, object).name  # which refuses what no broker can keep
+    return "" if target is None else getattr(target, "topic", target).name
+
+
+_STREAMS: Final[dict[str, Any]] = {
+    each.__name__: each for each in (AsyncIterable, AsyncIterator, AsyncGenerator, StreamT)
+}
+
+
+def yields(where: str, function: Any) -> bool:
+    """Tell whether an async function is a generator."""
+    called: Any = function
+    if not inspect.isroutine(function) and not isinstance(function, partial):
+        called = type(function).__call__
+    called = inspect.unwrap(called)
+    if not inspect.isasyncgenfunction(called) and not inspect.iscoroutinefunction(called):
+        raise TypeError(f"{where}: the function must be `async def`, got {quoted(function)}")
+    return inspect.isasyncgenfunction(called)
+
+
+def types_of(function: Any) -> dict[str, Any]:
+    """Return the types of a function's "events" and of its "replies", if it says them."""
+    found: dict[str, Any] = {}
+    for name, annotation in getattr(function, "__annotations__", {}).items():
+        # Each alone: others may have names that only type checkers import.
+        alone: Any = SimpleNamespace(__annotations__={"it": annotation})
+        try:
+            hint = get_type_hints(alone, function.__globals__, _STREAMS)["it"]
+        except (AttributeError, NameError, TypeError):
+            continue
+        if get_origin(hint) in _STREAMS.values():
+            found["replies" if name == "return" else "events"] = get_args(hint)[0]
+    return found
+
+
+def needs_order(function: Any) -> str | None:
+    """Return what the code of a function does for which events must come in order, if it shows."""
+    try:
+        definition = ast.parse(dedent(inspect.getsource(function)))
+        known = inspect.getclosurevars(function)
+        stream = next(iter(inspect.signature(function).parameters))
+    except (OSError, SyntaxError, TypeError, ValueError):
+        return None
+    for node in ast.walk(definition):
+        if isinstance(node, ast.Attribute) and node.attr in {"group_by", "through"}:
+            if _root(node) == stream:
+                return node.attr
+        elif isinstance(node, ast.Subscript) and not isinstance(node.ctx, ast.Load):
+            name = _root(node)
+            changed = known.nonlocals.get(name, known.globals.get(name))
+            if isinstance(changed, BaseTable):
+                return f"a change of {changed!r}"
+    return None
+
+
+def _root(node: Any) -> str:
+    """Return the name with which an expression such as `stream.map(f).through` begins."""
+    while not isinstance(node, ast.Name):
+        node = getattr(node, "value", None) or getattr(node, "func", None)
+        if node is None:
+            return ""
+    return node.id
+
+
+@final
+class Instance:
+    """One of the calls of an agent's function that run at the same time."""
+
+    def __init__(self, agent: StreamAgent[Any, Any]) -> None:
+        """Join the agent's consumer group."""
+        self.agent = agent
+        self._first = EventConsumer(agent.topic, agent.group, agent.concurrency, rules=agent.rules)
+        tables = agent.topic.app.tables
+        if tables.are_used_by(agent):
+            self._first.tables = AssignedTables(tables, agent, self._first, PassingTime())
+
+    async def run(self) -> None:
+        """Call the function until it returns, and after each failure again."""
+        attempts = Attempts(self.agent.name, self.read, self._call)
+        try:
+            await attempts.run()
+        finally:
+            self.leave()
+            if attempts.why and self.agent.runs_nowhere():
+                self.agent.topic.app.connected().replies.end(self.agent.name, attempts.why)
+
+    def leave(self) -> None:
+        """Leave the consumer group. What has counted is acknowledged, and nothing else will be."""
+        self._first.leave()
+
+    async def _call(self, loop: AgentLoop) -> None:
+        """Call the function once."""
+        made = self.agent.function(StreamT(loop, self._first))
+        if inspect.isawaitable(made):
+            await made
+            return
+        async with aclosing(made):
+            async for value in made:
+                try:
+                    await self._yielded(value)
+                except BaseException as error:
+                    loop.fail(error)  # a bare `except` around the `yield` would go on
+                    raise
+
+    def read(self) -> EventConsumer:
+        """Return where the function takes its events: it may have sent them on to another topic."""
+        return self._first.last_stage()
+
+    async def _yielded(self, value: Any) -> None:
+        event = agents_event()
+        consumer = self.read()
+        if event is not None and event.number in consumer.asks.waiting:
+            event.check()  # a reply cannot be taken back
+        for sink in self.agent.sinks:
+            made = sink(value)
+            if inspect.isawaitable(made):
+                await made
+        # For several events, nothing tells which of their senders the value is for.
+        if event is not None and not event.is_list:
+            await consumer.asks.reply(event.number, value)
+        else:
+            consumer.asks.hint = (
+                "; to reply to one of several events, write await event.reply(value)"
+            )
+
+
+@final
+class TestedAgent(Generic[V, R]):
+    """An agent that runs for a test."""
+
+    __test__ = False  # it is none itself
+
+    def __init__(self, agent: StreamAgent[V, R]) -> None:
+        self._agent = agent
+
+    async def put(self, value: V, *, key: object = None) -> R | None:
+        """Send an event, and wait until it is handled.
+
+        Returns:
+            What the agent yields first for it, after the sinks; None if it yields nothing, or
+            filters the event out.
+
+        Raises:
+            AskTimeout: If the agent takes longer than the app's `ask_timeout`.
+            TimeoutError: If it takes so long after its `yield`.
+            Exception: What the agent raises before it yields.
+        """
+        try:
+            reply = await self._agent.ask(value, key=key)
+        except MessageDropped:
+            return None
+        except RuntimeError as error:
+            cause = error if error.__cause__ is None else error.__cause__
+            raise cause from cause.__cause__
+        app = self._agent.topic.app
+        events = [it.read().unit for it in app.connected().instances if it.agent is self._agent]
+        async with asyncio.timeout(app.ask_timeout):
+            while any(it and not it.is_over for it in events):  # noqa: ASYNC110 - only in tests
+                await asyncio.sleep(0.001)
+        return reply

@@ -1,0 +1,225 @@
+"""Finds the agent to which each table belongs, before the app starts.
+
+An agent that lists a table in `tables=` owns it. Otherwise the code of the agents is searched for
+references, without running any of it. The search follows global and closure variables, attributes,
+and the functions and methods that these lead to. It cannot be complete, and need not be: an agent
+that uses a table which it was not found to own gets an error that names `tables=`.
+"""
+
+from __future__ import annotations
+
+import ast
+import dis
+import inspect
+import sys
+from contextlib import suppress
+from functools import partial
+from textwrap import dedent
+from types import CodeType, FunctionType, MemberDescriptorType, MethodType
+from typing import TYPE_CHECKING, Any, Final, final
+
+from effactor.stream_agents._tables.table import BaseTable, definition_of
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Iterator, Sequence
+
+    from effactor.stream_agents._app.agents import StreamAgent
+    from effactor.stream_agents._tables.stores import TableDefinition
+
+_CHANGING_METHODS: Final = {"clear", "pop", "popitem", "setdefault", "update"}
+_LOADS_OF_VARIABLES: Final = ("LOAD_GLOBAL", "LOAD_DEREF", "LOAD_FAST", "LOAD_NAME")
+_MOST_ITEMS: Final = 100  # of a list or a dict that is searched: a larger one holds data
+_UNKNOWN: Final = object()
+
+
+def find_owners(
+    tables: Iterable[TableDefinition], agents: Sequence[StreamAgent[Any, Any]]
+) -> dict[TableDefinition, StreamAgent[Any, Any]]:
+    """Return the owner of each table.
+
+    Raises:
+        ValueError: If a table has several owners, none, or one with concurrency.
+    """
+    searches: dict[StreamAgent[Any, Any], _Search] = {}
+    owners: dict[TableDefinition, StreamAgent[Any, Any]] = {}
+    for table in tables:
+        found = [agent for agent in agents if table in agent.listed_tables]
+        if not found:
+            searches = searches or {agent: _Search(agent) for agent in agents}
+            found = [agent for agent in agents if table in searches[agent].referenced]
+            writers = [agent for agent in found if table in searches[agent].assigned]
+            if table.is_global and writers:
+                found = writers
+        owners[table] = _only_owner(table, found)
+    return owners
+
+
+def _only_owner(
+    table: TableDefinition, found: Sequence[StreamAgent[Any, Any]]
+) -> StreamAgent[Any, Any]:
+    listing = "write @app.agent(..., tables=[...]) for the agent that changes it"
+    if not found:
+        raise ValueError(f"{table.where} must belong to an agent, but none uses it; {listing}")
+    if len(found) > 1:
+        names = " and ".join(repr(agent.name) for agent in found)
+        raise ValueError(
+            f"{table.where} must belong to one agent, but {names} use it. To change it from "
+            "several topics, let one agent read app.topic(a, b) with group_by. To read it in "
+            f"others, declare it with app.GlobalTable, and {listing}"
+        )
+    (owner,) = found
+    if owner.concurrency > 1:
+        raise ValueError(
+            f"{table.where} cannot belong to {owner.name!r}, which has "
+            f"concurrency={owner.concurrency} and so handles events out of order; write "
+            "concurrency=1, and start more workers. It can read the GlobalTable of another agent"
+        )
+    return owner
+
+
+@final
+class _Search:
+    """The tables to which the code of an agent refers, and those of them to which it assigns."""
+
+    def __init__(self, agent: StreamAgent[Any, Any]) -> None:
+        self.referenced: Final[set[TableDefinition]] = set()
+        self.assigned: Final[set[TableDefinition]] = set()
+        self._package = _package_of(agent.function)
+        # By identity. The objects are kept, so that no identity is used again.
+        self._seen: dict[tuple[int, int], object] = {}
+        self._pending: list[object] = [agent.function, *agent.sinks]
+        self._pending += (table.on_close for table in agent.listed_tables)
+        while self._pending:
+            self._visit(self._pending.pop())
+
+    def _visit(self, value: Any) -> None:
+        # `type`, because `isinstance` would run the code of a proxy.
+        cls: type[Any] = type(value)  # pyright: ignore[reportUnknownVariableType]
+        bound = value.__self__ if cls is MethodType else _UNKNOWN
+        target = value.__func__ if cls is MethodType else value
+        if (id(target), id(bound)) in self._seen:
+            return
+        self._seen[id(target), id(bound)] = value
+        if issubclass(cls, BaseTable):
+            table = definition_of(value)
+            self.referenced.add(table)
+            self._pending.append(table.on_close)
+        elif type(target) is FunctionType:
+            self._visit_function(target, bound)
+        elif cls is partial:
+            self._pending += (value.func, *value.args, *value.keywords.values())
+        elif cls in (list, tuple, dict) and len(value) <= _MOST_ITEMS:
+            self._pending += value.values() if cls is dict else value
+        elif callable(value) and not issubclass(cls, type):
+            self._pending.append(_attribute(value, "__call__"))
+
+    def _visit_function(self, function: FunctionType, bound: object) -> None:
+        self._pending.append(vars(function).get("__wrapped__"))
+        if not self._is_users(function):
+            return
+        self._pending += function.__defaults__ or ()
+        self._pending += (function.__kwdefaults__ or {}).values()
+        variables = _variables_of(function, bound)
+        referenced = [_resolve(variables, names) for names in _dotted_names(function.__code__)]
+        self._pending += referenced
+        if any(issubclass(type(value), BaseTable) for value in referenced):
+            for names in _changed_names(function):
+                changed: Any = _resolve(variables, names)
+                if isinstance(changed, BaseTable):
+                    self.assigned.add(definition_of(changed))
+
+    def _is_users(self, function: FunctionType) -> bool:
+        """Tell whether a function may know tables: that of a library does not."""
+        package = _package_of(function)
+        if package == self._package:
+            return True
+        is_ours = package in {"effactor", "effactor_interpreters"}
+        is_installed = "-packages" in function.__code__.co_filename
+        return not (is_ours or is_installed or package in sys.stdlib_module_names)
+
+
+def _package_of(function: object) -> str:
+    module = getattr(function, "__module__", None) or ""
+    return module.partition(".")[0]
+
+
+def _variables_of(function: FunctionType, bound: object) -> dict[str, object]:
+    """Return the variables that a function has before it is called, `self` among them."""
+    code = function.__code__
+    variables: dict[str, object] = dict(function.__globals__)
+    variables |= dict.fromkeys((*code.co_varnames, *code.co_cellvars), _UNKNOWN)
+    for name, cell in zip(code.co_freevars, function.__closure__ or (), strict=True):
+        variables[name] = _UNKNOWN
+        with suppress(ValueError):  # it has no value yet
+            variables[name] = cell.cell_contents
+    if code.co_argcount:
+        variables[code.co_varnames[0]] = bound
+    return variables
+
+
+def _dotted_names(code: CodeType) -> Iterator[list[str]]:
+    """List the variables that some code and its inner functions load, with their attributes."""
+    names: list[str] = []
+    for instruction in dis.get_instructions(code):
+        operation = instruction.opname
+        if operation == "EXTENDED_ARG":
+            continue
+        if names and operation in {"LOAD_ATTR", "LOAD_METHOD"}:
+            names.append(instruction.argval)
+            continue
+        if names:
+            yield names
+            names = []
+        if any(load in operation for load in _LOADS_OF_VARIABLES):
+            # From Python 3.13 on, an instruction may have two variables.
+            loaded: Any = instruction.argval
+            *earlier, last = [loaded] if isinstance(loaded, str) else loaded
+            yield from ([name] for name in earlier)
+            names = [last]
+    for constant in code.co_consts:
+        if isinstance(constant, CodeType):
+            yield from _dotted_names(constant)
+
+
+def _changed_names(function: FunctionType) -> Iterator[list[str]]:
+    """List the objects whose items a function changes, if its source is there."""
+    try:
+        tree = ast.parse(dedent(inspect.getsource(function.__code__)))
+    except (OSError, SyntaxError):
+        return
+    for node in ast.walk(tree):
+        if isinstance(node, ast.Subscript | ast.Attribute) and not isinstance(node.ctx, ast.Load):
+            yield ast.unparse(node.value).partition("[")[0].split(".")
+        elif isinstance(node, ast.Attribute) and node.attr in _CHANGING_METHODS:
+            yield ast.unparse(node.value).split(".")
+
+
+def _resolve(variables: dict[str, object], names: list[str]) -> object:
+    """Return the object of a dotted name, or the table on the way to it."""
+    value = variables.get(names[0], _UNKNOWN)
+    for name in names[1:]:
+        if issubclass(type(value), BaseTable):
+            return _UNKNOWN if name == "snapshot" else value  # any code may call that
+        value = _attribute(value, name)
+    return value
+
+
+def _attribute(holder: object, name: str) -> object:
+    """Return an attribute without running a property. A method is bound."""
+    found: Any = inspect.getattr_static(holder, name, _UNKNOWN)
+    cls: type[Any] = type(found)  # pyright: ignore[reportUnknownVariableType]
+    is_class = issubclass(type(holder), type)
+    if cls is staticmethod:
+        return found.__func__
+    if cls is classmethod:
+        return MethodType(found.__func__, holder if is_class else type(holder))
+    if is_class or found is not inspect.getattr_static(type(holder), name, None):
+        return found
+    if cls is FunctionType:
+        return MethodType(found, holder)
+    if cls is property and found.fget is not None:
+        return MethodType(found.fget, holder)
+    if cls is MemberDescriptorType:
+        with suppress(AttributeError):  # the slot is empty
+            return found.__get__(holder)
+    return found

@@ -1,0 +1,126 @@
+"""The schedules of an app's timers, and `Leader`, which lets only one worker make their calls.
+
+The leader is the worker that holds the one partition of the topic `<app>-leader`. When a call is
+due, each worker publishes a claim there. Only the leader receives claims, and it makes the call
+when it receives its own. So the broker's consumer group does the election and the takeover, and the
+workers' clocks need not agree.
+
+- Only the leader makes a call with `on_leader`.
+- The calls of one timer never overlap in a worker.
+
+Rejected: asking the member whether it holds the partition. A process that wakes from a pause still
+believes so, while a claim needs the server's answer.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Callable
+from datetime import datetime, tzinfo
+from functools import partial
+from typing import TYPE_CHECKING, Final, TypeAlias, final
+from uuid import uuid4
+from zoneinfo import ZoneInfo
+
+from effactor._arguments import check_type, imported
+from effactor._quoting import quoted
+from effactor.stream_agents._loop.agent_loop import AgentLoop, Units
+from effactor.stream_agents._loop.attempts import Attempts
+from effactor.stream_agents._loop.consumer import EventConsumer
+
+if TYPE_CHECKING:
+    from effactor.stream_agents._app.app import App
+
+Call: TypeAlias = Callable[[], Awaitable[object]]
+
+_LONGEST_SLEEP: Final = 60.0
+"""Seconds after which a crontab looks at the time of day again, because the clock may be set."""
+
+
+async def every(interval: float, call: Call) -> None:
+    """Make a call every *interval* seconds, or when the last one has ended."""
+    clock = asyncio.get_running_loop().time
+    due = clock() + interval
+    while True:
+        await asyncio.sleep(max(0, due - clock()))
+        due = max(due, clock()) + interval
+        await call()
+
+
+def cron(app: App, expression: str, timezone: tzinfo | str) -> Callable[[Call], Awaitable[None]]:
+    """Check a cron expression, and return a function that makes a call at each of its times."""
+    check_type("app.crontab", "expression", expression, str, "a string such as '30 6 * * MON'")
+    cronsim = imported("app.crontab", "cronsim", "cronsim", "cron")
+    zone = _zone_of(timezone)
+
+    def first_after(time: datetime) -> datetime:
+        due: datetime = next(cronsim.CronSim(expression, time.astimezone(zone)))
+        return due
+
+    try:
+        first_after(datetime(2000, 1, 1, tzinfo=zone))
+    except (cronsim.CronSimError, StopIteration) as error:
+        raise ValueError(
+            "app.crontab: expression must be a cron expression with a time to come, such as "
+            f"'30 6 * * MON', got {quoted(expression)} {error}".rstrip()
+        ) from None
+
+    async def repeat(call: Call) -> None:
+        now = app.connected().system.now
+        while True:
+            due = first_after(now())
+            while (seconds := (due - now()).total_seconds()) > 0:  # noqa: ASYNC110 - no event tells it
+                await asyncio.sleep(min(seconds, _LONGEST_SLEEP))
+            await call()
+
+    return repeat
+
+
+def _zone_of(timezone: tzinfo | str) -> tzinfo:
+    if isinstance(timezone, tzinfo):
+        return timezone
+    try:
+        return ZoneInfo(timezone)
+    except (KeyError, OSError, TypeError, ValueError):
+        raise ValueError(
+            "app.crontab: timezone must be a tzinfo or a name such as 'Europe/Paris', got "
+            f"{quoted(timezone)}"
+        ) from None
+
+
+@final
+class Leader:
+    """The part of this worker in choosing the one that makes a call."""
+
+    def __init__(self, app: App) -> None:
+        self._app_system = app.connected()
+        self._topic = app.topic(f"{app.id}-leader", value_type=str, partitions=1)
+        self._claims: dict[str, asyncio.Event] = {}  # each is set when its claim has come back
+        self._consumer = EventConsumer(self._topic, self._topic.name)
+        self._app_system.run(self._topic.name, self._run_consumer)
+
+    def claiming(self, name: str, call: Call) -> Call:
+        """Return what makes a call soon, if this worker is the leader and the last one is over."""
+        claim = uuid4().hex
+        granted = asyncio.Event()
+        self._claims[claim] = granted
+
+        async def call_when_granted() -> None:
+            while True:
+                await granted.wait()
+                await self._app_system.reported(name, call)
+                granted.clear()  # only now, so that the claims during the call are dropped
+
+        self._app_system.run(name, call_when_granted)
+        return partial(self._topic.send, value=claim)
+
+    async def _run_consumer(self) -> None:
+        try:
+            await Attempts(self._topic.name, lambda: self._consumer, self._read_claims).run()
+        finally:
+            self._consumer.leave()
+
+    async def _read_claims(self, loop: AgentLoop) -> None:
+        async for claim in loop.begin(Units(self._consumer)):
+            if claim in self._claims:
+                self._claims[claim].set()

@@ -1,0 +1,1 @@
+"""The durable join, which keeps its events as a table does."""

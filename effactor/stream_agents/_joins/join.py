@@ -1,0 +1,389 @@
+"""`DurableJoin`: the join of an agent's stream with a topic, whose pairs count exactly once.
+
+Both sides go, by the key of the join, into one repartition topic. So their own numbers of
+partitions may differ. The events of that topic change a `JoinStore`, which is one more table of
+the agent. The items of an event are its pairs.
+
+Invariants:
+
+- All pairs of an event count with it, and with its entry: all of this, or nothing.
+- An event looks for partners only when the one before it has counted.
+- Nothing is sent to the repartition topic before the tables are verified.
+- The changelog is named after the topics, and not after the agent, so that a renamed agent is
+  noticed.
+
+Rejected: to let an event also yield the entries that its time ends. If their code failed, it would
+take a good event with it, and the event that follows a backlog would have no limit in size.
+"""
+
+from __future__ import annotations
+
+from datetime import UTC, datetime
+from functools import partial
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, NoReturn, TypeAlias, cast, final
+
+from effactor._quoting import quoted
+from effactor.errors import Undecodable
+from effactor.stream_agents._joins.store import SERDE, JoinEvent, JoinStore, KeptEvent
+from effactor.stream_agents._loop.agent_loop import Units
+from effactor.stream_agents._loop.attempts import Attempts, JoinRefused, OutOfOrder
+from effactor.stream_agents._loop.consumer import EventConsumer
+from effactor.stream_agents._loop.failures import WrongTime
+from effactor.stream_agents._records.decoding import SKIPPED
+from effactor.stream_agents._records.keys import key_text
+from effactor.stream_agents._records.outgoing import OutgoingEvent
+from effactor.stream_agents._tables.assignment import AssignedTables
+from effactor.stream_agents._tables.changes import FailedEntry
+from effactor.stream_agents._tables.stores import TableDefinition
+from effactor.stream_agents._tables.ticks import TickMember, TickMessage
+from effactor.stream_agents._tables.values import ValueCodec
+from effactor.stream_agents._windows.watermarks import PassingTime
+from effactor.streams._event_fields import moment
+from effactor.topics._codecs import Encoded
+from effactor.topics._topic import topic as named_topic
+from effactor_interpreters.runtime.interface.losses import Loss
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterator
+
+    from effactor.stream_agents._loop.agent_loop import AgentLoop, Step
+    from effactor.stream_agents._records.batches import Position, TakenBatch
+    from effactor.stream_agents._records.topics import AppTopic
+    from effactor.stream_agents._tables.changes import Changes
+    from effactor.streams._join import JoinRules, Pair
+
+MakePair: TypeAlias = "Callable[[], Pair]"
+"""Decodes a pair. Each pair has objects of its own, which its code may change."""
+
+_ELSEWHERE: Final = "send the pairs to a topic, and do this in an agent of that topic"
+_UNENCODABLE: Final = "a join stores its events, so declare their types with App(codec=Codec(...))"
+
+
+class JoinSource(NamedTuple):
+    """One side of a join, as the agent has written it.
+
+    Attributes:
+        topic: The topic of its events.
+        consumer: The agent's consumer of that topic; None for the other side.
+        steps: What is done with its events before the join.
+        is_mapped: Whether a step may make other values of them.
+    """
+
+    topic: AppTopic[Any]
+    consumer: EventConsumer | None
+    steps: tuple[Step, ...]
+    is_mapped: bool
+
+    @property
+    def name(self) -> str:
+        """That of the first topic through which its events come."""
+        return (self if self.consumer is None else self.consumer.stages()[0]).topic.name
+
+
+@final
+class _Side:
+    """One side of a join: sends the events of a stream to the repartition topic, and decodes them.
+
+    Attributes:
+        name: That of the first topic of the stream.
+    """
+
+    def __init__(
+        self, stream: JoinSource, consumer: EventConsumer, key_of: Callable[[Any], object]
+    ) -> None:
+        self.name: Final = stream.name
+        self.consumer: Final = consumer
+        self._stream = stream
+        self._key_of = key_of
+        self._keeps_bytes = stream.topic.has_serde and not stream.is_mapped
+        codec = stream.topic.codec.including(consumer.system.groups.codec)
+        self._codec = codec.with_hint(_UNENCODABLE)
+
+    async def send_on(self, join: DurableJoin, loop: AgentLoop) -> None:
+        """Send each event on, with its route, its timestamp, its headers, and who has asked."""
+        consumer = self.consumer
+        await join.tables.is_verified.wait()
+        steps = self._stream.steps
+        if self._stream.consumer is None:
+            steps = (_without_ask, *steps)
+        async for value in loop.begin(Units(consumer, steps)):
+            if value is None:  # in a pair, None means that there is no partner
+                consumer.asks.refuse(consumer.taken, "a join leaves out tombstones")
+                continue
+            number = consumer.taken
+            _, batch, index = consumer.position
+            event = self._encode(value, self._time_of(value, join.rules))
+            key = self._key_of(value)
+            if key is not None:
+                key = key_text("join", key)
+            target = join.consumer.topic.parts[0]
+            outgoing = OutgoingEvent(target, event, key, None, batch.metadata_of(index))
+            await consumer.sent_on(outgoing).send(consumer.system)
+            consumer.asks.waiting.pop(number, None)  # the receiver of the new event replies
+
+    def _time_of(self, value: object, rules: JoinRules) -> datetime:
+        if rules.time is None:
+            _, batch, index = self.consumer.position
+            return batch.timestamp_of(index) or self.consumer.system.now()
+        given_time = rules.time(value)
+        try:
+            return moment("join", given_time).astimezone(UTC)
+        except (OverflowError, ValueError) as error:
+            raise WrongTime(*error.args) from None
+
+    def _encode(self, value: object, time: datetime) -> JoinEvent:
+        consumer = self.consumer
+        if self._keeps_bytes:
+            # A serializer would register a schema, and drop the fields that it does not know.
+            assert consumer.decoder.data is not None
+            type_name = SERDE + consumer.position.batch.topic
+            return JoinEvent(self.name, time, type_name, consumer.decoder.data.decode("latin-1"))
+        encoded = self._codec.encode(value)
+        return JoinEvent(self.name, time, encoded.type_name, encoded.data.decode())
+
+    def decode(self, kept: KeptEvent) -> object:
+        """Return a new object with the value of an event.
+
+        Raises:
+            Undecodable: If it is no value of this side.
+            RegistryUnavailable: If the schema registry fails.
+        """
+        event = kept.event
+        topic = self._stream.topic
+        if topic.has_serde and event.type.startswith(SERDE):
+            data = event.value.encode("latin-1")
+            return topic.deserialized(data, event.type.removeprefix(SERDE), kept.metadata)
+        return self._codec.decode(Encoded(event.type, event.value.encode()))
+
+
+def _without_ask(consumer: EventConsumer, item: object) -> object:
+    """Leave the reply to an event of the other side to the agents of its topic."""
+    consumer.asks.waiting.pop(consumer.taken, None)
+    return item
+
+
+@final
+class DurableJoin:
+    """The join of an agent in one worker. It lasts as long as the agent, also after failures.
+
+    It is the `UsualKind` of its consumer.
+
+    Attributes:
+        rules: Its arguments.
+        consumer: The consumer of its repartition topic.
+        tables: The tables of the agent. Its store is one of them.
+    """
+
+    @staticmethod
+    def of(
+        streams: tuple[JoinSource, JoinSource], rules: JoinRules, name: str | None
+    ) -> DurableJoin:
+        """Begin a join, or return the one that an earlier call of the agent's function has begun.
+
+        Raises:
+            JoinRefused: If these streams cannot be joined.
+            OutOfOrder: If the agent has concurrency.
+        """
+        own = _check_streams(streams)
+        name = name or "-".join(sorted(stream.name for stream in streams))
+        if own.next is None:
+            return DurableJoin(name, own, streams, rules)
+        begun = own.next.usual_kind
+        if not isinstance(begun, DurableJoin) or begun.definition.name != name:
+            hint = "use the stream of that topic"
+            raise JoinRefused(f"join: the events already go to {own.next.topic.name}; {hint}")
+        return begun
+
+    def __init__(
+        self,
+        name: str,
+        own: EventConsumer,
+        streams: tuple[JoinSource, JoinSource],
+        rules: JoinRules,
+    ) -> None:
+        app = own.topic.app
+        agent = next(agent for agent in app.agents.values() if agent.group == own.group)
+        left, right = streams
+        self.rules: Final = rules
+        self.definition: Final = TableDefinition(
+            kind="join",
+            name=name,
+            changelog=named_topic(f"{app.id}-{name}.join-changelog", bytes).name,
+            default=None,
+            key_type=None,
+            values=ValueCodec(name, bytes),
+            partitions=None,
+            is_global=False,
+            store_type=partial(JoinStore, rules=rules, topics=(left.name, right.name)),
+        )
+        tables = cast("AssignedTables | None", own.tables)
+        self.tables: Final = tables or AssignedTables(app.tables, agent, own, PassingTime())
+        _check_agent(own, self.tables)
+        app.tables.add_join(self.definition, agent)
+
+        count_partitions = own.system.groups.broker.count_partitions
+        most = max(map(count_partitions, (*left.topic.parts, *right.topic.parts)))
+        target = app.topic(
+            f"{own.group}.join-{name}",
+            value_type=JoinEvent,
+            partitions=self.tables.partitions or most,
+        )
+        target.serve(own.topic.codec)  # for the replies
+        target.derive_from(agent.topic.name)
+        target.is_single &= left.topic.is_single and right.topic.is_single
+        self.consumer: Final = EventConsumer(target, own.group, rules=own.rules)
+        self.consumer.usual_kind = self
+        self.consumer.tables = self.tables
+        self.tables.definitions.append(self.definition)
+        self.tables.unpaired = self._unpaired
+
+        self._sides: dict[str, _Side] = {}  # the left one first
+        for stream, key_of in zip(streams, rules.on, strict=True):
+            source = stream.consumer
+            if source is None:
+                source = EventConsumer(stream.topic, own.group, rules=own.rules)
+                source.tables = own.tables  # so that its steps can read replicas
+            source.send_on_to(self.consumer)
+            side = _Side(stream, source, key_of)
+            self._sides[side.name] = side
+        self.tables.move_to(self.consumer)
+        for side in self._sides.values():
+            self._start(side)
+
+    def _start(self, side: _Side) -> None:
+        name = f"join of {side.consumer.group}"
+        attempts = Attempts(name, lambda: side.consumer, partial(side.send_on, self))
+        self.consumer.topic.app.connected().run(name, attempts.run)
+
+    # ------------------------------------------------------------ the events of its consumer
+
+    def take(self, reading: TakenBatch, index: int) -> object:
+        """Make the unit of an event. Its pairs are the next items."""
+        consumer = self.consumer
+        event = consumer.decoder.decode(reading.member, reading.batch, index, consumer.taken)
+        if consumer.admits(event, reading, index):
+            pairs = self._pairs_of(cast("Changes", consumer.begin(event, reading, index)))
+            consumer.later_items.extend(pairs)
+            if not pairs:
+                consumer.asks.refuse(consumer.taken, "the event has no partner so far")
+        return SKIPPED
+
+    def _pairs_of(self, changes: Changes) -> list[MakePair]:
+        """Let an event change the store when it counts, and list its pairs.
+
+        Raises:
+            WrongTime: If it is too far in the future.
+        """
+        event: JoinEvent | None = changes.value
+        position = changes.position
+        if event is None or event.topic not in self._sides:
+            reason = f"it is no event of {' or '.join(self._sides)}"
+            position.dead_letter(event, self.definition.where, reason, Loss.UNDECODABLE)
+            return []
+        new = KeptEvent(event, position.key, position.batch.metadata_of(position.in_batch))
+        if event.entry:
+            # Unless a tick has it, it is a dead letter that was sent again, and its entry is gone.
+            is_due = not _is_unpaired(position) or self._remove_unpaired(changes)
+            return [partial(self._pair, new, None)] if is_due else []
+        store = self._store(changes)
+        if store.is_late(event.time):
+            reason = f"it is late: partners for its time, {event.time}, may have been removed"
+            position.dead_letter(event, self.definition.where, reason, Loss.LATE)
+            self.consumer.asks.refuse(changes.number, reason)
+            return []
+        return [partial(self._pair_with, new, store, key) for key in store.keep(changes, new)]
+
+    def dead_letter(self, position: Position, target: str, reason: Callable[[str], str]) -> None:
+        """Make a dead letter of an event. An entry without a partner is removed with that."""
+        if not _is_unpaired(position):
+            position.dead_letter(position.message, target, reason(position.id))
+            return
+        [event] = cast("tuple[object]", position.member.decoded(position.batch, position.in_batch))
+        changes = cast("Changes", self.consumer.begin_again(event))
+        if self._remove_unpaired(changes):
+            text = reason("an event without a partner")
+            changes.dead_letter_entry(
+                FailedEntry(position.message, position.key, changes.timestamp, text)
+            )
+
+    def _remove_unpaired(self, changes: Changes) -> bool:
+        """Let an unpaired event remove its entry when it counts; return whether there is one."""
+        return self._store(changes).remove_unpaired(changes, changes.value.entry)
+
+    def _store(self, changes: Changes) -> JoinStore:
+        return cast("JoinStore", changes.draft(self.definition).store)
+
+    def _pair_with(self, new: KeptEvent, store: JoinStore, key: str) -> Pair:
+        try:
+            partner = store.read(key)
+        except Undecodable as error:
+            self._end_agent(error)
+        return self._pair(new, partner)
+
+    def _pair(self, new: KeptEvent, partner: KeptEvent | None) -> Pair:
+        values: dict[str, Any] = dict.fromkeys(self._sides)
+        try:
+            for each in filter(None, (new, partner)):
+                topic = each.event.topic
+                values[topic] = self._sides[topic].decode(each)
+        except Undecodable as error:
+            self._end_agent(error)
+        left, right = values.values()
+        return left, right
+
+    def _end_agent(self, cause: Undecodable) -> NoReturn:
+        reason = (
+            f"{self.definition.where}: {cause.reason}; run the version of the code that has stored "
+            "the event, let its class accept it, or give the join a new name"
+        )
+        error = Undecodable(cause.type_name, cause.data, reason)
+        self.tables.fail(error)
+        raise error from None
+
+    # ------------------------------------------------------------ ticks
+
+    def _unpaired(self, store: object) -> Iterator[TickMessage]:
+        """List the entries that the next tick of a store of the agent pairs with None."""
+        if not isinstance(store, JoinStore):
+            return
+        try:
+            kept_events = store.unpaired()
+        except Undecodable as error:
+            self.tables.fail(error)
+            return
+        for event, key, metadata in kept_events:
+            encoded = self.consumer.topic.parts[0].encode(event)
+            yield TickMessage(encoded._replace(headers=metadata.headers), key, metadata.timestamp)
+
+
+def _is_unpaired(position: Position) -> bool:
+    """Tell whether an event is an entry that a tick pairs with None."""
+    return isinstance(position.member, TickMember) and type(position.message) is Encoded
+
+
+def _check_streams(streams: tuple[JoinSource, JoinSource]) -> EventConsumer:
+    """Return the consumer of the one stream that is the agent's, if the other one fits it."""
+    agents_stream, other = sorted(streams, key=lambda stream: stream.consumer is None)
+    own = agents_stream.consumer
+    assert own is not None
+    if own.concurrency > 1:
+        raise OutOfOrder(
+            f"join: {own.group} handles {own.concurrency} events at once, out of order; write "
+            "concurrency=1, and start more workers"
+        )
+    for stage in own.stages():
+        for name in other.topic.topics:
+            if name in stage.topic.topics:
+                hint = "send its events to a second topic, and join with that"
+                raise JoinRefused(f"join: the topic {quoted(name)} is on both sides; {hint}")
+    return own
+
+
+def _check_agent(own: EventConsumer, tables: AssignedTables) -> None:
+    for table in tables.definitions:
+        if table.has_windows:
+            what = f"{table.where} has windows, but pairs do not come in the order of their times"
+            raise JoinRefused(f"join: {what}; {_ELSEWHERE}")
+    if any(stage.taken for stage in own.stages() if stage is not own):
+        what = "group_by has already sent events on, without what a join must know of them"
+        raise JoinRefused(f"join: {what}; call group_by and join with no await between them")

@@ -1,0 +1,76 @@
+"""`Event`: a value of a stream, with the other parts of its record."""
+
+from __future__ import annotations
+
+from datetime import datetime
+from typing import Any, Generic, final
+
+from typing_extensions import override
+
+from effactor._quoting import quoted
+from effactor._typevars import V
+from effactor.stream_agents._loop.consumer import EventConsumer
+
+
+@final
+class Event(Generic[V]):
+    """An event with its key, timestamp, headers and position. `StreamT.events` yields such objects.
+
+    Attributes:
+        value: The value that was sent; None for a tombstone.
+        key: Its key, or None.
+        topic: Name of the topic.
+        partition: Number of the partition.
+        offset: Number of the event in its partition. The numbers grow, and may have gaps.
+    """
+
+    __slots__ = (
+        "_asks",
+        "_batch",
+        "_number",
+        "_number_in_batch",
+        "key",
+        "offset",
+        "partition",
+        "topic",
+        "value",
+    )
+
+    def __init__(self, consumer: EventConsumer, value: V) -> None:
+        """Describe the event that was taken last."""
+        _, batch, number = position = consumer.position
+        self.value: V = value
+        self.key: Any = consumer.topic.key_from(position.key)
+        self.topic: str = batch.topic
+        self.partition: int = batch.partition
+        self.offset: int = batch.offset_of(number)
+        self._batch = batch
+        self._number_in_batch = number
+        self._asks = consumer.asks
+        self._number = consumer.taken
+
+    @property
+    def timestamp(self) -> datetime | None:
+        """The time that the sender has given, or else that of sending, in UTC.
+
+        It has whole milliseconds. It is None only if another program has written a record without
+        a timestamp.
+        """
+        return self._batch.timestamp_of(self._number_in_batch)
+
+    @property
+    def headers(self) -> dict[str, bytes | None]:
+        """The headers that the sender has given. Of a name that repeats, the last value counts."""
+        return dict(self._batch.metadata_of(self._number_in_batch).headers)
+
+    async def reply(self, value: Any) -> None:
+        """Send a reply to the sender of this event, if there is one without a reply.
+
+        The value that an agent yields is the reply to the latest event. Use this method for the
+        other events of a batch.
+        """
+        await self._asks.reply(self._number, value)
+
+    @override
+    def __repr__(self) -> str:
+        return f"<Event {quoted(self.value)} of {self.topic}/{self.partition}/{self.offset}>"

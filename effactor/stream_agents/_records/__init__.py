@@ -1,0 +1,1 @@
+"""Records and their codecs: what an app sends and reads, and how."""

@@ -1,0 +1,321 @@
+"""Asks over topics: the envelope of a request or reply, and the matching of both.
+
+To ask an agent in memory, other systems publish a message of type `effactor:Envelope`
+to its topic. On Kafka, `kafka/records.py` writes the same parts in Faust's form.
+
+    {"type": "bank:Add", "value": {"a": 4, "b": 4},
+     "reply_to": "replies-of-web-1", "correlation_id": "17"}
+
+The reply is published to the topic `reply_to`, with the same correlation id. Its `value` is the
+item that the agent yielded. Otherwise `error` is the exception of the agent, or `dropped` is the
+reason for the missing reply. An event without a reply needs no envelope.
+
+- A reply is sent only where the app's `ReplyRules` allow it.
+- A reply that is refused, or cannot be sent, is a dead letter of the system. Its event still counts
+  as handled, because the agent has done its part.
+- Nothing else that comes on a topic for replies disturbs the asks that wait there.
+"""
+
+from __future__ import annotations
+
+import builtins
+import json
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from functools import partial
+from typing import TYPE_CHECKING, Any, Final, final
+from uuid import uuid4
+
+from effactor._quoting import error_text, quoted
+from effactor.errors import ActorStopped, AskTimeout, Undecodable, Unencodable
+from effactor.topics._codecs import Codec, Encoded, TopicEnvelope
+from effactor.topics._topic import Key, Topic
+from effactor_interpreters.runtime.interface.losses import Loss
+
+if TYPE_CHECKING:
+    from asyncio import Future, Task
+    from collections.abc import Awaitable, Callable, Mapping
+
+    from effactor.stream_agents._records.outgoing import OutgoingEvent
+    from effactor.stream_agents._records.reply_rules import ReplyRules
+    from effactor_interpreters.runtime.interface.services import Services
+
+_HINT: Final = "declare the type of the events with app.topic(..., value_type=...)"
+_REPLY_HINT: Final = f"{_HINT}, and that of the replies with `-> AsyncIterator[...]`"
+
+
+def enveloping(codec: Codec) -> Codec:
+    """Return a codec that also supports envelopes with the types of *codec*."""
+    encode = partial(_envelope_to_json, codec.with_hint(_REPLY_HINT))
+    extended = codec.with_(
+        TopicEnvelope, name="effactor:Envelope", encode=encode, decode=_envelope_from_json
+    )
+    return extended.with_hint(_HINT)
+
+
+def _envelope_to_json(codec: Codec, envelope: TopicEnvelope) -> dict[str, object]:
+    encoded = codec.encode(envelope.value)
+    return {
+        "type": encoded.type_name,
+        "value": json.loads(encoded.data),
+        "reply_to": envelope.reply_to,
+        "correlation_id": envelope.correlation_id,
+        "error": None if envelope.error is None else error_text(envelope.error),
+        "dropped": envelope.dropped,
+    }
+
+
+def _envelope_from_json(fields: dict[str, object]) -> TopicEnvelope:
+    type_name = fields["type"]
+    if not isinstance(type_name, str):
+        raise TypeError("type must be a string")
+    error = fields.get("error")
+    return TopicEnvelope(
+        Encoded(type_name, json.dumps(fields["value"]).encode()),
+        correlation_id=_optional_text(fields, "correlation_id"),
+        reply_to=_optional_text(fields, "reply_to"),
+        error=None if error is None else RuntimeError(error),
+        dropped=_optional_text(fields, "dropped"),
+    )
+
+
+def _optional_text(fields: Mapping[str, object], name: str) -> str:
+    text = fields.get(name) or ""  # other systems may write null for a missing field
+    if not isinstance(text, str):
+        raise TypeError(f"{name} must be a string")
+    return text
+
+
+_ENVELOPES: Final = enveloping(Codec())
+
+
+def _reply_topic(name: str, codec: Codec) -> Topic[Any]:
+    return Topic(name, TopicEnvelope, None, 1, codec, external=True)
+
+
+@dataclass(eq=False, slots=True)
+class _WaitingAsk:
+    """An ask of this process that waits for its reply."""
+
+    agent: str
+    value: object
+    reply: Future[TopicEnvelope]
+    cause: Exception | None = None  # what the agent has raised, if it runs in this process
+
+    def fail(self, error: Exception) -> None:
+        """End the ask with an error, unless it has ended."""
+        if not self.reply.done():
+            self.reply.set_exception(error)
+
+
+@final
+class ReplyTopics:
+    """Sends replies, and listens to the topics on which those to this process come.
+
+    Attributes:
+        sending: The tasks that wait until the broker has a request or a reply.
+    """
+
+    def __init__(self, system: Services, app_id: str, rules: ReplyRules) -> None:
+        self.sending: Final[set[Task[None]]] = set()
+        self._system = system
+        self._rules = rules
+        self._broker = system.groups.broker
+        self._own_topic = f"{app_id}-replies-{uuid4().hex}"
+        self._subscribed: set[str] = set()
+        self._waiting: dict[str, _WaitingAsk] = {}  # by correlation id
+        self._unsubscribe = [self._broker.attach(self)]
+
+    async def ask(
+        self, agent: str, request: TopicEnvelope, event: OutgoingEvent, timeout: float
+    ) -> TopicEnvelope:
+        """Send an event at once, also inside an agent, and wait for the reply.
+
+        Args:
+            agent: Name of the agent, for errors.
+            request: The event. Without `reply_to`, the reply comes on the topic of this process.
+                Without a `correlation_id`, it gets a new one.
+            event: The event as the broker takes it.
+            timeout: Seconds to wait.
+
+        Raises:
+            AskTimeout: If no reply comes in time.
+            ActorStopped: If the app stops first.
+            ValueError: If another ask waits with the same id.
+        """
+        reply_to = request.reply_to or self._own_topic
+        correlation_id = request.correlation_id or uuid4().hex
+        if correlation_id in self._waiting:
+            raise ValueError(
+                "ask: correlation_id must be unique, but another ask already waits with "
+                f"{quoted(correlation_id)}"
+            )
+        self._subscribe(reply_to)
+        loop = self._system.loop
+        ask = _WaitingAsk(agent, request.value, loop.create_future())
+        # The ask waits before its event is sent, because a broker in memory may reply at once.
+        self._waiting[correlation_id] = ask
+        timer = loop.call_later(timeout, ask.fail, AskTimeout(agent, request.value, timeout))
+        try:
+            self._send_request(ask, event.in_envelope(correlation_id, reply_to))
+            return await ask.reply
+        finally:
+            timer.cancel()
+            del self._waiting[correlation_id]
+
+    def _subscribe(self, name: str) -> None:
+        """Listen to a topic until the app stops, because a server takes long to begin with one."""
+        if name not in self._subscribed:
+            topic = _reply_topic(name, _ENVELOPES)
+            self._unsubscribe.append(self._broker.listen(topic, temporary=name == self._own_topic))
+            self._subscribed.add(name)
+
+    def _send_request(self, ask: _WaitingAsk, event: OutgoingEvent) -> None:
+        self._system.count_sent()
+        topic, request, key, partition, metadata = event
+        stored = self._broker.publish(topic, request, key, None, partition, metadata)
+        if stored is not None:
+            sending = self._wait_in_task(stored, ask.fail)
+            # If the event were stored after its ask has ended, the next event of its key could
+            # overtake it.
+            ask.reply.add_done_callback(lambda _: sending.cancel())
+
+    def send(self, name: str, reply: TopicEnvelope, codec: Codec) -> Task[None] | None:
+        """Send a reply; return what is done when the broker has it, or None if it has it now.
+
+        Args:
+            name: Name of the topic.
+            reply: The reply.
+            codec: Knows envelopes, and what is in them.
+
+        Raises:
+            Unencodable: If it is a value that cannot be encoded.
+        """
+        if why := self._rules.why_refused(name):
+            self._dead_letter(name, reply, f"the reply is refused: {why}")
+            return None
+        if reply.error is not None and (ask := self._waiting.get(reply.correlation_id)):
+            ask.cause = reply.error
+        try:
+            stored = self._broker.publish(_reply_topic(name, codec), reply, None, None)
+        except Exception as error:
+            self._not_sent(name, reply, error)
+            return None
+        if stored is None:
+            return None
+        return self._wait_in_task(stored, partial(self._not_sent, name, reply))
+
+    def _wait_in_task(
+        self, stored: Awaitable[None], on_error: Callable[[Exception], None]
+    ) -> Task[None]:
+        """Wait for the broker in a task, for which the end of the app waits."""
+
+        async def wait() -> None:
+            try:
+                await stored
+            except Exception as error:
+                on_error(error)
+
+        task = self._system.loop.create_task(wait(), name="sends for an ask")
+        self.sending.add(task)
+        task.add_done_callback(self.sending.discard)
+        return task
+
+    def _not_sent(self, name: str, reply: TopicEnvelope, error: Exception) -> None:
+        has_value = reply.error is None and not reply.dropped
+        if isinstance(error, Unencodable) and has_value:
+            raise error  # the agent fails with it, and so the sender gets it as the reply
+        self._dead_letter(name, reply, f"the reply cannot be sent: {quoted(error)}")
+
+    def _dead_letter(self, name: str, reply: TopicEnvelope, reason: str) -> None:
+        self._system.dead_letter(reply, f"topic {quoted(name)}", reason, Loss.FAILED)
+
+    def end(self, agent: str | None, why: str) -> None:
+        """End the asks of an agent, or of all agents, because there will be no reply."""
+        for ask in self._waiting.values():
+            if agent in (None, ask.agent):
+                ask.fail(ActorStopped(ask.agent, ask.value, why))
+
+    def close(self) -> None:
+        """Let all asks end that still wait."""
+        for unsubscribe in self._unsubscribe:
+            unsubscribe()
+        self.end(None, "did not reply before the app stopped")
+
+    # ------------------------------------------------------------ as a listener of the broker
+
+    def wants(self, name: str) -> bool:
+        """Tell whether replies come on the topic of this name."""
+        return name in self._subscribed
+
+    def receive(self, name: str, message: object, key: Key | None, sender: object) -> None:
+        """Give a reply to the ask that waits for it."""
+        if name not in self._subscribed:
+            return
+        try:
+            reply = _ENVELOPES.decode(message) if type(message) is Encoded else message
+        except Undecodable:
+            return  # an event of others, who use the topic too
+        if type(reply) is not TopicEnvelope or reply.reply_to:
+            return
+        ask = self._waiting.get(reply.correlation_id)
+        if ask is None or ask.reply.done():
+            return
+        if reply.error is not None:
+            error = _as_built_in(reply.error)
+            error.__cause__ = ask.cause
+            reply = replace(reply, error=error)
+        ask.reply.set_result(reply)
+
+    def lost(self, topic: str, message: object, reason: str) -> None:
+        """Nothing is kept here for consumer groups."""
+
+
+@final
+class OpenAsks:
+    """The asks among the events that a consumer has taken, until each has its one reply.
+
+    Attributes:
+        waiting: The asks without a reply, by the numbers of their events.
+        hint: What to do against asks without replies, once the agent has yielded something.
+    """
+
+    def __init__(self, send: Callable[[str, TopicEnvelope], Task[None] | None]) -> None:
+        """Begin without asks. *send* publishes a reply to the topic of a name."""
+        self._send = send
+        self.waiting: Final[dict[int, TopicEnvelope]] = {}
+        self.hint: str = ""
+
+    async def reply(self, number: int, value: object) -> None:
+        """Reply to the ask of an event, if it waits.
+
+        Raises:
+            Unencodable: If the value cannot be encoded. The ask still waits, and gets this error.
+        """
+        ask = self.waiting.pop(number, None)
+        if ask is None:
+            return
+        try:
+            sending = self._send(ask.reply_to, TopicEnvelope(value, ask.correlation_id))
+            if sending is not None:
+                await sending
+        except Unencodable:
+            self.waiting[number] = ask
+            raise
+
+    def refuse(self, number: int, reason: str = "", error: Exception | None = None) -> None:
+        """Tell the sender of an event, if it waits, the *reason* for no reply, or an *error*."""
+        ask = self.waiting.pop(number, None)
+        if ask is not None:
+            reply = TopicEnvelope(None, ask.correlation_id, error=error, dropped=reason)
+            self._send(ask.reply_to, reply)
+
+
+def _as_built_in(error: Exception) -> Exception:
+    """Give the error of a reply its class again, if its text names one of Python's own."""
+    class_name, _, text = str(error).partition(": ")
+    cls = vars(builtins).get(class_name)
+    if isinstance(cls, type) and issubclass(cls, Exception):
+        with suppress(TypeError):  # it needs other arguments
+            return cls(text)
+    return error

@@ -1,0 +1,439 @@
+"""`AppTopic`: the topics that an app reads together."""
+
+from __future__ import annotations
+
+from asyncio import Task
+from collections.abc import AsyncIterator
+from dataclasses import replace
+from typing import TYPE_CHECKING, Any, Final, Generic, final, get_origin
+from uuid import uuid4
+
+from typing_extensions import TypeVar, override
+
+from effactor._arguments import check_type
+from effactor._arguments import count as whole_number
+from effactor._lazy import lazy_module
+from effactor._quoting import quoted
+from effactor._type_hints import named
+from effactor.errors import Undecodable
+from effactor.programs._program import Pure
+from effactor.programs._structure import slotted
+from effactor.stream_agents._records.decoding import SKIPPED, EventDecoder
+from effactor.stream_agents._records.keys import key_from, key_text
+from effactor.stream_agents._records.outgoing import SAME_KEY, IncomingEvent, OutgoingEvent
+from effactor.stream_agents._records.replies import OpenAsks, enveloping
+from effactor.stream_agents._records.serdes import FieldFormat, Serde
+from effactor.streams._concurrent import merging
+from effactor.streams._running import Running, unacknowledged
+from effactor.streams._sources import AwaitSource
+from effactor.streams._stream import Stream
+from effactor.topics._codecs import Codec, TopicEnvelope
+from effactor.topics._metadata import (
+    NO_METADATA,
+    Headers,
+    MessageMetadata,
+    Timestamp,
+    checked_metadata,
+)
+from effactor.topics._topic import Key, Subscription, Topic, topic
+from effactor_interpreters.runtime.interface.services import Services
+
+if TYPE_CHECKING:
+    from effactor import stream_agents
+    from effactor.streams._running import Acknowledge
+    from effactor.streams._sources import Opened
+    from effactor.topics._broker import Batch
+    from effactor.topics._topic import Topic
+    from effactor_interpreters.runtime.interface.consumer_groups import (
+        ConsumerMember,
+        OpenedMessages,
+    )
+else:
+    stream_agents = lazy_module("effactor.stream_agents")
+
+V = TypeVar("V")
+
+_SERDE: Final = 'Serde(serializer, deserializer); for "raw" or "text", set value_type'
+_ANY_BYTES: Final = "surrogateescape"  # with which any bytes are a key, as on Kafka
+
+
+_FORMATS: Final[dict[str, type[object]]] = {"json": object, "raw": bytes, "text": str}
+"""The types of values by the names that Faust has for their formats."""
+
+
+def _type_of_values(where: str, value_type: Any) -> Any:
+    """Return the class, or the union of classes, for the argument `value_type`."""
+    if isinstance(value_type, Codec):
+        return object
+    if not isinstance(value_type, str):
+        return value_type
+    if value_type not in _FORMATS:
+        raise ValueError(
+            f"{where}: value_type must be a model, a Codec or one of "
+            f"{', '.join(map(repr, _FORMATS))}, got {value_type!r}"
+        )
+    return _FORMATS[value_type]
+
+
+@final
+class AppTopic(Generic[V]):
+    """The result of `app.topic(...)`.
+
+    Agents read all its topics. Messages are sent to the first one.
+
+    Attributes:
+        app: The app.
+        topics: Names of the topics.
+        plain: The first topic as a `Topic`, without the envelopes of the app. With a
+            `value_serializer`, it is a topic of bytes.
+        parts: The topics as `Topic` objects, for code that uses `effactor.topics`.
+        codec: Encodes and decodes the replies, and the values if there is no `value_serializer`.
+    """
+
+    def __init__(
+        self,
+        app: stream_agents.App,
+        names: tuple[str, ...],
+        value_type: Any,
+        partitions: int | None,
+        key_type: Any = None,
+        value_serializer: Serde | None = None,
+        key_serializer: Serde | None = None,
+    ) -> None:
+        """Define the topics."""
+        where = f"app.topic{names}"
+        if not names:
+            raise TypeError("app.topic: names must contain at least one topic")
+        check_type(where, "value_serializer", value_serializer, Serde | None, _SERDE)
+        check_type(where, "key_serializer", key_serializer, Serde | None, _SERDE)
+        self.app: Final = app
+        self.topics: Final = names
+        self.value_type: Final[Any] = _type_of_values(where, value_type)  #: :meta private:
+        self._key_type = key_type
+        self._where = f"topic {names[0]!r}"
+        self._value_format = FieldFormat.of(value_serializer, "value")
+        self._key_format = FieldFormat.of(key_serializer, "key")
+        self._subject_topic = ""  # whose schemas apply, if this is a repartition topic
+
+        if isinstance(value_type, Codec):
+            codec = value_type
+        elif self.value_type is object:
+            codec = Codec()
+        else:
+            codec = Codec(self.value_type)
+        self.codec: Codec = codec.including(app.codec)
+        self._typed = topic(names[0], self.value_type, codec=self.codec)
+
+        stored: Any = self.value_type if value_serializer is None else bytes
+        self.plain: Final[Topic[Any]] = replace(self._typed, type=stored)
+        accepted = object if stored is object else stored | TopicEnvelope
+        number = 1 if partitions is None else whole_number(where, "partitions", partitions)
+        self.parts: tuple[Topic[Any], ...] = tuple(
+            topic(name, accepted, partitions=number, codec=self.codec) for name in names
+        )
+        # Whether its events may use any key of a table.
+        self.is_single: bool = partitions == 1 and len(names) == 1  #: :meta private:
+        self.serve()
+        app.reply_rules.define(names, has_serde=self.has_serde)
+
+    @property
+    def name(self) -> str:
+        """Name of the first topic, to which messages are sent."""
+        return self.topics[0]
+
+    @property
+    def has_serde(self) -> bool:
+        """Whether it has a `value_serializer`.
+
+        :meta private:
+        """
+        return self._value_format is not None
+
+    def serve(self, *types: Any) -> None:
+        """Learn the types that an agent of the topic declares for its events and replies."""
+        self.codec = Codec(*types, self.codec)  # whose names and functions come last, and count
+        codec = enveloping(self.codec)
+        self.parts = tuple(replace(each, codec=codec, external=True) for each in self.parts)
+
+    def derive_from(self, source: str) -> None:
+        """Make this a repartition topic, for the events of the topic of this name.
+
+        :meta private:
+        """
+        self.parts = tuple(replace(each, source=source) for each in self.parts)
+
+    def repartitioned(self, name: str, partitions: int, *, is_mapped: bool) -> AppTopic[Any]:
+        """Define the topic through which `group_by` sends the events of this one.
+
+        Args:
+            name: Its name.
+            partitions: Its number of partitions.
+            is_mapped: Whether a step may have made other values of the events.
+
+        :meta private:
+        """
+        if is_mapped:
+            target = AppTopic[Any](self.app, (name,), object, partitions)
+        else:
+            serde = None if self._value_format is None else self._value_format.serde
+            target = AppTopic[Any](self.app, (name,), self.value_type, partitions, None, serde)
+            target._subject_topic = self._subject_topic or self.name
+        target.serve(self.codec)
+        target.derive_from(self.name)
+        target.is_single &= self.is_single
+        return target
+
+    # ------------------------------------------------------------ reading records
+
+    def decoder(self, system: Services, asks: OpenAsks | None) -> EventDecoder:
+        """Make what decodes its events for one reader.
+
+        :meta private:
+        """
+        return EventDecoder(self.deserialized if self.has_serde else None, system, asks)
+
+    def send_reply(self, name: str, reply: TopicEnvelope) -> Task[None] | None:
+        """Publish the reply to one of its events, to the topic of this *name*.
+
+        :meta private:
+        """
+        return self.app.connected().replies.send(name, reply, self.parts[0].codec)
+
+    def check_readable(self) -> None:
+        """Raise a TypeError if a `Serde` of the topic can only write.
+
+        :meta private:
+        """
+        for field_format in (self._value_format, self._key_format):
+            if field_format is not None and field_format.serde.deserializer is None:
+                raise TypeError(
+                    f"{self._where} cannot be read: its {field_format.field}_serializer has no "
+                    "deserializer; write Serde(serializer, deserializer)"
+                )
+
+    def deserialized(self, data: bytes | None, name: str, metadata: MessageMetadata) -> Any:
+        """Return the value of a record of the topic of this *name*, if it `has_serde`.
+
+        Raises:
+            Undecodable: If it is no value of this topic.
+            RegistryUnavailable: If the schema registry fails.
+
+        :meta private:
+        """
+        if data is None or self._value_format is None:
+            return data
+        value = self._value_format.deserialize(self._subject_topic or name, data, metadata.headers)
+        if value is not None and not isinstance(value, self._typed.classes):
+            reason = (
+                f"{self._where} has values of {named(self.value_type)}, but its deserializer "
+                f"returned {quoted(value)}; give it from_dict=, or correct value_type="
+            )
+            raise Undecodable("", data, reason)
+        return value
+
+    def key_from(self, key: Key | None) -> Any:
+        """Return the key that the sender has given, from the broker's key."""
+        if not isinstance(key, str):
+            return key
+        if self._key_format is not None:
+            return self._key_format.deserialize(self.name, key.encode(errors=_ANY_BYTES), ())
+        if self._key_type in {None, str, int}:
+            return key
+        try:
+            return key_from(key, self._key_type)
+        except ValueError as error:
+            raise ValueError(
+                f"{self._where}: the key {quoted(key)} is no {named(self._key_type)} ({error}); "
+                "correct key_type="
+            ) from None
+
+    # ------------------------------------------------------------ writing records
+
+    def outgoing(
+        self,
+        value: object,
+        key: object,
+        partition: int | None = None,
+        metadata: MessageMetadata = NO_METADATA,
+    ) -> OutgoingEvent:
+        """Check the parts of a record, and return them as the broker takes them.
+
+        :meta private:
+        """
+        if partition is not None:
+            whole_number(self._where, "partition", partition, least=0)
+        key_type = self._key_type
+        if key_type is not None and not isinstance(key, (get_origin(key_type) or key_type) | None):
+            raise TypeError(f"{self._where} must have keys of {named(key_type)}, got {quoted(key)}")
+        is_tombstone = value is None and key is not None
+        if not is_tombstone:
+            self._typed.key_of(value)  # raises if the value has another type
+        return self._serialized(value, key, partition, metadata)
+
+    def forwarded(
+        self, source: AppTopic[Any], event: IncomingEvent, new_key: object
+    ) -> OutgoingEvent:
+        """Return the record with which `group_by` or `through` sends an event to this topic.
+
+        Args:
+            source: The topic from which it comes.
+            event: The event.
+            new_key: Its new key; `SAME_KEY` to keep its own.
+
+        :meta private:
+        """
+        key = new_key
+        if new_key is SAME_KEY:
+            has_same_format = source._key_format is None and self._key_format is None
+            key = event.key if has_same_format else source.key_from(event.key)
+        if self._subject_topic and self.has_serde:
+            # A serializer would register a schema, and drop the fields that it does not know.
+            broker_key = None if key is None else key_text(self._where, key)
+            return OutgoingEvent(self.parts[0], event.data, broker_key, None, event.metadata)
+        if event.value is not None:
+            self._typed.key_of(event.value)  # raises if the value has another type
+        return self._serialized(event.value, key, None, event.metadata)
+
+    def _serialized(
+        self, value: object, key: object, partition: int | None, metadata: MessageMetadata
+    ) -> OutgoingEvent:
+        headers = list(metadata.headers)
+        if value is not None and self._value_format is not None:
+            value = self._value_format.serialize(self.name, value, headers)
+        broker_key: Key | None
+        if key is None:
+            broker_key = None
+        elif self._key_format is None:
+            broker_key = key_text(self._where, key)
+        else:
+            key_bytes = self._key_format.serialize(self.name, key, headers)
+            broker_key = key_bytes.decode(errors=_ANY_BYTES)
+        if headers or metadata.headers:
+            metadata = metadata._replace(headers=headers)
+        return OutgoingEvent(self.parts[0], value, broker_key, partition, metadata)
+
+    async def send(
+        self,
+        *,
+        value: V | None,
+        key: object = None,
+        partition: int | None = None,
+        timestamp: Timestamp | None = None,
+        headers: Headers | None = None,
+    ) -> None:
+        """Publish a message to the first topic, and wait until the broker has stored it.
+
+        Inside an agent, it returns at once: the message is published when the event has been
+        handled, and not if that fails.
+
+        Args:
+            value: The message. None with a key is a tombstone, whatever the `value_type`: Kafka
+                deletes the key from a compacted topic, and agents receive None.
+            key: Key of the message. Messages with the same key stay in order.
+            partition: Number of the partition; None lets the key choose it.
+            timestamp: The time of the event, as seconds since 1970 or a `datetime` with a time
+                zone; None for now. Whole milliseconds are kept.
+            headers: A dict or a list of pairs. The values are bytes, None, or text, which is sent
+                in UTF-8. The names that begin with `effactor-` are reserved, and those of an ask.
+
+        Raises:
+            TypeError: If the message has the wrong type, or the key is no string, integer, tuple or
+                model.
+            ValueError: If there is no such partition. In memory, it must also be one
+                of those that `app.topic` declares. Also if the timestamp is before 1970 or has no
+                time zone, or the name of a header is reserved.
+            Unencodable: If the message cannot be encoded, or does not fit its schema.
+            ConnectionError: If the topic has a `Serde` whose schema registry is unavailable.
+        """
+        metadata = checked_metadata(self._where, timestamp, headers)
+        await self.outgoing(value, key, partition, metadata).send(self.app.connected().system)
+
+    def stream(self, *, group: str | None = None) -> Stream[V]:
+        """Return the new messages as a stream: `async for value in ...`.
+
+        The stream contains the messages that are sent after the iteration has started. Like that of
+        `received`, it has all steps, handles each message at least once, and cannot change tables.
+        In an agent, `(stream & topic.stream()).join(...)` is a durable join.
+
+        Args:
+            group: Name of a consumer group, whose members share the messages in all processes. None
+                for a stream with all messages. The broker knows the group as `APP-GROUP`, unless
+                its name already begins with the app's id and a hyphen.
+        """
+        self.check_readable()
+        check_type("topic.stream", "group", group, str | None, "the name of a consumer group")
+        if group == "":
+            raise ValueError("topic.stream: group must be a name, got ''; write None for no group")
+        prefix = f"{self.app.id}-"
+        if group and not group.startswith(prefix):
+            group = prefix + group
+        return TopicStream(self, group)
+
+    @override
+    def __repr__(self) -> str:
+        return f"<topic {' '.join(self.topics)}>"
+
+
+@final
+@slotted
+class TopicStream(Stream[V]):
+    """The events of a topic, for a consumer group; without one, each run has a group of its own.
+
+    It is a plain `Stream` like that of `received`, but knows the envelopes and the `Serde` of its
+    topic, and the broker of its app. It has no attempts and no tables, and it leaves the replies to
+    the agents of its topic.
+    """
+
+    topic: AppTopic[V]
+    group: str | None
+
+    @override
+    def begin(self) -> Running:
+        group = self._group_of_run()
+        runs = [self._begin_part(part, group) for part in self.topic.parts]
+        return runs[0] if len(runs) == 1 else merging(runs)
+
+    def _group_of_run(self) -> str:
+        return self.group or f"{self.topic.app.id}-{uuid4().hex}"
+
+    def _begin_part(self, part: Topic[Any], group: str) -> Running:
+        opened: Opened | None = None
+
+        def pull() -> object:
+            nonlocal opened
+            if opened is None:
+                opened = self._open(part, group)
+            return opened.pull()
+
+        def close(_: None) -> None:
+            if opened is not None:
+                opened.leave()
+
+        def taken() -> Acknowledge:
+            return unacknowledged() if opened is None else opened.taken()
+
+        return Running(AwaitSource(self, pull), Pure(None).map(close), taken)
+
+    def _open(self, part: Topic[Any], group: str) -> OpenedMessages:
+        app = self.topic.app
+        system = app.connected().system
+        decoder = self.topic.decoder(system, None)
+
+        def decode(member: ConsumerMember, batch: Batch, index: int) -> tuple[object] | tuple[()]:
+            value = decoder.decode(member, batch, index)
+            return () if value is SKIPPED else (value,)
+
+        subscription = Subscription(part, group, lease=app.lease)
+        return system.groups.messages(subscription, decode, temporary=self.group is None)
+
+    @override
+    def __aiter__(self) -> AsyncIterator[V]:
+        part, *others = self.topic.parts
+        if others:
+            return aiter(self.topic.app.connected().actor_system.items(self))
+        # Without a program in between, it begins at once, and gets all events before a stop.
+        return aiter(self._open(part, self._group_of_run()))
+
+    @override
+    def describe(self) -> str:
+        return f"events of {' '.join(self.topic.topics)}"

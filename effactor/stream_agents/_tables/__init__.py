@@ -1,0 +1,1 @@
+"""Tables: their stores, the changes of an event, and the changelogs."""

@@ -1,0 +1,187 @@
+"""`AppTables`: the tables that an app declares, and what it knows of them while it runs."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any, Final, Protocol, final
+
+from effactor.stream_agents._loop.attempts import JoinRefused
+from effactor.stream_agents._tables.registry import TableRegistry
+from effactor.stream_agents._tables.replicas import TableReplica
+from effactor.stream_agents._tables.restores import Restore
+from effactor.topics._changelog import Changelog, ChangelogPage
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable, Mapping
+
+    from effactor.stream_agents._records.topics import AppTopic
+    from effactor.stream_agents._tables.stores import TableDefinition, TableStore
+    from effactor_interpreters.runtime.interface.services import Services
+
+
+
+class TableOwner(Protocol):
+    """An agent, as its tables see it."""
+
+    skip_replayed: bool
+
+    @property
+    def name(self) -> str:
+        """Its name."""
+        ...
+
+    @property
+    def group(self) -> str:
+        """Its consumer group."""
+        ...
+
+    @property
+    def topic(self) -> AppTopic[Any]:
+        """The first topic that it reads."""
+        ...
+
+
+@final
+class AppTables:
+    """The tables of an app in one process.
+
+    Args:
+        system: Returns that of the app, which it starts if need be.
+    """
+
+    def __init__(self, app_id: str, system: Callable[[], Services]) -> None:
+        self.app_id: Final = app_id
+        self.definitions: Final[dict[str, TableDefinition]] = {}  # by name
+        self.registry: TableRegistry  # while it runs
+        self.is_open: bool = False
+        self._system = system
+        self._owners: dict[TableDefinition, TableOwner] = {}
+        self._partitions: dict[TableOwner, int] = {}
+        self._replicas: dict[TableDefinition, TableReplica] = {}
+        self._join_owners: dict[str, str] = {}  # the names of agents, by those of their joins
+
+    # ------------------------------------------------------------ the start and the end
+
+    async def open(
+        self,
+        owners: Mapping[TableDefinition, TableOwner],
+        run: Callable[[str, Callable[[], Awaitable[None]]], None],
+    ) -> None:
+        """Check the owners, and read the replicas. Agents restore their own partitions.
+
+        Args:
+            owners: The agent of each table.
+            run: Lets a function with a name run until the app stops.
+
+        Raises:
+            ValueError: If the owners or the partitions are not as they must be.
+            LookupError: If a changelog was deleted.
+        """
+        system = self._system()
+        self._owners = dict(owners)
+        self._partitions = {}
+        self._replicas = {}
+        self.registry = TableRegistry(system, self.app_id)
+        self.is_open = True
+        if not self.definitions:
+            return
+        await self.registry.read()
+        for table, owner in self._owners.items():
+            self.registry.check_owner(table, owner.name)
+            await self._learn_partitions(table, owner)
+        for table, owner in self._owners.items():
+            await self.registry.record_owner(table, owner.name)
+            table.values.include(system.groups.codec)
+        replicas = {table: TableReplica(system, table) for table in self._owners if table.is_global}
+        for table, replica in replicas.items():
+            run(f"replica of {table.where}", replica.follow)
+        for replica in replicas.values():
+            await replica.until_complete()
+        self._replicas = replicas
+
+    async def _learn_partitions(self, table: TableDefinition, owner: TableOwner) -> None:
+        changelog = await self.registry.open(table, Changelog(table.changelog, 1), creates=False)
+        partitions = table.partitions if changelog is None else changelog.partitions
+        if partitions is None:
+            return
+        if table.partitions not in {None, partitions}:
+            raise ValueError(
+                f"{table.where} has {partitions} partitions, and that number cannot change; write "
+                f"partitions={partitions}, or give the table a new name"
+            )
+        others = self._partitions.setdefault(owner, partitions)
+        if others != partitions:
+            raise ValueError(
+                f"{table.where} has {partitions} partitions, but another table of {owner.name!r} "
+                f"has {others}; all tables of an agent must have the same number"
+            )
+
+    def close(self) -> None:
+        """Learn that the app has stopped. Replicas keep what they have."""
+        self.is_open = False
+
+    # ------------------------------------------------------------ while the app runs
+
+    def owned_by(self, agent: TableOwner) -> list[TableDefinition]:
+        """List the tables of an agent."""
+        return [table for table, owner in self._owners.items() if owner is agent]
+
+    def add_join(self, join: TableDefinition, agent: TableOwner) -> None:
+        """Learn of the durable join of an agent. Raise `JoinRefused` if its name is in use."""
+        owner = self._join_owners.setdefault(join.name, agent.name)
+        if owner != agent.name:
+            raise JoinRefused(
+                f"{join.where} must belong to one agent, but {owner!r} and {agent.name!r} have it; "
+                "give the newer one another name with join(..., name=...)"
+            )
+
+    def owner_of(self, table: TableDefinition) -> TableOwner | None:
+        """Return the agent of a table; None before the app has started."""
+        return self._owners.get(table)
+
+    def partitions_of(self, agent: TableOwner) -> int | None:
+        """Return how many partitions the tables of an agent have; None if that is still open."""
+        return self._partitions.get(agent)
+
+    def are_used_by(self, agent: TableOwner) -> bool:
+        """Tell whether an agent owns a table, or could read a replica."""
+        return bool(self._replicas) or agent in self._owners.values()
+
+    def replica(self, table: TableDefinition) -> TableReplica:
+        """Return the replica of a global table, or raise `RuntimeError` if there is none yet."""
+        if table not in self._replicas:
+            hint = "start it, or await table.snapshot()"
+            raise RuntimeError(f"{table.where} has no values before its app has started; {hint}")
+        return self._replicas[table]
+
+    def created(self, table: TableDefinition) -> None:
+        """Learn that the changelog of a table exists."""
+        if table in self._replicas:
+            self._replicas[table].created.set()
+
+    async def read(self, table: TableDefinition) -> list[TableStore]:
+        """Read all partitions of a table from the broker. The app need not have started."""
+        system = self._system()
+        broker = system.groups.broker
+        await broker.start()
+        table.values.include(system.groups.codec)
+        wanted = Changelog(table.changelog, 1)
+        try:
+            changelog = Changelog(wanted.name, await broker.open_changelog(wanted, creates=False))
+        except LookupError:
+            registry = TableRegistry(system, self.app_id)
+            await registry.read()
+            found = await registry.open(table, wanted, creates=False)  # raises if it was deleted
+            if found is None:
+                return []
+            changelog = found
+        restore = Restore(system, table, changelog)
+        stores: list[TableStore] = []
+
+        def receive(page: ChangelogPage) -> bool:
+            store = restore.receive(page)
+            if store is not None:
+                stores.append(store)
+            return True
+
+        await broker.restore(changelog, dict.fromkeys(range(changelog.partitions)), receive)
+        return sorted(stores, key=lambda store: store.partition)

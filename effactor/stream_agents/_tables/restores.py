@@ -1,0 +1,76 @@
+"""`Restore`: reads partitions of a changelog into stores, and shows how far it has come."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final, final
+
+if TYPE_CHECKING:
+    from effactor.stream_agents._tables.stores import TableDefinition, TableStore
+    from effactor.topics._changelog import Changelog, ChangelogPage
+    from effactor_interpreters.runtime.interface.services import Services
+
+_REMAINING: Final = "effactor.table.restore.remaining"
+_LOG_INTERVAL: Final = 5.0  # seconds
+
+
+@final
+class Restore:
+    """One reading of a changelog.
+
+    Attributes:
+        incomplete: The stores that have not got their last page. A caller may put a store here, to
+            continue from its position.
+    """
+
+    def __init__(self, system: Services, table: TableDefinition, changelog: Changelog) -> None:
+        self.incomplete: Final[dict[int, TableStore]] = {}
+        self._system = system
+        self._table = table
+        self._changelog = changelog
+        self._remaining: dict[int, int] = {}  # entries, by partition
+        self._read = 0
+        self._began = system.clock()
+        self._next_log = self._began + 1  # by then, each partition has told its size
+
+    def receive(self, page: ChangelogPage) -> TableStore | None:
+        """Take a page, and return its store if that is complete now."""
+        if page.is_first or page.partition not in self.incomplete:
+            table = self._table
+            empty = table.store_type(table, self._changelog, page.partition, self._system.now)
+            self.incomplete[page.partition] = empty
+        store = self.incomplete[page.partition]
+        store.load(page.entries)
+        self._read += len(page.entries)
+        self._remaining[page.partition] = 0 if page.is_last else page.remaining
+        if not page.is_last:
+            return None
+        store.check_restored()
+        store.restored()
+        return self.incomplete.pop(page.partition)
+
+    def abandon(self, partition: int) -> None:
+        """Forget a partition that is no longer wanted."""
+        self.incomplete.pop(partition, None)
+        self._remaining.pop(partition, None)
+
+    def show_progress(self) -> None:
+        """Set the metric, and write to the log now and then."""
+        remaining = sum(self._remaining.values())
+        self._set_metric(remaining)
+        now = self._system.clock()
+        if remaining and now >= self._next_log:
+            self._next_log = now + _LOG_INTERVAL
+            text = "%s: restoring, %d entries read and about %d to come"
+            self._system.log.info(text, self._table.where, self._read, remaining)
+
+    def show_end(self, *, is_complete: bool) -> None:
+        """Report that the reading has ended."""
+        self._set_metric(0)
+        if is_complete and self._read:
+            seconds = self._system.clock() - self._began
+            text = "%s: restored %d entries of the partitions %s in %.1f s"
+            partitions = ", ".join(map(str, sorted(self._remaining)))
+            self._system.log.info(text, self._table.where, self._read, partitions, seconds)
+
+    def _set_metric(self, remaining: int) -> None:
+        self._system.set_gauge(_REMAINING, remaining, {"effactor.table": self._table.name})

@@ -1,0 +1,235 @@
+"""Tables of stream applications: values by key that are kept when a process ends.
+
+A table belongs to one agent. While that handles an event, the table is the event's `Draft` of its
+own partition. For all other code a `Table` raises, also if this worker happens to have the key, so
+that a program does not work with one worker and fail with two. A `GlobalTable` is its replica then.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, MutableMapping
+from typing import TYPE_CHECKING, Any, final, overload
+
+from typing_extensions import TypeVar, override
+
+from effactor.stream_agents._loop.failures import NotInEvent
+from effactor.stream_agents._records.handling import agents_event
+from effactor.stream_agents._tables.app_tables import AppTables
+from effactor.stream_agents._tables.changes import Changes, current_changes
+from effactor.stream_agents._tables.drafts import NO_VALUE, Draft
+from effactor.stream_agents._tables.stores import TableDefinition
+
+if TYPE_CHECKING:
+    from effactor.stream_agents._tables.replicas import TableReplica
+    from effactor.stream_agents._tables.stores import TableStore
+
+V = TypeVar("V")
+W = TypeVar("W")
+
+
+class BaseTable:
+    """Decides what the running code may see of a table."""
+
+    def __init__(self, table: TableDefinition, tables: AppTables) -> None:
+        self._table = table
+        self._tables = tables
+
+    def _owners_changes(self) -> Changes:
+        """Return the changes of the event that this task handles, if that may change the table."""
+        changes = current_changes()
+        if changes is None or not changes.owns(self._table):
+            raise self._refusal()
+        return changes
+
+    def _refusal(self) -> NotInEvent:
+        table = self._table
+        owner = self._tables.owner_of(table)
+        agent = "its agent" if owner is None else f"its agent, {owner.name!r},"
+        verb = "change" if table.is_global else "use"
+        what = f"{table.where}: only {agent} can {verb} it, while that handles an event"
+        event = agents_event()
+        group = None if event is None else event.group
+        if owner is not None and group == owner.group:
+            return NotInEvent(f"{what} after its last group_by or through")
+        hint = "ask the agent, await table.snapshot(), or declare it with app.GlobalTable"
+        if table.is_global:
+            hint = "send that agent an event"
+        if event is not None:
+            hint += ". If this agent is to own it, write @app.agent(..., tables=[...])"
+        return NotInEvent(f"{what}; {hint}")
+
+    def _own_draft(self, key: Any, text: str) -> Draft:
+        """Return the draft of the event that this task handles, if that may use a key."""
+        table = self._table
+        changes = current_changes()
+        if changes is None:
+            raise self._refusal()
+        draft = changes.drafts.get(table)
+        if draft is not None and text in draft.read:
+            return draft
+        if not changes.owns(table):
+            raise self._refusal()
+        return changes.draft_for(table, key)
+
+    def _draft_to_read(self, key: Any, text: str) -> Draft:
+        table = self._table
+        if not table.is_global:
+            return self._own_draft(key, text)
+        changes = current_changes()
+        if changes is not None and changes.owns(table) and changes.may_use(table, key):
+            return changes.draft(table)
+        return _replica_draft(self._replica(changes).store_with(text), changes)
+
+    def _drafts_to_list(self) -> list[Draft]:
+        """Return the event's partition; of a global table, also the replica's other partitions."""
+        table = self._table
+        if not table.is_global:
+            return [self._owners_changes().draft(table)]
+        changes = current_changes()
+        stores = self._replica(changes).stores
+        drafts = {number: _replica_draft(stores[number], changes) for number in sorted(stores)}
+        if changes is not None and changes.owns(table):
+            drafts[changes.position.batch.partition] = changes.draft(table)
+        return list(drafts.values())
+
+    def _replica(self, changes: Changes | None) -> TableReplica:
+        replica = self._tables.replica(self._table)
+        if replica.failure is not None:
+            if changes is not None:
+                changes.tables.fail(replica.failure)
+            raise replica.failure.with_traceback(None)
+        return replica
+
+    def _key_in_snapshot(self, text: str) -> Any:
+        key = self._table.key_of(text)
+        try:
+            hash(key)
+        except TypeError:
+            return text
+        return key
+
+    @override
+    def __repr__(self) -> str:
+        return f"<{type(self).__name__} {self._table.name}>"
+
+
+def definition_of(table: BaseTable) -> TableDefinition:
+    """Return how a table was declared."""
+    return table._table  # noqa: SLF001 # pyright: ignore[reportPrivateUsage] - of this module
+
+
+def _replica_draft(store: TableStore, changes: Changes | None) -> Draft:
+    return Draft(store) if changes is None else changes.replica_draft(store)
+
+
+@final
+class Table(BaseTable, MutableMapping[Any, V]):
+    """A table of values by key. `app.Table(...)` and `app.GlobalTable(...)` create it.
+
+    A key is a string, an integer, a tuple or a model. The table's agent uses it while it handles an
+    event, with the key of that event or a tuple that begins with it. It may change values in place.
+    `len` and iteration cover the event's partition. Reading a missing key returns the default and
+    does not add the key.
+
+    Other code calls `snapshot`. It can also read a `GlobalTable`, whose changes it sees a moment
+    after they were committed.
+    """
+
+    async def snapshot(self) -> dict[Any, V]:
+        """Read the committed values of all partitions from the broker, in any process.
+
+        The time and the memory grow with the table. It is not one moment of a table that changes.
+        A key that is not hashable is given as its JSON text.
+
+        Raises:
+            Undecodable: If a value is not of the table's type.
+            ConnectionError: If the broker cannot be reached.
+        """
+        return {
+            self._key_in_snapshot(text): store.decode(data)
+            for store in await self._tables.read(self._table)
+            for text, data in store.visible().items()
+        }
+
+    @override
+    def __getitem__(self, key: Any) -> V:
+        table = self._table
+        text = table.text_of(key)
+        draft = self._draft_to_read(key, text) if table.is_global else self._own_draft(key, text)
+        value: V = draft.get(text)
+        if value is NO_VALUE:
+            raise KeyError(key)
+        return value
+
+    @override
+    def __setitem__(self, key: Any, value: V) -> None:
+        text = self._table.text_of(key)
+        self._own_draft(key, text).assign(text, value)
+
+    @override
+    def __delitem__(self, key: Any) -> None:
+        if key not in self:
+            raise KeyError(key)
+        self[key] = NO_VALUE
+
+    @override
+    def __contains__(self, key: Any) -> bool:
+        text = self._table.text_of(key)
+        return self._draft_to_read(key, text).has(text)
+
+    @override
+    def __iter__(self) -> Iterator[Any]:
+        texts = [text for draft in self._drafts_to_list() for text in draft.present()]
+        return map(self._table.key_of, texts)
+
+    @override
+    def __len__(self) -> int:
+        return sum(draft.size() for draft in self._drafts_to_list())
+
+    @override
+    def clear(self) -> None:
+        """Remove the keys of the partition, if the event may use them all."""
+        for key in self:
+            del self[key]
+
+    @override
+    def popitem(self) -> tuple[Any, V]:
+        """Remove a key of the partition, and return it with its value, or raise `KeyError`."""
+        draft = self._owners_changes().draft(self._table)
+        while self:
+            for key in draft.keys_to_pop:  # to begin anew each time would pass all removed keys
+                if key in self:
+                    return key, self.pop(key)
+            draft.keys_to_pop = iter(self)
+        raise KeyError(f"{self._table.where} is empty")
+
+    # As of a `dict`, these do not ask for the default of the table.
+
+    @overload
+    def get(self, key: Any, default: None = None) -> V | None: ...
+    @overload
+    def get(self, key: Any, default: V | W) -> V | W: ...
+    @override
+    def get(self, key: Any, default: Any = None) -> Any:
+        """Return the value of a key; for a missing key *default*, and not that of the table."""
+        return self[key] if key in self else default  # noqa: SIM401 - this is `get`
+
+    @overload
+    def pop(self, key: Any) -> V: ...
+    @overload
+    def pop(self, key: Any, default: V | W) -> V | W: ...
+    @override
+    def pop(self, key: Any, default: Any = NO_VALUE) -> Any:
+        """Remove a key and return its value. If it is missing, return *default* or raise."""
+        if key not in self and default is not NO_VALUE:
+            return default
+        value = self[key]
+        del self[key]
+        return value
+
+    @override
+    def setdefault(self, key: Any, default: Any = None) -> V:
+        """Return the value of a key. A missing key gets the value *default* first."""
+        if key not in self:
+            self[key] = default
+        return self[key]

@@ -1,0 +1,1 @@
+"""Tables whose entries end: keys that expire, and windows that close."""

@@ -1,0 +1,53 @@
+"""`ResentWindows`: takes the dead letter of a window that an operator has sent again."""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import TYPE_CHECKING, Any, cast, final
+
+from effactor.stream_agents._records.decoding import SKIPPED
+from effactor.stream_agents._windows.dead_letters import ClosedWindow
+
+if TYPE_CHECKING:
+    from effactor.stream_agents._records.batches import TakenBatch
+    from effactor.stream_agents._tables.assignment import AssignedTables
+    from effactor.stream_agents._tables.changes import Changes
+    from effactor.stream_agents._tables.stores import TableDefinition
+    from effactor.stream_agents._windows.store import Windowed
+
+
+@final
+class ResentWindows:
+    """The `EventKind` of the dead letters that come again to an agent with windows."""
+
+    def __init__(self, tables: AssignedTables) -> None:
+        self._tables = tables
+        self._consumer = tables.consumer
+
+    def take(self, reading: TakenBatch, index: int) -> Any:
+        """Make a unit that calls `on_window_close`. Leave any other dead letter to its kind."""
+        consumer = self._consumer
+        resent = consumer.position.message
+        window = ClosedWindow.read(resent.message) if resent.group == consumer.group else None
+        if window is None:
+            return consumer.usual_kind.take(reading, index)
+        if consumer.listed.items:
+            return consumer.end_list_first()
+        if consumer.admits(window, reading, index):
+            self._report(window, reading, index)
+        return SKIPPED
+
+    def _report(self, window: ClosedWindow, reading: TakenBatch, index: int) -> None:
+        consumer = self._consumer
+        table = self._tables.reporting_table(window.table)
+        if table is None or consumer.own_tables is None:
+            reason = f"the events of this topic close no windows of table {window.table!r}"
+            consumer.position.dead_letter(window, consumer.group, reason)
+            consumer.skip()
+            return
+        changes = cast("Changes", consumer.begin(window, reading, index))
+        changes.own_report = partial(_call_on_close, changes, table, window)
+
+
+async def _call_on_close(changes: Changes, table: TableDefinition, window: ClosedWindow) -> None:
+    await cast("Windowed", changes.draft(table).store).call_on_close(changes, window)

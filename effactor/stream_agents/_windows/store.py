@@ -1,0 +1,238 @@
+"""`Windowed`: the store of a table with windows.
+
+A removal, and what `on_window_close` does, is stored with an event of the partition. So it happens
+once, whichever worker has the partition. If no event comes, `PassingTime` makes a *tick*: an event
+that no topic has and the agent's function does not see.
+
+Each window of a key has its own entry, so an event costs the same however many windows are open.
+"""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from datetime import datetime
+from functools import partial
+from inspect import isawaitable
+from typing import TYPE_CHECKING, Final, final
+
+from typing_extensions import TypeVar, override
+
+from effactor._quoting import quoted
+from effactor.stream_agents._loop.failures import EntryFailed
+from effactor.stream_agents._records.keys import MARK, key_text
+from effactor.stream_agents._tables.changes import FailedEntry
+from effactor.stream_agents._windows.dead_letters import ClosedWindow
+from effactor.stream_agents._windows.event_time import NEVER, EventTimeStore
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+
+    from effactor.stream_agents._tables.changes import Changes
+    from effactor.stream_agents._tables.drafts import Draft
+    from effactor.stream_agents._tables.stores import (
+        Entries,
+        EventTiming,
+        Now,
+        TableDefinition,
+    )
+    from effactor.stream_agents._windows.kinds import Windows
+    from effactor.topics._changelog import Changelog
+
+Outer = TypeVar("Outer")
+Inner = TypeVar("Inner")
+
+
+_OPEN: Final = f"{MARK}open"  # the start of the oldest window that is open
+_WINDOWS: Final = f"{MARK}windows"  # their size and step
+_START_LENGTH: Final = len(NEVER.isoformat(timespec="microseconds"))
+
+
+@final
+class Windowed(EventTimeStore):
+    """A store with an entry for each window of each key.
+
+    Attributes:
+        by_key: For each key, as text, the changelog's keys of its windows by their starts.
+    """
+
+    def __init__(
+        self,
+        table: TableDefinition,
+        changelog: Changelog,
+        partition: int,
+        now: Now,
+        *,
+        windows: Windows,
+    ) -> None:
+        has_timestamps = windows.time is None
+        super().__init__(
+            table, changelog, partition, now, ahead=windows.ahead, has_timestamps=has_timestamps
+        )
+        self.by_key: Final[dict[str, dict[datetime, str]]] = {}
+        self._dead_lettered: dict[str, str] = {}  # why, for windows whose report has failed
+        self._by_start: dict[datetime, dict[str, str]] = {}
+        self._windows = windows
+        size = windows.size.total_seconds()
+        self._shape = f"of {size} s, one every {windows.step.total_seconds()} s".encode()
+
+    @staticmethod
+    def window_key(text: str, start: datetime) -> str:
+        """Return the changelog's key for a window of a key."""
+        return f"{start.isoformat(timespec='microseconds')}/{text}"
+
+    @staticmethod
+    def text_in(window_key: str) -> str:
+        """Return the text that `window_key` has got."""
+        return window_key[_START_LENGTH + 1 :]
+
+    @staticmethod
+    def start_in(window_key: str) -> datetime:
+        """Return the start that `window_key` has got."""
+        return datetime.fromisoformat(window_key[:_START_LENGTH])
+
+    @override
+    def key_texts(self) -> Iterable[str]:
+        return self.by_key
+
+    @override
+    def has_key(self, text: str) -> bool:
+        return text in self.by_key
+
+    @override
+    def put(self, key: str, data: bytes | None) -> None:
+        had_value = key in self.entries
+        super().put(key, data)
+        if had_value == (data is not None):
+            return
+        start = self.start_in(key)
+        text = self.text_in(key)
+        if had_value:
+            self._dead_lettered.pop(key, None)
+            _remove(self._by_start, start, text)
+            _remove(self.by_key, text, start)
+        else:
+            self._by_start.setdefault(start, {})[text] = key
+            self.by_key.setdefault(text, {})[start] = key
+
+    @override
+    def restored(self) -> None:
+        super().restored()
+        stored = self.marks.get(_WINDOWS, self._shape)
+        # Also if all are closed: a new window would overlap them, and its events would be late.
+        if stored != self._shape:
+            raise ValueError(
+                f"{self.table.where} has windows {stored.decode()}, and is now declared with "
+                f"windows {self._shape.decode()}; declare the old ones, or give it a new name"
+            )
+
+    # ------------------------------------------------------------ the windows of an event
+
+    def starts(self, changes: Changes) -> list[datetime]:
+        """List the open windows that an event is in, the oldest first."""
+        timing = changes.timings.get(self) or self.place(changes, self._time_of(changes))
+        if changes.is_tick:
+            return []
+        oldest = self._oldest_open(timing)
+        return [start for start in self._windows.starts(timing.time) if start >= oldest]
+
+    @override
+    def see(self, changes: Changes) -> None:
+        if self in changes.timings:
+            return
+        # An event that does not use the table need not have a time, as a tombstone has none.
+        with suppress(Exception):
+            self.place(changes, self._time_of(changes))
+
+    def _time_of(self, changes: Changes) -> object:
+        if changes.is_list:
+            hint = "loop over single events"
+            raise RuntimeError(f"{self.table.where}: a list of events has no single time; {hint}")
+        if self._windows.time is None:
+            return changes.timestamp or self.now()
+        return self._windows.time(changes.value)
+
+    @property
+    def _stored_oldest_open(self) -> datetime:
+        mark = self.marks.get(_OPEN)
+        return NEVER if mark is None else datetime.fromisoformat(mark.decode())
+
+    def _oldest_open(self, timing: EventTiming) -> datetime:
+        """Return the start of the oldest window that stays open if an event counts."""
+        if timing.watermark == NEVER:
+            return self._stored_oldest_open
+        return max(self._stored_oldest_open, self._windows.oldest_open(timing.watermark))
+
+    # ------------------------------------------------------------ closing windows
+
+    @override
+    def ends_by(self, watermark: datetime) -> bool:
+        return bool(self._by_start) and not self._windows.is_open(min(self._by_start), watermark)
+
+    def _closes(self, changes: Changes) -> bool:
+        """Tell whether an event moves the watermark past the end of a window."""
+        timing = changes.timings.get(self)
+        return timing is not None and self._oldest_open(timing) > self._stored_oldest_open
+
+    def _closed(self, changes: Changes) -> list[str]:
+        """List the changelog's keys of the windows that an event closes, the oldest first."""
+        oldest = self._oldest_open(changes.timings[self])
+        starts = sorted(start for start in self._by_start if start < oldest)
+        return [key for start in starts for key in self._by_start[start].values()]
+
+    @override
+    def entries_of(self, draft: Draft, changes: Changes) -> Entries:
+        entries = draft.encoded()
+        if self._closes(changes):
+            entries |= dict.fromkeys(self._closed(changes))
+            entries[_OPEN] = self._oldest_open(changes.timings[self]).isoformat().encode()
+        if entries and self.marks.get(_WINDOWS) != self._shape:
+            entries[_WINDOWS] = self._shape
+        return entries
+
+    @override
+    def has_reports(self, changes: Changes) -> bool:
+        return self.table.on_close is not None and self._closes(changes)
+
+    @override
+    async def report(self, changes: Changes) -> None:
+        """Call `on_window_close` for each window that an event closes, the oldest first."""
+        for window_key in self._closed(changes):
+            text = self.text_in(window_key)
+            data = self.json_of(self.entries[window_key])
+            window = ClosedWindow(self.table.name, text, self.start_in(window_key), data)
+            reason = self._dead_lettered.get(window_key)
+            if reason is None:
+                await self._report_window(changes, window)
+            else:
+                key = key_text(self.table.where, self.table.key_of(text))
+                changes.dead_letter_entry(FailedEntry(window.encoded(), key, None, reason))
+
+    async def _report_window(self, changes: Changes, window: ClosedWindow) -> None:
+        try:
+            await self.call_on_close(changes, window)
+        except Exception as error:
+            key = self.table.key_of(window.key_text)
+            value = changes.draft(self.table).decode(
+                window.data
+            )  # the call may have changed its own
+            call = f"on_window_close({quoted(key)}, {window.start}, {quoted(value)})"
+            failed = EntryFailed(f"{self.table.where}: {call} failed with {quoted(error)}")
+            window_key = self.window_key(window.key_text, window.start)
+            failed.dead_letter = partial(self._dead_lettered.update, {window_key: str(failed)})
+            raise failed from error
+
+    async def call_on_close(self, changes: Changes, window: ClosedWindow) -> None:
+        """Call `on_window_close`, as part of an event."""
+        assert self.table.on_close is not None
+        key = self.table.key_of(window.key_text)
+        value = changes.draft(self.table).decode(window.data)
+        changes.act_for(self.table, key)
+        result = self.table.on_close(key, window.start, value)
+        if isawaitable(result):
+            await result
+
+
+def _remove(index: dict[Outer, dict[Inner, str]], outer: Outer, inner: Inner) -> None:
+    del index[outer][inner]
+    if not index[outer]:
+        del index[outer]

@@ -1,0 +1,155 @@
+"""`WindowedTable`: a table with a value for each key and window of time."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterator
+from datetime import datetime
+from typing import TYPE_CHECKING, Any, Generic, NoReturn, cast, final
+
+from typing_extensions import TypeVar, override
+
+from effactor._quoting import quoted
+from effactor.stream_agents._tables.drafts import Draft
+from effactor.stream_agents._tables.table import BaseTable
+from effactor.stream_agents._tables.values import can_change
+from effactor.stream_agents._windows.store import Windowed
+
+V = TypeVar("V")
+W = TypeVar("W")
+
+
+@final
+class WindowValues(dict[datetime, V]):
+    """The values of a key in the windows of an event, by the starts of the windows.
+
+    Its values may be changed in place. To replace them, assign the result of `map` to the table.
+    """
+
+    def _refuse(self, *_args: object, **_kwargs: object) -> NoReturn:
+        raise TypeError(
+            "table[key] is a copy, and a change of its windows would not be stored; write "
+            "table[key] += ..., or table[key] = table[key].map(...)"
+        )
+
+    if not TYPE_CHECKING:
+        __setitem__ = __delitem__ = __ior__ = _refuse
+        clear = pop = popitem = setdefault = update = _refuse
+
+    @override
+    def __reduce__(self) -> tuple[Any, ...]:
+        return WindowValues, (dict(self),)  # that of a dict would assign the items
+
+    def map(self, function: Callable[[V], W]) -> WindowValues[W]:
+        """Change the value in each window."""
+        return WindowValues({start: function(value) for start, value in self.items()})
+
+    def __iadd__(self, other: Any) -> WindowValues[V]:
+        return self.map(lambda value: value + other)
+
+    def __isub__(self, other: Any) -> WindowValues[V]:
+        return self.map(lambda value: value - other)
+
+    def __imul__(self, other: Any) -> WindowValues[V]:
+        return self.map(lambda value: value * other)
+
+
+@final
+class WindowedTable(BaseTable, Collection[Any], Generic[V]):
+    """A table of values by key and time window. `app.Table(..., windows=...)` creates it.
+
+    `table[key]` contains the values in the windows of the current event, and `table[key] += 1`
+    changes each of them. Closed windows are not included. The table contains the keys that have a
+    value in an open window. The rules for keys and readers are those of `Table`.
+    """
+
+    async def snapshot(self) -> dict[Any, dict[datetime, V]]:
+        """Read the open windows of each key by their starts, as `Table.snapshot` reads values."""
+        return {
+            self._key_in_snapshot(text): {
+                start: store.decode(store.entries[windows[start]]) for start in sorted(windows)
+            }
+            for store in cast("list[Windowed]", await self._tables.read(self._table))
+            for text, windows in store.by_key.items()
+        }
+
+    def __getitem__(self, key: Any) -> WindowValues[V]:
+        """Return the values in the open windows of the event, the oldest window first."""
+        text = self._table.text_of(key)
+        draft = self._own_draft(key, text)
+        windows = self._windows_of_event(draft, text)
+        default = self._table.default
+        if not windows and default is not None and can_change(default()):
+            self._owners_changes().late_for = self._table  # it has nothing to change in place
+        return WindowValues({start: draft.get(windows[start]) for start in windows})
+
+    def __setitem__(self, key: Any, values: WindowValues[V]) -> None:
+        """Change the values in the windows of the event. An event without open windows is late."""
+        if not isinstance(values, WindowValues):  # pyright: ignore[reportUnnecessaryIsInstance]
+            raise TypeError(
+                f"{self._table.where} has a value for each window, got {quoted(values)}; "
+                "write table[key] += ..., or table[key] = table[key].map(...)"
+            )
+        text = self._table.text_of(key)
+        draft = self._own_draft(key, text)
+        windows = self._windows_of_event(draft, text)
+        for start, value in values.items():
+            if start not in windows:
+                raise ValueError(
+                    f"{self._table.where}: this event is not in the window from {start}; assign "
+                    "only what you have made of this event's table[key]"
+                )
+            draft.assign(windows[start], value)
+        if not windows:
+            self._owners_changes().late_for = self._table
+
+    def _windows_of_event(self, draft: Draft, text: str) -> dict[datetime, str]:
+        """Return the changelog's keys for the event's windows of a key, by their starts."""
+        changes = self._owners_changes()
+        if changes.is_reporting:
+            raise RuntimeError(
+                f"{self._table.where}: on_window_close has no event whose windows it could use; "
+                "send the value to a topic, and change the table in an agent of that topic"
+            )
+        starts = _store_of(draft).starts(changes)
+        return {start: Windowed.window_key(text, start) for start in starts}
+
+    def windows(self, key: Any) -> dict[datetime, V]:
+        """Return the values of a key in all open windows, by their starts, only to be read."""
+        text = self._table.text_of(key)
+        draft = self._draft_to_read(key, text)
+        windows = _store_of(draft).by_key.get(text, {}) | _changed_windows(draft).get(text, {})
+        return draft.copies_of({start: windows[start] for start in sorted(windows)})
+
+    @override
+    def __contains__(self, key: Any) -> bool:
+        text = self._table.text_of(key)
+        draft = self._draft_to_read(key, text)
+        return text in _store_of(draft).by_key or text in _changed_windows(draft)
+
+    @override
+    def __iter__(self) -> Iterator[Any]:
+        texts: list[str] = []
+        for draft in self._drafts_to_list():
+            texts += _store_of(draft).by_key | _changed_windows(draft)
+        return map(self._table.key_of, texts)
+
+    @override
+    def __len__(self) -> int:
+        size = 0
+        for draft in self._drafts_to_list():
+            stored = _store_of(draft).by_key
+            size += len(stored) + sum(text not in stored for text in _changed_windows(draft))
+        return size
+
+
+def _store_of(draft: Draft) -> Windowed:
+    return cast("Windowed", draft.store)
+
+
+def _changed_windows(draft: Draft) -> dict[str, dict[datetime, str]]:
+    """Return the windows that an event has changed, in the form of `Windowed.by_key`."""
+    windows: dict[str, dict[datetime, str]] = {}
+    for window_key in draft.changed():
+        of_key = windows.setdefault(Windowed.text_in(window_key), {})
+        of_key[Windowed.start_in(window_key)] = window_key
+    return windows
