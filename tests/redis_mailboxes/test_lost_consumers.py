@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Any, Final
 
 import pytest
 from typing_extensions import override
@@ -38,7 +38,7 @@ class Billing(Failing):
 
 
 class Parent(Failing):
-    def __init__(self, strategy: SupervisorStrategy, refs: dict[str, ActorRef[str]]) -> None:
+    def __init__(self, strategy: SupervisorStrategy, refs: dict[str, ActorRef[str]] | None) -> None:
         self._strategy = strategy
         self._refs = refs
 
@@ -48,8 +48,29 @@ class Parent(Failing):
 
     @override
     async def on_started(self) -> None:
+        if self._refs is None:
+            return
         self._refs["consumer"] = await self.context.spawn(Billing)
         self._refs["sibling"] = await self.context.spawn(Failing)
+
+
+@pytest.mark.usefixtures("serve_without_signals")
+@pytest.mark.parametrize(
+    "second", [lambda: Parent(RESTART, None), lambda: 1 / 0], ids=["forgets it", "cannot start"]
+)
+def test_a_parent_that_restarts_without_its_consumer_ends_the_service(second: Any) -> None:
+    async def scenario(sim: Simulation) -> None:
+        sim.allow(Exception)
+        makers = iter([lambda: Parent(RESTART, {}), second])
+        async with ActorSystem() as system:
+            parent = await system.spawn(lambda: next(makers)())  # noqa: PLW0108 - a new one each time
+            parent.tell_nowait("fail")
+            with pytest.raises(ActorStopped, match="no longer reads the group"):
+                await asyncio.wait_for(system.serve(), 60)
+
+    run = simulate(scenario)
+    if run.error is not None:
+        raise run.error
 
 
 @pytest.mark.usefixtures("serve_without_signals")

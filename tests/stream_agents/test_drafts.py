@@ -156,6 +156,32 @@ def test_an_event_that_does_not_use_a_table_moves_its_time_if_it_has_one() -> No
         raise run.error
 
 
+def test_a_source_whose_events_change_nothing_does_not_hold_a_window_open() -> None:
+    app = App("shop", broker=MemoryBroker())
+    minutes = tumbling(60, time=float)
+    errors = app.Table("errors", default=int, windows=minutes)
+    seen: list[int] = []
+
+    @app.agent(app.topic("times", value_type=int, partitions=2), name="counts", tables=[errors])
+    async def agent(stream: StreamT[int]) -> None:
+        async for time in stream.group_by(lambda _: "site", name="site"):
+            if time == 1:
+                errors["site"] += 1
+            seen.append(len(errors))
+
+    async def scenario() -> None:
+        async with app:
+            await asyncio.sleep(5)  # until it has counted its sources
+            for time, partition in (1, 0), (2, 1), (70, 1), (71, 0), (72, 0):
+                await agent.cast(time, partition=partition)
+                await asyncio.sleep(0.1)
+
+    run = simulate(scenario, max_delay=0)
+    if run.error is not None:
+        raise run.error
+    assert seen == [1, 1, 1, 1, 0]
+
+
 def test_a_default_that_one_event_has_read_is_no_value_for_the_next() -> None:
     app = App("shop", broker=MemoryBroker())
     carts = app.Table("carts", default=list[int])

@@ -35,6 +35,7 @@ def test_a_default_of_none_makes_a_field_optional() -> None:
 def test_a_subclass_may_add_a_required_field_which_comes_before_the_optional_ones() -> None:
     gift = Gift(5, "Ada")
     assert (gift.cents, gift.to, gift.note) == (5, "Ada", None)
+    assert vars(Gift)["__match_args__"] == ("cents", "to", "note", "seen")
     codec = Codec(Gift)
     assert codec.decode(codec.encode(gift)) == gift == replace(gift, seen=1)
     untyped: Any = Gift

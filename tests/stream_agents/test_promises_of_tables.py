@@ -19,7 +19,8 @@ from waiting import eventually
 
 from effactor.errors import Undecodable
 from effactor.interpreters import KafkaBroker
-from effactor.stream_agents import App, StreamT, _registry
+from effactor.stream_agents import App, StreamT
+from effactor.stream_agents._tables import registry
 from effactor.topics import Subscription
 
 if TYPE_CHECKING:
@@ -250,7 +251,7 @@ def test_a_worker_whose_group_by_differs_ends_until_the_others_have_stopped(
 
         refused = Worker(deployment, group_by=new)
         with monkeypatch.context() as patches:
-            patches.setattr(_registry, "_WAIT_FOR_OTHERS", 1)
+            patches.setattr(registry, "_WAIT_FOR_OTHERS", 1)
             await refused.app.start()
             await refused.send()
             assert "stop all workers of one version" in await reason_for_end(refused.app)

@@ -5,12 +5,14 @@ from __future__ import annotations
 import asyncio
 from collections import defaultdict
 from copy import deepcopy
+from dataclasses import dataclass
 from datetime import UTC, datetime
 from enum import StrEnum
 from typing import TYPE_CHECKING, Any, Final
 
 import pytest
 from held_commits import stored_entries
+from waiting import eventually, until
 from worlds import in_one_world
 
 from effactor.errors import ActorStopped, Undecodable
@@ -132,8 +134,53 @@ async def test_a_write_that_would_have_no_effect_fails_its_event(
         await writes.ask(value=False)
         with pytest.raises((RuntimeError, TypeError, ValueError), match=words):
             await writes.ask(value=True)
+        await until(table.snapshot)
         snapshot = await table.snapshot()
     assert list(snapshot["a"].values()) == [[1]]
+
+
+@in_one_world
+async def test_no_agent_changes_the_windows_of_a_replica(world: World) -> None:
+    app = App("shop")
+    table = app.GlobalTable("windowed", default=list[int], windows=tumbling(1e9))
+
+    @app.agent(name="owns", tables=[table])
+    async def owns(stream: StreamT[int]) -> None:
+        async for number in stream:
+            table["a"] += [number]
+
+    @app.agent(name="reads")
+    async def reads(stream: StreamT[int]) -> None:
+        async for _ in stream:
+            append_to_copy(table)
+
+    async with app:
+        await owns.cast(1)
+        await until(lambda: "a" in table)
+        with pytest.raises(RuntimeError, match=r"windows.key. was changed"):
+            await reads.ask(0)
+
+
+@dataclass
+class Visit:
+    who: str = None  # type: ignore[assignment]
+
+
+@in_one_world
+async def test_a_default_need_not_be_valid_before_it_is_filled_in(world: World) -> None:
+    app = App("shop")
+    visits = app.Table("visits", default=Visit)
+
+    @app.agent(name="notes")
+    async def notes(stream: StreamT[str]) -> AsyncIterator[None]:
+        async for who in stream:
+            assert visits["only read"].who is None
+            visits["a"].who = who
+            yield
+
+    async with app:
+        await notes.ask("Ada")
+        await eventually(visits.snapshot, {"a": Visit("Ada")})
 
 
 class Line(Record):
@@ -158,6 +205,8 @@ async def shop_with(data: bytes, value_type: Any, new: Any) -> tuple[App, Memory
                     values["a"]
                 except Undecodable:
                     pass
+            elif step == "append":
+                values["a"].lines.append(Line("tea"))
             elif step == "delete":
                 del values["a"]
             else:
@@ -185,6 +234,7 @@ def ignore_errors_of_tasks() -> None:
         (b'"a","b"', str, "assign", "it is not one value"),
         (b'{"lines":[],"coupon":"x"}', Cart, "assign", "no field 'coupon'"),
         (b'{"lines":[{"item":"tea","count":2}]}', Cart, "assign", "no field 'count'"),
+        (b'{"lines":[],"coupon":"x"}', Cart, "append", "no field 'coupon'"),
         (b'{"lines":[],"is_open":false}', Cart, "assign", "no field 'is_open'"),
         (b'{"lines":[],"credit":0}', Cart, "assign", "no field 'credit'"),
     ],

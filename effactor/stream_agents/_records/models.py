@@ -5,14 +5,13 @@ from __future__ import annotations
 from copy import copy
 from dataclasses import MISSING, Field, InitVar, dataclass, field, fields, make_dataclass
 from inspect import get_annotations
-from typing import TYPE_CHECKING, Any, Optional, Self, final
+from typing import Any, Final, Optional, Self, final
 
 from typing_extensions import dataclass_transform, override
 
 from effactor._quoting import quoted
 
-if TYPE_CHECKING:
-    from collections.abc import Callable
+_POSITIONS: Final = "__match_args__"  # type checkers allow no assignment to it
 
 
 @dataclass_transform(field_specifiers=(field,))
@@ -37,11 +36,13 @@ class Record:
                 setattr(cls, name, field())  # otherwise the `_Name` of a base would be its default
         model: Any = dataclass(cls, init=False)
         if "__init__" not in written:
-            model.__init__ = _constructor_of(model)
+            ordered = _with_required_first(model)
+            model.__init__ = ordered.__init__
+            setattr(cls, _POSITIONS, written.get(_POSITIONS, ordered.__match_args__))
         if "__hash__" not in written:  # Python writes None there for a class with its own `__eq__`
             model.__hash__ = Record.__hash__
         for each in fields(model):
-            if each.default is None and each.name in written:
+            if each.default is None and each.name in written and "Final" not in str(each.type):
                 each.type = Optional[each.type]  # noqa: UP045 - it may be a string
                 model.__annotations__[each.name] = each.type
             setattr(cls, each.name, _Name(each))
@@ -61,8 +62,8 @@ def _compared(record: Any) -> tuple[Any, ...]:
     return tuple(getattr(record, each.name) for each in fields(record) if each.compare)
 
 
-def _constructor_of(model: Any) -> Callable[..., None]:
-    """Borrow that of a dataclass which has the same fields, with the required ones first."""
+def _with_required_first(model: Any) -> Any:
+    """Make a dataclass with the same fields in that order, to borrow its constructor."""
     real = fields(model)
     parameters: list[Field[Any]] = [
         each
@@ -70,13 +71,11 @@ def _constructor_of(model: Any) -> Callable[..., None]:
         if each in real or "InitVar" in str(each.type)
     ]
     parameters.sort(key=_is_optional)
-    ordered = make_dataclass(
+    return make_dataclass(
         model.__name__,
         [(each.name, each.type if each in real else InitVar, copy(each)) for each in parameters],
         namespace={"__post_init__": None} if hasattr(model, "__post_init__") else None,
     )
-    constructor: Callable[..., None] = ordered.__init__  # type: ignore[misc]
-    return constructor
 
 
 def _is_optional(described: Field[Any]) -> bool:

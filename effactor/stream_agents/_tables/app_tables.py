@@ -18,7 +18,6 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.interface.services import Services
 
 
-
 class TableOwner(Protocol):
     """An agent, as its tables see it."""
 

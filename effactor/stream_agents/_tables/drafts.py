@@ -31,10 +31,20 @@ NO_VALUE: Final[Any] = object()
 
 
 class _Lent(NamedTuple):
-    """A value that code may change in place, and its JSON from before that."""
+    """A value that code may change in place, and its JSON from before that.
+
+    Attributes:
+        json: None if it has none yet, as a default may that is still to be filled in.
+        copy: Only then, a copy of it.
+    """
 
     value: Any
-    json: bytes
+    json: bytes | None
+    copy: Any = None
+
+    def differs_from(self, json: bytes | None) -> bool:
+        """Tell whether it was changed, given its present JSON."""
+        return json != self.json or (json is None and bool(self.value != self.copy))
 
 
 class _Copies(NamedTuple):
@@ -151,14 +161,18 @@ class Draft:
         if self._on_undecodable is not None:
             self._on_undecodable(error)
 
+    def _json_of(self, value: Any) -> bytes | None:
+        try:
+            return self.store.table.values.json_of(value)
+        except Unencodable:
+            return None  # it may be mended before the end of the event
+
     def _lend(self, value: Any) -> _Lent:
-        return _Lent(value, self.store.table.values.json_of(value))
+        json = self._json_of(value)
+        return _Lent(value, json, deepcopy(value) if json is None else None)
 
     def _is_changed(self, lent: _Lent) -> bool:
-        try:
-            return self.store.table.values.json_of(lent.value) != lent.json
-        except Unencodable:
-            return True  # it may be mended before the end of the event
+        return lent.differs_from(self._json_of(lent.value))
 
     def check_copies(self) -> None:
         """Raise `RuntimeError` if code has changed a result of `copies_of`."""
@@ -223,8 +237,8 @@ class Draft:
             self._check_replaceable(key)
             entries[key] = None if value is NO_VALUE else self.store.entry_for(values.encode(value))
         for key, lent in self._lent.items():
-            json = values.json_of(lent.value)
-            if json != lent.json:
+            json = self._json_of(lent.value)
+            if lent.differs_from(json):
                 self._check_replaceable(key)
                 entries[key] = self.store.entry_for(values.encode(lent.value, json))
         return entries

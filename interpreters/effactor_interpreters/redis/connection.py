@@ -191,14 +191,13 @@ class Connection:
         return connection
 
     async def _leave_old_primary(self) -> None:
-        """Disconnect if Sentinel names another server. While it is silent, nothing changes."""
+        """Disconnect if Sentinel names another server. If it is down, nothing changes."""
         connection = self._connection
         clock = asyncio.get_running_loop().time
         if clock() < self._primary_is_known_until:
             return
         with suppress(self._errors.RedisError, OSError):
-            async with asyncio.timeout(_SENTINEL_INTERVAL / 2):
-                primary = await connection.connection_pool.get_master_address()
+            primary = await connection.connection_pool.get_master_address()
             if primary != (connection.host, connection.port):
                 await self.close()
         self._primary_is_known_until = clock() + _SENTINEL_INTERVAL

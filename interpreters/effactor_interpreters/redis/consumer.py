@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import logging
 from asyncio import FIRST_COMPLETED
+from contextlib import ExitStack
 from math import inf
 from typing import TYPE_CHECKING, Final, final
 
@@ -233,19 +234,18 @@ class Consumer:
 
     async def _try_first(self, entry: Entry, read: ReadMessage) -> bool:
         """Do as `_try`. An attempt after a takeover counts only when its handler begins."""
-        if not is_suspect(entry, self._max_attempts):
+        with ExitStack() as in_line:
+            if is_suspect(entry, self._max_attempts):
+                turn = in_line.enter_context(clients_of(self._cell.system).suspects.place())
+                await self._wait_for_turn(entry._replace(attempt=entry.attempt - 1), turn)
             is_lost = entry.is_taken_over and not await self._renew(entry)
             return is_lost or await self._try(entry, read)
-        uncounted = entry._replace(attempt=entry.attempt - 1)
-        with clients_of(self._cell.system).suspects.place() as turn:
-            while not turn.done() and not self._stopping.done():
-                ends = [turn, self._stopping]
-                await asyncio.wait(
-                    ends, timeout=self._renewal_interval, return_when=FIRST_COMPLETED
-                )
-                await self._renew(uncounted)
-            is_lost = not await self._renew(entry)
-            return is_lost or await self._try(entry, read)
+
+    async def _wait_for_turn(self, uncounted: Entry, turn: asyncio.Future[None]) -> None:
+        ends = [turn, self._stopping]
+        while not turn.done() and not self._stopping.done():
+            await asyncio.wait(ends, timeout=self._renewal_interval, return_when=FIRST_COMPLETED)
+            await self._renew(uncounted)
 
     async def _try(self, entry: Entry, read: ReadMessage) -> bool:
         """Make one attempt; return False if it has failed, and another attempt follows."""

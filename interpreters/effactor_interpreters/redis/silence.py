@@ -45,6 +45,7 @@ class Traffic:
     def watched(self, timeout: asyncio.Timeout, seconds: float) -> Generator[None]:
         """Let a timeout expire when no bytes have moved for some *seconds*."""
         loop = asyncio.get_running_loop()
+        timer: asyncio.TimerHandle
 
         def check(before: _Bytes, checks_left: int) -> None:
             nonlocal timer

@@ -2,6 +2,8 @@
 
 A message that kills its process costs each other message of that process an attempt. They come
 again together, so all would become dead letters. In the line, only the guilty one is counted.
+
+A turn has a time limit, because its handler may ask an actor whose own message is in line.
 """
 
 from __future__ import annotations
@@ -16,6 +18,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.redis.server import Entry
 
 _FIRST_SUSPECT_ATTEMPT: Final = 3  # one crash says nothing about a message
+_LONGEST_TURN: Final = 10.0  # seconds
 
 
 def is_suspect(entry: Entry, max_attempts: int) -> bool:
@@ -29,6 +32,7 @@ class SuspectLine:
 
     def __init__(self) -> None:
         self._turns: list[asyncio.Future[None]] = []
+        self._end_of_turn: asyncio.TimerHandle | None = None
 
     @contextmanager
     def place(self) -> Generator[asyncio.Future[None]]:
@@ -39,9 +43,18 @@ class SuspectLine:
         try:
             yield turn
         finally:
-            self._turns.remove(turn)
-            self._give_turn()
+            self._leave(turn)
+
+    def _leave(self, turn: asyncio.Future[None]) -> None:
+        if turn not in self._turns:
+            return
+        if turn.done() and self._end_of_turn is not None:
+            self._end_of_turn.cancel()
+        self._turns.remove(turn)
+        self._give_turn()
 
     def _give_turn(self) -> None:
-        if self._turns and not self._turns[0].done():
-            self._turns[0].set_result(None)
+        for turn in self._turns[:1]:
+            if not turn.done():
+                turn.set_result(None)
+                self._end_of_turn = turn.get_loop().call_later(_LONGEST_TURN, self._leave, turn)

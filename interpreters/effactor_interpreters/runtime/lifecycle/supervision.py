@@ -4,8 +4,8 @@ All of it runs in the driver of the actor that failed. If siblings are concerned
 message that comes before their other messages: each first ends the message that it handles. The
 siblings restart independently, because a sibling may be waiting for the actor that failed.
 
-A failure that stops a consumer for good ends `serve`. After an escalation, that is so unless a
-supervisor restarts: its new instance is expected to spawn the consumer again.
+A failure that stops a consumer for good ends `serve`. If a supervisor restarts, that is so unless
+its new instance has spawned the consumer again by the end of `on_started`.
 """
 
 from __future__ import annotations
@@ -126,7 +126,7 @@ def supervise(
 def _stop_siblings(cell: Cell, verdict: _Verdict) -> None:
     for sibling in verdict.siblings:
         why = f"stopped with {cell.full_path}, which was {verdict.reason}"
-        _report_unread(sibling, why, _consumed_by(sibling))
+        _end_service(sibling, why, _consumed_by(sibling))
         request = StopRequest("current", cell.full_path, why)
         cell.system.world.deliver(sibling, request, urgent=True)
 
@@ -160,11 +160,15 @@ def _restart(
 ) -> Steps[BaseException | None]:
     """Restart an actor; return why that failed, if it is to be supervised."""
     failure = yield from restart.restart(cell, error, message, delay)
-    if failure is None or not cell.is_alive:
+    if not cell.is_alive:
+        return None
+    if failure is None:
+        _report_unread(cell, f"was restarted after {quoted(error)}", unread)
         return None
     # No sender waits for a restart, so no reply contains this error.
     cell.system.log.error("the restart of %s failed", cell.full_path, exc_info=failure)
     if if_it_fails == "wait" or isinstance(failure, StoreFailed):  # which is not the actor's fault
+        _report_unread(cell, f"failed to restart: {quoted(failure)}", unread)
         yield from restart.wait_unstarted(cell, failure)
     elif if_it_fails == "supervise":
         return failure
@@ -187,7 +191,7 @@ def _escalate(cell: Cell, error: BaseException, unread: tuple[str, ...]) -> Step
 
 
 def _stop_for_good(cell: Cell, reason: str, unread: tuple[str, ...]) -> Steps[None]:
-    _report_unread(cell, reason, unread + _consumed_by(cell))
+    _end_service(cell, reason, unread + _consumed_by(cell))
     yield from start_and_stop.terminate(cell, reason, "now")
 
 
@@ -201,6 +205,13 @@ def _consumed_by(cell: Cell) -> tuple[str, ...]:
 
 
 def _report_unread(cell: Cell, reason: str, unread: tuple[str, ...]) -> None:
+    """End the service unless a cell that lives on, or its descendants, read all of that again."""
+    if unread:
+        read = _consumed_by(cell)
+        _end_service(cell, reason, tuple(source for source in unread if source not in read))
+
+
+def _end_service(cell: Cell, reason: str, unread: tuple[str, ...]) -> None:
     if unread:
         sources = " and ".join(dict.fromkeys(unread))
         why = f"{reason}; so this process no longer reads {sources}, and must be started again"
