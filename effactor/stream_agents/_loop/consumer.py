@@ -70,6 +70,7 @@ if TYPE_CHECKING:
         ConsumerMember,
         FailedAttempts,
     )
+    from effactor_interpreters.runtime.interface.services import Services
 
 
 NOTHING: Final = object()
@@ -101,7 +102,7 @@ class EventConsumer:
         self.group: Final = group
         self.concurrency: Final = concurrency
         self.rules: Final = rules
-        self.system: Final = topic.app.connected().system
+        self.system: Final[Services] = topic.app.connected().system
         self.tables: AgentTables | None = None  # of its agent, which all its consumers share
         self.usual_kind: UsualKind = _PlainEvents(self)
         self.other_kinds: Final[dict[type[Any], EventKind]] = {}  # by the class of the message
@@ -289,8 +290,8 @@ class EventConsumer:
                 return NOTHING
         index = reading.skipped + self.taken - reading.start
         self.taken += 1
-        kind = self.other_kinds.get(type(reading.batch.messages[index][0]), self.usual_kind)
-        return kind.take(reading, index)
+        message: object = reading.batch.messages[index][0]
+        return self.other_kinds.get(type(message), self.usual_kind).take(reading, index)
 
     def admits(self, value: Any, reading: TakenBatch, index: int) -> bool:
         """Tell whether the event that was taken last is to be handled. If not, it is left out."""
