@@ -1,7 +1,8 @@
 """One worker of `on_kafka.py`: `python -P kafka_workers.py LIBRARY WORK SERVER TOPIC EVENTS`.
 
 It reads JSON into a model, and adds a field to a dict ("read") or to a table with a changelog
-("table"). The time runs from the end of a warm-up until the worker has committed and stopped.
+("table"), whose values may be records that it changes in place ("records"). The time runs from the
+end of a warm-up until the worker has committed and stopped.
 Each library is imported only by its worker, because the others have an environment of their own.
 """
 
@@ -56,6 +57,12 @@ class Meter:
         print(json.dumps({"seconds": seconds, "total": total, "memory": memory}), flush=True)
 
 
+@dataclass
+class Account:
+    cents: int = 0
+    orders: int = 0
+
+
 meter = Meter()
 
 
@@ -64,6 +71,8 @@ async def with_agent(app: Any, model: type) -> None:
     totals: Any = (
         app.Table("totals", default=int) if WORK == "table" else defaultdict[str, int](int)
     )
+    if WORK == "records":
+        totals = app.Table("accounts", default=Account)
     has_ended = asyncio.Event()
     meter.at_end = has_ended.set
 
@@ -72,13 +81,21 @@ async def with_agent(app: Any, model: type) -> None:
             totals[order.customer] += order.amount
             meter.count()
 
-    app.agent(app.topic(TOPIC, value_type=model))(add)
+    async def add_in_place(orders: Any) -> None:
+        async for order in orders:
+            account = totals[order.customer]
+            account.cents += order.amount
+            account.orders += 1
+            meter.count()
+
+    app.agent(app.topic(TOPIC, value_type=model))(add_in_place if WORK == "records" else add)
     await app.start()
     await has_ended.wait()
     await app.stop()
     meter.stop()
-    if LIBRARY == "effactor" and WORK == "table":  # only its agent can read the table itself
-        meter.report(sum((await totals.snapshot()).values()))
+    if LIBRARY == "effactor" and WORK != "read":  # only its agent can read the table itself
+        values = (await totals.snapshot()).values()
+        meter.report(sum(value.cents if WORK == "records" else value for value in values))
         await app.stop()
     else:
         meter.report(sum(totals.values()))
@@ -121,7 +138,7 @@ def quixstreams() -> None:
         consumer_group=uuid4().hex,
         auto_offset_reset="earliest",
         loglevel=None,
-        processing_guarantee="exactly-once" if WORK == "table" else "at-least-once",
+        processing_guarantee="at-least-once" if WORK == "read" else "exactly-once",
     )
     totals = defaultdict[str, int](int)
     meter.at_end = app.stop
@@ -137,8 +154,18 @@ def quixstreams() -> None:
         state.set("total", total)
         meter.count()
 
+    def add_to_record(value: Any, state: Any) -> None:
+        order = Order(**value)
+        account = state.get("account", {"cents": 0, "orders": 0})  # its state holds plain JSON
+        account["cents"] += order.amount
+        account["orders"] += 1
+        state.set("account", account)
+        totals[order.customer] = account["cents"]
+        meter.count()
+
     orders = app.dataframe(app.topic(TOPIC))
-    orders.update(add if WORK == "table" else read, stateful=WORK == "table")
+    handle = {"read": read, "table": add, "records": add_to_record}[WORK]
+    orders.update(handle, stateful=WORK != "read")
     app.run()
     meter.stop()
     meter.report(sum(totals.values()))

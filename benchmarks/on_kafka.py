@@ -26,6 +26,8 @@ EVENTS: Final = 1_200_000  # memory is read after 100,000 and after 1,000,000
 KEYS: Final = 1000
 WHAT: Final = {"read": "read into a model", "table": "add to a table, exactly once"}
 NEW_KEYS: Final = "add to a table, exactly once, with keys that never repeat"
+RECORDS: Final = "change a record in a table, exactly once"
+TABLE_ROUNDS: Final = 7  # the figure of quixstreams varies by half between rounds
 TARGETS: Final = {
     ("read", "faust"): 10,
     ("read", "quixstreams"): 1,
@@ -69,20 +71,30 @@ async def rows(effort: Effort) -> list[Row]:
     results: dict[tuple[str, str], list[Any]] = {(w, name): [] for w in WHAT for name in sizes}
     few = many // 4  # both keep each new key, quixstreams on disk
     with_new_keys: dict[str, list[Any]] = {"effactor": [], "quixstreams": []}
+    with_records: dict[str, list[Any]] = {"effactor": [], "quixstreams": []}
+    rounds = max(1, effort.repetitions // 3)
     with node["any_kafka"]() as server:
         topics = {size: filled(server.address, size) for size in (many, many // 10)}
         new_keys = filled(server.address, few, keys=few)
-        for _ in range(max(1, effort.repetitions // 3)):
+
+        def run(name: str, work: str, topic: str, size: int) -> Any:
+            python = sys.executable if name == "effactor" else node["PEERS"]
+            return sample(python, name, work, server.address, topic, size)
+
+        for _ in range(rounds):
             for (work, name), found in results.items():
-                python = sys.executable if name == "effactor" else node["PEERS"]
-                size = sizes[name]
-                found.append(sample(python, name, work, server.address, topics[size], size))
+                found.append(run(name, work, topics[sizes[name]], sizes[name]))
             for name, found in with_new_keys.items():
-                python = sys.executable if name == "effactor" else node["PEERS"]
-                found.append(sample(python, name, "table", server.address, new_keys, few))
+                found.append(run(name, "table", new_keys, few))
+        for number in range(TABLE_ROUNDS if rounds > 1 else 1):
+            for name, found in with_records.items():
+                found.append(run(name, "records", topics[many], many))
+                if number >= rounds:
+                    results["table", name].append(run(name, "table", topics[many], many))
 
     def against(work: str, other: str) -> Row:
-        runs = {name: results[work, name] for name in ("effactor", other)}
+        theirs = results[work, other]
+        runs = {"effactor": results[work, "effactor"][: len(theirs)], other: theirs}
         return compared(WHAT[work], runs, sizes, TARGETS.get((work, other)))
 
     def compared(
@@ -92,7 +104,8 @@ async def rows(effort: Effort) -> list[Row]:
         times = Comparison({name: [it["seconds"] for it in runs[name]] for name in runs}, {})
         ours, theirs = (f"{1 / times.seconds(name):,.0f}" for name in runs)
         what = f"{work}, against {other}"
-        detail = f"{ours} against {theirs} events a second"
+        ratios = [b["seconds"] / a["seconds"] for a, b in zip(*runs.values(), strict=True)]
+        detail = f"{ours} against {theirs} events a second; {min(ratios):.2f} to {max(ratios):.2f}x"
         lost = sum(abs(it["total"] - sizes[name]) for name in runs for it in runs[name])
         ratio = times.ratio(other, "effactor")
         return Row(TOPIC, what, ratio, "x", detail, target, lost=lost)
@@ -107,6 +120,7 @@ async def rows(effort: Effort) -> list[Row]:
     others = "faust", "quixstreams"
     return [
         *(against(work, other) for work in WHAT for other in others),
+        compared(RECORDS, with_records, sizes, 1),
         compared(NEW_KEYS, with_new_keys, dict.fromkeys(with_new_keys, few), None),
         *map(growth, WHAT),
     ]
