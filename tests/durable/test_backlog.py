@@ -13,6 +13,7 @@ from effactor import (
     ActorSystem,
     Do,
     Timeout,
+    free_call,
     free_now,
     free_signal,
     free_sleep,
@@ -69,14 +70,27 @@ def with_long_timeout() -> Do[object, Timeout]:
     return (yield from free_thread(block, 1).then(free_signal("never")).timeout(1000))
 
 
-PROGRAMS: Final = [job, without_threads, impatient, with_deadline, looping, with_long_timeout]
+@program
+def after_a_call() -> Do[None, Timeout]:
+    yield from free_call(int).then(free_thread(block, 10)).timeout(60)
+
+
+PROGRAMS: Final = [
+    after_a_call,
+    job,
+    without_threads,
+    impatient,
+    with_deadline,
+    looping,
+    with_long_timeout,
+]
 
 
 @asynccontextmanager
-async def worker() -> AsyncGenerator[Durable]:
+async def worker(*others: Any) -> AsyncGenerator[Durable]:
     async with (
         ActorSystem(dispatchers={"free_thread": THREADS}) as system,
-        Durable(system, RUNS, PROGRAMS, service=SERVICE, grace_period=60) as durable,
+        Durable(system, RUNS, [*PROGRAMS, *others], service=SERVICE, grace_period=60) as durable,
     ):
         yield durable
 
@@ -100,6 +114,38 @@ async def test_a_backlog_waits_in_the_database_and_keeps_the_threads_busy() -> N
         assert sum(bool(run.waits) for run in await durable.runs()) == THREADS + 1
         await asyncio.sleep(60)
         assert await states(durable) == ["succeeded"] * 12
+
+
+@simulated
+async def test_a_backlog_also_waits_there_if_its_first_steps_need_no_thread() -> None:
+    async with outsider(*PROGRAMS, path=RUNS) as durable:
+        for number in range(40):
+            await durable.start(after_a_call(), id=str(number))
+    async with worker() as durable:
+        await asyncio.sleep(210)
+        assert await states(durable) == ["succeeded"] * 40
+
+
+@simulated
+async def test_a_postponed_timeout_fires_although_code_without_it_has_run_its_step() -> None:
+    def version(seconds: float | None) -> Any:
+        @program
+        def order() -> Do[object, Timeout]:
+            steps = free_thread(block, 1).then(free_signal("never"))
+            return (yield from steps if seconds is None else steps.timeout(seconds))
+
+        return order
+
+    first = version(1000)
+    async with worker(first) as durable:
+        await durable.start(job(width=THREADS), id="blocks")
+        await durable.start(first(), id="r")
+        await asyncio.sleep(5)
+    async with worker(version(None)):
+        await asyncio.sleep(0.5)  # it leaves with the run in memory, so the next worker replays it
+    async with worker(first) as durable:
+        await asyncio.sleep(1100)
+        assert (await durable.status("r")).state == "failed"
 
 
 @simulated

@@ -45,9 +45,11 @@ from effactor.stream_agents._records.topics import AppTopic
 from effactor.stream_agents._tables.assignment import AssignedTables
 from effactor.stream_agents._tables.stores import TableDefinition
 from effactor.stream_agents._tables.table import BaseTable
-from effactor.stream_agents._windows.watermarks import PassingTime
+from effactor.stream_agents._windows.resent import ResentWindows
+from effactor.stream_agents._windows.watermarks import keep_time
 from effactor.streams._sources import stream_of
 from effactor.streams._stream import Stream
+from effactor.topics._broker import Resent
 from effactor.topics._codecs import TopicEnvelope
 from effactor.topics._metadata import (
     NO_METADATA,
@@ -417,9 +419,11 @@ class Instance:
         """Join the agent's consumer group."""
         self.agent = agent
         self._first = EventConsumer(agent.topic, agent.group, agent.concurrency, rules=agent.rules)
+        # Also without windows: an earlier version of the agent may have had some.
+        self._first.other_kinds[Resent] = ResentWindows()
         tables = agent.topic.app.tables
         if tables.are_used_by(agent):
-            self._first.tables = AssignedTables(tables, agent, self._first, PassingTime())
+            self._first.tables = AssignedTables(tables, agent, self._first, keep_time)
 
     async def run(self) -> None:
         """Call the function until it returns, and after each failure again."""

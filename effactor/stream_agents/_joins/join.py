@@ -37,7 +37,7 @@ from effactor.stream_agents._tables.changes import FailedEntry
 from effactor.stream_agents._tables.stores import TableDefinition
 from effactor.stream_agents._tables.ticks import TickMember, TickMessage
 from effactor.stream_agents._tables.values import ValueCodec
-from effactor.stream_agents._windows.watermarks import PassingTime
+from effactor.stream_agents._windows.watermarks import keep_time
 from effactor.streams._event_fields import moment
 from effactor.topics._codecs import Encoded
 from effactor.topics._topic import topic as named_topic
@@ -217,7 +217,7 @@ class DurableJoin:
             store_type=partial(JoinStore, rules=rules, topics=(left.name, right.name)),
         )
         tables = cast("AssignedTables | None", own.tables)
-        self.tables: Final = tables or AssignedTables(app.tables, agent, own, PassingTime())
+        self.tables: Final = tables or AssignedTables(app.tables, agent, own, keep_time)
         _check_agent(own, self.tables)
         app.tables.add_join(self.definition, agent)
 
@@ -257,9 +257,8 @@ class DurableJoin:
 
     # ------------------------------------------------------------ the events of its consumer
 
-    def take(self, reading: TakenBatch, index: int) -> object:
+    def take(self, consumer: EventConsumer, reading: TakenBatch, index: int) -> object:
         """Make the unit of an event. Its pairs are the next items."""
-        consumer = self.consumer
         event = consumer.decoder.decode(reading.member, reading.batch, index, consumer.taken)
         if consumer.admits(event, reading, index):
             pairs = self._pairs_of(cast("Changes", consumer.begin(event, reading, index)))

@@ -104,7 +104,7 @@ class EventConsumer:
         self.rules: Final = rules
         self.system: Final[Services] = topic.app.connected().system
         self.tables: AgentTables | None = None  # of its agent, which all its consumers share
-        self.usual_kind: UsualKind = _PlainEvents(self)
+        self.usual_kind: UsualKind = _PlainEvents()
         self.other_kinds: Final[dict[type[Any], EventKind]] = {}  # by the class of the message
         self._clock = self.system.clock
         self._lease = topic.app.lease
@@ -147,9 +147,10 @@ class EventConsumer:
             self.end()
 
     def send_on_to(self, following: EventConsumer) -> None:
-        """Make another consumer the next stage, which gets the tables of the agent."""
+        """Make another consumer the next stage, which gets the kinds and tables of the agent."""
         self.next = following
         following.previous.append(self)
+        following.other_kinds.update(self.other_kinds)
         if self.tables is not None:
             following.tables = self.tables
             self.tables.move_to(following)
@@ -291,7 +292,7 @@ class EventConsumer:
         index = reading.skipped + self.taken - reading.start
         self.taken += 1
         message: object = reading.batch.messages[index][0]
-        return self.other_kinds.get(type(message), self.usual_kind).take(reading, index)
+        return self.other_kinds.get(type(message), self.usual_kind).take(self, reading, index)
 
     def admits(self, value: Any, reading: TakenBatch, index: int) -> bool:
         """Tell whether the event that was taken last is to be handled. If not, it is left out."""
@@ -607,11 +608,7 @@ class EventConsumer:
 class _PlainEvents:
     """The `UsualKind` of most consumers: each event is one item."""
 
-    def __init__(self, consumer: EventConsumer) -> None:
-        self._consumer = consumer
-
-    def take(self, reading: TakenBatch, index: int) -> Any:
-        consumer = self._consumer
+    def take(self, consumer: EventConsumer, reading: TakenBatch, index: int) -> Any:
         value = consumer.decoder.decode(reading.member, reading.batch, index, consumer.taken)
         if not consumer.admits(value, reading, index):
             return SKIPPED

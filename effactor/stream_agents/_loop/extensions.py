@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 class EventKind(Protocol):
     """Turns one kind of messages into the units of a consumer."""
 
-    def take(self, reading: TakenBatch, index: int) -> Any:
+    def take(self, consumer: EventConsumer, reading: TakenBatch, index: int) -> Any:
         """Take the message that has just got its number; return what `EventConsumer.take` does."""
         ...
 

@@ -21,7 +21,7 @@ import asyncio
 from functools import partial
 from itertools import islice, starmap
 from sys import maxsize
-from typing import TYPE_CHECKING, Any, Final, Protocol, final
+from typing import TYPE_CHECKING, Any, Final, final
 
 from effactor._quoting import quoted
 from effactor.stream_agents._loop.routes import Route, path_of
@@ -47,22 +47,14 @@ _RETRY: Final = 1.0  # seconds after a restore that has failed
 _KEYS_TO_COMPARE: Final = 32  # each is in the right partition by chance at most half of the time
 
 
-class TableTime(Protocol):
-    """Lets time pass in stores whose entries end. The folder of windows has it."""
-
-    def add_kinds(self, tables: AssignedTables) -> None:
-        """Give the consumer of the tables the kinds of events that their stores need."""
-
-    def keep(self, tables: AssignedTables) -> Awaitable[None]:
-        """Move the watermarks of the stores, and make their ticks, until the agent ends."""
-        ...
-
-
 @final
 class AssignedTables:
     """The tables of one agent in one worker. An agent that only reads replicas has none.
 
     It is the `AgentTables` of its consumers.
+
+    Args:
+        keep_time: Runs from the first store on whose entries end, and makes their ticks.
 
     Attributes:
         definitions: The tables that the agent owns.
@@ -77,7 +69,11 @@ class AssignedTables:
     """
 
     def __init__(
-        self, app_tables: AppTables, agent: TableOwner, consumer: EventConsumer, time: TableTime
+        self,
+        app_tables: AppTables,
+        agent: TableOwner,
+        consumer: EventConsumer,
+        keep_time: Callable[[AssignedTables], Awaitable[None]],
     ) -> None:
         self.definitions: Final = app_tables.owned_by(agent)
         self.with_windows: Final = [table for table in self.definitions if table.has_windows]
@@ -87,7 +83,7 @@ class AssignedTables:
         self.path: str = ""
         self.unpaired: Callable[[TimedStore], Iterable[TickMessage]] | None = None
         self._offsets = CountedOffsets()
-        self._time = time
+        self._keep_time = keep_time
         self._app_tables = app_tables
         self._agent = agent
         self._here = consumer.topic.app.connected()
@@ -106,8 +102,7 @@ class AssignedTables:
         self.sources: int = maxsize if consumer.previous else 1
         self.allows_any_key: bool = consumer.topic.is_single
         self._ticks = TickMember(self._system, consumer.member)
-        consumer.other_kinds[Tick] = Ticks(consumer)
-        self._time.add_kinds(self)
+        consumer.other_kinds[Tick] = Ticks()
         self.is_verified.clear()
         self.close()
 
@@ -388,7 +383,7 @@ class AssignedTables:
             self.consumer.wake()
         if not self._keeps_time and self.timed_stores():
             self._keeps_time = True
-            self._here.run(f"clock of {consumer.group}", partial(self._time.keep, self))
+            self._here.run(f"clock of {consumer.group}", partial(self._keep_time, self))
 
     async def _verify(self, consumer: EventConsumer) -> None:
         """Make sure that the tables exist, fit the topic, and are written from no other topic."""

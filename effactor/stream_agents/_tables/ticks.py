@@ -43,12 +43,9 @@ class Tick:
 class Ticks:
     """The `EventKind` of ticks. The agent's function does not get them."""
 
-    def __init__(self, consumer: EventConsumer) -> None:
-        self._consumer = consumer
-
-    def take(self, reading: TakenBatch, index: int) -> object:
+    def take(self, consumer: EventConsumer, reading: TakenBatch, index: int) -> object:
         """Make a unit that only lets time pass."""
-        unit = self._consumer.begin(Tick(), reading, index, was_sent=False)
+        unit = consumer.begin(Tick(), reading, index, was_sent=False)
         cast("Changes", unit).tick()
         return SKIPPED
 
@@ -88,7 +85,7 @@ class TickMember:
         )
 
     def take(self, *, ahead: bool = False, pauses: bool = False) -> Batch | None:
-        """Return None: `PassingTime` decides when there is a tick."""
+        """Return None: `keep_time` decides when there is a tick."""
         del ahead, pauses
         return None
 

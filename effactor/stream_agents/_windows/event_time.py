@@ -47,7 +47,7 @@ class Clock:
     Attributes:
         sources: The latest time from each source.
         idle_watermark: A time that all sources have reached, also those that are idle.
-        earliest: The earliest time of the events since `PassingTime` has set this to None.
+        earliest: The earliest time of the events since `keep_time` has set this to None.
         latest: The latest time of any event.
         latest_handled: The time of day at which that event was handled.
     """

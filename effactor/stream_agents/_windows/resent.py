@@ -9,6 +9,7 @@ from effactor.stream_agents._records.decoding import SKIPPED
 from effactor.stream_agents._windows.dead_letters import ClosedWindow
 
 if TYPE_CHECKING:
+    from effactor.stream_agents._loop.consumer import EventConsumer
     from effactor.stream_agents._records.batches import TakenBatch
     from effactor.stream_agents._tables.assignment import AssignedTables
     from effactor.stream_agents._tables.changes import Changes
@@ -18,29 +19,26 @@ if TYPE_CHECKING:
 
 @final
 class ResentWindows:
-    """The `EventKind` of the dead letters that come again to an agent with windows."""
+    """The `EventKind` of the dead letters that come again to an agent."""
 
-    def __init__(self, tables: AssignedTables) -> None:
-        self._tables = tables
-        self._consumer = tables.consumer
-
-    def take(self, reading: TakenBatch, index: int) -> Any:
+    def take(self, consumer: EventConsumer, reading: TakenBatch, index: int) -> Any:
         """Make a unit that calls `on_window_close`. Leave any other dead letter to its kind."""
-        consumer = self._consumer
         resent = consumer.position.message
         window = ClosedWindow.read(resent.message) if resent.group == consumer.group else None
         if window is None:
-            return consumer.usual_kind.take(reading, index)
+            return consumer.usual_kind.take(consumer, reading, index)
         if consumer.listed.items:
             return consumer.end_list_first()
         if consumer.admits(window, reading, index):
-            self._report(window, reading, index)
+            self._report(consumer, window, reading, index)
         return SKIPPED
 
-    def _report(self, window: ClosedWindow, reading: TakenBatch, index: int) -> None:
-        consumer = self._consumer
-        table = self._tables.reporting_table(window.table)
-        if table is None or consumer.own_tables is None:
+    def _report(
+        self, consumer: EventConsumer, window: ClosedWindow, reading: TakenBatch, index: int
+    ) -> None:
+        tables = cast("AssignedTables | None", consumer.own_tables)
+        table = None if tables is None else tables.reporting_table(window.table)
+        if table is None:
             reason = f"the events of this topic close no windows of table {window.table!r}"
             consumer.position.dead_letter(window, consumer.group, reason)
             consumer.skip()

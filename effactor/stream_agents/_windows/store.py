@@ -1,7 +1,7 @@
 """`Windowed`: the store of a table with windows.
 
 A removal, and what `on_window_close` does, is stored with an event of the partition. So it happens
-once, whichever worker has the partition. If no event comes, `PassingTime` makes a *tick*: an event
+once, whichever worker has the partition. If no event comes, `keep_time` makes a *tick*: an event
 that no topic has and the agent's function does not see.
 
 Each window of a key has its own entry, so an event costs the same however many windows are open.

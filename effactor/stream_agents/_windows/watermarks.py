@@ -1,4 +1,4 @@
-"""`PassingTime` lets time pass in the stores of an agent while some of its sources send nothing.
+"""`keep_time` lets time pass in the stores of an agent while some of its sources send nothing.
 
 The watermark of a partition is the least time of its sources. A source is a way by which events
 reach it in order: a partition of each topic before it. So a source that sends nothing to the
@@ -20,12 +20,10 @@ empty partition, so nobody would send its records. And a timeout alone, which ma
 from __future__ import annotations
 
 import asyncio
-from typing import TYPE_CHECKING, Final, final
+from typing import TYPE_CHECKING, Final
 
 from effactor._quoting import quoted
 from effactor.stream_agents._windows.event_time import Clock, EventTimeStore
-from effactor.stream_agents._windows.resent import ResentWindows
-from effactor.topics._broker import Resent
 
 if TYPE_CHECKING:
     from datetime import datetime
@@ -38,21 +36,8 @@ _IDLE: Final = 1.0
 """Seconds for which a source must have sent nothing to be idle."""
 
 
-@final
-class PassingTime:
-    """The `TableTime` of all agents."""
-
-    def add_kinds(self, tables: AssignedTables) -> None:
-        """Let the consumer take the dead letters of windows."""
-        if tables.with_windows:
-            tables.consumer.other_kinds[Resent] = ResentWindows(tables)
-
-    async def keep(self, tables: AssignedTables) -> None:
-        """Move the watermarks of an agent's stores, and make their ticks, until the agent ends."""
-        await _keep_time(tables)
-
-
-async def _keep_time(tables: AssignedTables) -> None:
+async def keep_time(tables: AssignedTables) -> None:
+    """Move the watermarks of an agent's stores, and make their ticks, until the agent ends."""
     partitions: dict[EventConsumer, int] = {}
     while not tables.consumer.is_over:
         consumer = tables.consumer

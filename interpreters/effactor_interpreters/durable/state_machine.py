@@ -584,6 +584,8 @@ class Machine:
             self.ending = Ending("failed", error_text(error_of(outcome)), body)
 
     def _take(self, event: JournalEvent) -> None:
+        if event.kind in {"step", "stopped"} and self.timers.are_postponed(event.key):
+            self.timers.begin_postponed(event.key, self.time)  # code without them has run the step
         match event.kind:
             case "start":
                 self._start(event)

@@ -54,9 +54,7 @@ MAX_RUNS: Final = 1000
 
 _CLAIMED_AT_ONCE: Final = 100
 _CONTENDED_PAUSE: Final = 0.01  # seconds after a claim that has lost all due runs to others
-_LEFT_TO_OTHERS: Final = (
-    1.0  # seconds before a replica whose steps wait for threads takes a new run
-)
+_LEFT_TO_OTHERS: Final = 1.0  # seconds for which a replica without threads leaves a new run alone
 _IDLE_SECONDS: Final = 1.0  # for which a run that only waits stays in memory
 _IDLE_SECONDS_PER_REPLAY_SECOND: Final = 100  # more, so that its replays take at most 1 % of a core
 _REPLAY_SECONDS_PER_EVENT: Final = 0.0001  # an estimate, with the reading of the event

@@ -6,8 +6,9 @@ says so, and the timeouts directly around it begin when it has its thread, in wh
 
 Invariants:
 
-* Runs that have begun never wait to be claimed: most need no thread, as for a cancellation.
-* However busy the threads are, one new run is in line, or can be claimed. So none starves.
+* A run that has begun needs no free thread to be claimed: it may only have to end.
+* While steps wait in line, at most one new run is claimed for each thread that is given back. So
+  new runs do not starve behind busy threads, and the line stays short.
 """
 
 from __future__ import annotations
@@ -49,10 +50,12 @@ class ThreadTurns:
         self._has_room = has_room
         self._steps = 0  # that have a thread, or wait for one
         self._newcomers: set[object] = set()
+        self._has_freed_thread = False  # since the last newcomer
 
     def add_newcomer(self, run: object) -> None:
         """Keep room for a new run, until it begins a step, or waits without one."""
         self._newcomers.add(run)
+        self._has_freed_thread = False
 
     def remove_newcomer(self, run: object) -> None:
         """Undo `add_newcomer`, unless that is done."""
@@ -68,6 +71,8 @@ class ThreadTurns:
     @property
     def room_for_new_runs(self) -> int:
         """How many new runs to claim: one more than there are free threads."""
+        if self.is_line_waiting and not self._has_freed_thread:
+            return 0
         free_threads = max(0, self._size - self._steps)
         return free_threads + 1 - len(self._newcomers)
 
@@ -83,4 +88,5 @@ class ThreadTurns:
                 yield
         finally:
             self._steps -= 1
+            self._has_freed_thread = True
             self._has_room()
