@@ -16,7 +16,7 @@ import effactor
 PAGES = sorted((Path(__file__).parents[2] / "docs" / "reference").glob("*.md"))
 _MODULE = re.compile(r"^\.\. automodule:: (\S+)\n((?:   :.*\n)*)", re.MULTILINE)
 _CLASS = re.compile(r"^\.\. autoclass:: (effactor\.\w+)\.(\w+)$", re.MULTILINE)
-_TYPE = re.compile(r"^\.\. py:type:: (\w+)$", re.MULTILINE)
+_TYPE = re.compile(r"^\.\. py:(?:type|data):: (\w+)$", re.MULTILINE)
 
 
 def described(page: str) -> set[int]:

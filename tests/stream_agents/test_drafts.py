@@ -144,7 +144,8 @@ def test_an_event_that_does_not_use_a_table_moves_its_time_if_it_has_one() -> No
             for times, counts in (
                 (["1", "2", "no time", "9e10", "59"], []),
                 (["60"], [2]),
-                (["70", "130"], [2, 1]),
+                (["70", "130"], [2]),
+                (["120"], [2, 1]),
             ):
                 for time in times:
                     await agent.cast(time)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import gc
 import selectors
+import threading
 from time import process_time
 from traceback import StackSummary
 from types import CoroutineType
@@ -28,6 +29,8 @@ class Selector(selectors.DefaultSelector):
         self._last = self._began
 
     def select(self, timeout: float | None = None) -> Any:
+        if threading.current_thread().name == "effactor-client":
+            return super().select(timeout)  # it outlives its test, and waits for the next call
         now = process_time()
         if now - self._last > 1:  # the loop did not run meanwhile, as between two notebooks
             self._began = now

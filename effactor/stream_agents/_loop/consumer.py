@@ -399,7 +399,9 @@ class EventConsumer:
     def skip(self) -> None:
         """Leave out the last event. Its sender gets no reply."""
         self.asks.refuse(self.taken, "the agent filtered out the event")
-        if self.unit is None and not self.listed.items:  # or else it counts with that
+        if self.unit is not None:
+            self.unit.is_filtered = True
+        elif not self.listed.items:  # or else it counts with that
             self.count()
 
     # ------------------------------------------------------------ lists

@@ -38,12 +38,14 @@ class EventAttempt:
         listed: Where the events of its list are; empty if it is no list.
         is_over: Whether it has counted or failed.
         has_failed: Whether it was forgotten.
+        is_filtered: Whether a step has left it out.
         outputs: What is published with its acknowledgement.
         span: Its span of OpenTelemetry, or None.
     """
 
     listed: Sequence[Position] = ()
     has_failed: bool = False
+    is_filtered: bool = False
     span: CurrentSpan | None = None
 
     def __init__(self, system: Services, group: str, number: int) -> None:

@@ -8,7 +8,7 @@ Invariants:
 - Nothing of an event counts before `count`, and `count` changes all its stores or none.
 - An event that has used a store which is no longer valid does not count. It comes again.
 - A replica is never changed, also not in place. Nor is any other copy of a value.
-- Each event moves the time of the windows of its partition, also one that changes no table.
+- Each event that the loop gets moves the time of its partition, also one that changes no table.
 """
 
 from __future__ import annotations
@@ -227,7 +227,7 @@ class Changes(EventAttempt):
 
     @override
     def count(self) -> None:
-        if self.tables.with_windows and not self.is_tick and self.own_report is None:
+        if self.tables.with_windows and self._is_of_loop:
             self._move_time()
         has_reports = self.own_report is not None or (self.timings and self._stores_to_report())
         if has_reports and not self.is_reporting:
@@ -243,6 +243,11 @@ class Changes(EventAttempt):
         if self.late_for is not None:
             reason = "it is late: its windows have closed"
             self.position.dead_letter(self.value, f"table {self.late_for.name}", reason, Loss.LATE)
+
+    @property
+    def _is_of_loop(self) -> bool:
+        """Whether the function has got it. A filter may be there to keep wrong times out."""
+        return not self.is_tick and not self.is_filtered and self.own_report is None
 
     def _move_time(self) -> None:
         for table in self.tables.with_windows:
