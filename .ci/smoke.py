@@ -15,7 +15,11 @@ from effactor import Actor, ActorSystem
 from effactor.interpreters import Simulation, explore
 
 # The public modules that need an extra, each with the package that it lacks.
-NEED_EXTRAS = {("effactor.testing", "hypothesis"), ("effactor.sqlalchemy", "sqlalchemy")}
+NEED_EXTRAS = {
+    ("effactor.testing", "hypothesis"),
+    ("effactor.sqlalchemy", "sqlalchemy"),
+    ("effactor.django", "django"),
+}
 
 
 class Counter(Actor[int]):
