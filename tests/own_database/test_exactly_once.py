@@ -47,7 +47,7 @@ from effactor import (
 from effactor.errors import RunStuck
 from effactor.programs import Again, step_cancelled
 from effactor_interpreters.durable.performer import Performer
-from effactor_interpreters.durable.transactions import attempts
+from effactor_interpreters.durable.transactions import attempts, records
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -493,8 +493,9 @@ async def test_a_new_journal_finds_no_old_record_even_with_the_same_keys(
 
 
 async def test_pruning_keeps_the_records_that_a_run_may_need(
-    bank: Bank, journal: Path, tmp_path: Path
+    bank: Bank, journal: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    monkeypatch.setattr(records, "_PAGE", 2)
     deposit = bank.transaction(add)
 
     @program
@@ -508,7 +509,7 @@ async def test_pruning_keeps_the_records_that_a_run_may_need(
     async with process(rounds, path=journal) as durable:
         await durable.run(rounds(1, waits=False), id="pruned")
         await durable.prune(0)
-        await durable.run(rounds(1, waits=False), id="ended")
+        await durable.run(rounds(1, waits=False), id="0 ended")
         await durable.start(rounds(2, waits=True), id="waits")
         await until(lambda: _waits_for_signal(durable))
         assert await bank.prune(durable, 3600) == 0
