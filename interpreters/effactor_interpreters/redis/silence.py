@@ -11,7 +11,7 @@ if TYPE_CHECKING:
     from collections.abc import Generator
 
 _CHECKS: Final = 4
-"""In so many checks nothing must have moved. A handler that blocks the loop delays only one."""
+"""Checks without movement before a timeout. With several, a blocked event loop causes none."""
 
 
 class _Bytes(NamedTuple):

@@ -28,7 +28,7 @@ def is_suspect(entry: Entry, max_attempts: int) -> bool:
 
 @final
 class SuspectLine:
-    """Those of all mailboxes of one system."""
+    """One line for the suspects of all mailboxes of a system."""
 
     def __init__(self) -> None:
         self._turns: list[asyncio.Future[None]] = []
@@ -54,7 +54,8 @@ class SuspectLine:
         self._give_turn()
 
     def _give_turn(self) -> None:
-        for turn in self._turns[:1]:
-            if not turn.done():
-                turn.set_result(None)
-                self._end_of_turn = turn.get_loop().call_later(_LONGEST_TURN, self._leave, turn)
+        if not self._turns or self._turns[0].done():
+            return
+        turn = self._turns[0]
+        turn.set_result(None)
+        self._end_of_turn = turn.get_loop().call_later(_LONGEST_TURN, self._leave, turn)
