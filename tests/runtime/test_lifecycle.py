@@ -19,6 +19,7 @@ from effactor import (
     MemoryMailbox,
     Message,
     OneForOneStrategy,
+    Program,
     events,
     free_ask,
     free_join,
@@ -30,7 +31,9 @@ from effactor import (
     free_tell,
     handler,
     program,
+    race,
 )
+from effactor.coordination import Queue
 from effactor.errors import (
     ActorNotFound,
     ActorStopped,
@@ -887,6 +890,25 @@ async def test_an_interrupted_program_resumes_when_what_it_spawned_has_stopped(
     assert not system_of(system).cells
     ref = await system.run_free(free_spawn(Slow, "slow"))
     assert await ref.ask(2) == 2
+
+
+async def test_a_spawn_that_loses_a_race_after_its_start_leaves_no_actor(
+    system: ActorSystem,
+) -> None:
+    news: Queue[str] = Queue(1, name="news")
+
+    class Quick(Actor):
+        def on_started(self) -> Program[None]:
+            log.append("started")
+            return news.put("begun")  # so the other branch has its turn first
+
+        async def on_stopped(self) -> None:
+            await asyncio.sleep(0)
+            log.append("stopped")
+
+    winner = await system.run_free(race(news.get(), free_spawn(Quick)))
+    has_lost = winner == "begun"  # always, live; a simulation also tries the other order
+    assert log == (["started", "stopped"] if has_lost else ["started"])
 
 
 class Clinging(Actor):

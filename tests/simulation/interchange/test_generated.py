@@ -16,11 +16,13 @@ from simulation.interchange.steps import (
     AwaitInProgram,
     Both,
     BothInTasks,
+    Kind,
     Scenario,
     Sleep,
     StartTask,
     Stop,
     Tell,
+    TellChild,
     Work,
 )
 
@@ -98,6 +100,13 @@ ONCE_MISSED: Final = {
             Work((StartTask((AwaitInProgram((BothInTasks(),)),)),), "def"),
             Work((AwaitInProgram((AwaitInProgram((_GATHERS_IN_A_TASK,)),)),), "program"),
         )
+    ),
+    "the first of two concurrent handlers is the last to wait in their circles": Scenario(
+        (Work((Ask("b", Work((Ask("b", Work((Ask("b"),), "async")),), "async")),)),),
+        b=Kind(concurrency=2),
+    ),
+    "a spawn is interrupted after its actor has started": Scenario(
+        (Work((Both("race", (Sleep(0),), (TellChild(kind=Kind(has_hooks=True)),)),)),)
     ),
 } | {
     f"{family} {seed}": scenario_of(family, str(seed))

@@ -77,7 +77,7 @@ def hangs_on_items(asker: Cell, target: Cell) -> bool:
 
 def _describe_cycle(asker: Party, target: Party, message: object) -> Deadlock | None:
     """Follow the circle link by link, and describe it; None if it is none after all."""
-    waiting = [_sentence(asker, target, message)]
+    waiting = [wait_in_words(asker, target, message)]
     has_full_mailbox = message is ROOM_OF
     cell = target
     while cell is not asker:
@@ -86,14 +86,15 @@ def _describe_cycle(asker: Party, target: Party, message: object) -> Deadlock | 
             return None
         if not isinstance(cell, Outsider):  # which handles no messages
             cell.system.world.record_state_read(cell)
-        waiting.append(_sentence(cell, link.target, link.message))
+        waiting.append(wait_in_words(cell, link.target, link.message))
         if link.message is ROOM_OF:
             has_full_mailbox = True
         cell = link.target
     return Deadlock(tuple(waiting), full=has_full_mailbox)
 
 
-def _sentence(who: Party, whom: Party, about: object) -> str:
+def wait_in_words(who: Party, whom: Party, about: object) -> str:
+    """Write one sentence of a `Deadlock`."""
     return f"{who.full_path} waits for {whom.full_path} ({subject(about)})"
 
 

@@ -5,16 +5,25 @@ Live, it is the one that begins to wait last. If `a` asks `b`, and `b` asks `a`,
 messages on that stack, too. So each actor in an unbroken chain of asks up to the last one may be
 the one that fails. The chain ends at an ask that has waited while time passed. It also ends at one
 that has waited in an earlier circle: else two actors could take turns at failing for ever.
+
+An actor with several handlers is in a circle only if each of them waits for it. So each of its
+other handlers is in a circle of its own, and may be the last to wait.
 """
 
 from __future__ import annotations
 
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, cast
+from typing import TYPE_CHECKING, NamedTuple, cast
 
 from effactor.errors import Deadlock
-from effactor_interpreters.runtime.asking.deadlocks import Asked, Party, fail_with_deadlock
+from effactor_interpreters.runtime.asking.deadlocks import (
+    Asked,
+    Party,
+    fail_with_deadlock,
+    wait_in_words,
+)
 from effactor_interpreters.runtime.state.cell import Cell
+from effactor_interpreters.runtime.state.replies import ROOM_OF
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -24,9 +33,10 @@ if TYPE_CHECKING:
 
 @dataclass(eq=False)
 class Circle:
-    """Actors that each wait for the next. The first has closed the circle.
+    """Actors that wait for each other.
 
     Attributes:
+        members: Those that wait for a reply, and not for one of their own handlers.
         outlasted: The asks that have outlasted a circle of this run. It adds its own.
     """
 
@@ -60,30 +70,62 @@ class Victim:
         fail_with_deadlock(cast("Reply", self.cell.link()), error)
 
 
-def victims_of(
-    asker: Cell,
-    target: Cell,
-    deadlock: Deadlock,
-    is_just_sent: Callable[[object], bool],
-    outlasted: list[object],
-) -> list[Victim]:
-    """List who may fail if *asker* closes a circle by waiting for *target*; the asker first."""
-    circle = Circle([asker], outlasted)
-    victims = [Victim(circle, asker, target, deadlock)]
-    party = cast("Party", target)
-    while party is not asker:
-        if not isinstance(party, Cell):  # a task that takes the items of a stream
-            return victims
-        circle.members.append(party)
-        party = cast("Party", cast("Link", party.link()).target)
-    for number in range(len(circle.members) - 1, 0, -1):
-        cell = circle.members[number]
-        link = cast("Link", cell.link())
-        if type(link) is Asked:  # from an actor to the last of its handlers, which is no ask
-            continue
-        reply: object = getattr(link, "stream", link)  # the wait for an item is no reply object
-        if not is_just_sent(reply) or link in outlasted:
-            break
-        waiting = deadlock.waiting[number:] + deadlock.waiting[:number]
-        victims.append(Victim(circle, cell, link.target, Deadlock(waiting, full=deadlock.full)))
-    return victims
+class _Wait(NamedTuple):
+    """One wait in a circle, with its sentence in the error."""
+
+    cell: Cell
+    link: Link
+    sentence: str
+
+
+class VictimSearch:
+    """Finds who may fail if an actor closes a circle."""
+
+    def __init__(self, is_just_sent: Callable[[object], bool], outlasted: list[object]) -> None:
+        self._is_just_sent = is_just_sent
+        self._circle = Circle([], outlasted)
+        self._victims: list[Victim] = []
+
+    def victims(self, asker: Cell, target: Cell, deadlock: Deadlock) -> list[Victim]:
+        """List them, for an *asker* that begins to wait for *target*; the asker comes first."""
+        self._circle.members.append(asker)
+        self._victims.append(Victim(self._circle, asker, target, deadlock))
+        self._add_chain(target, asker, deadlock.waiting[0])
+        return self._victims
+
+    def _add_chain(self, first: Cell, end: Cell, closing: str) -> None:
+        """Add the victims from *first* up to *end*, which waits for *first* as *closing* says."""
+        waits = self._waits_between(first, end)
+        self._circle.members += [wait.cell for wait in waits if type(wait.link) is not Asked]
+        sentences = (*(wait.sentence for wait in waits), closing)
+        is_full = any(wait.link.message is ROOM_OF for wait in waits)
+        for number, (cell, link, _) in reversed(list(enumerate(waits))):
+            if type(link) is Asked:  # from an actor to the last of its handlers, which is no ask
+                self._add_other_handlers(cell, link)
+                continue
+            reply: object = getattr(link, "stream", link)  # the wait for an item is no reply object
+            if not self._is_just_sent(reply) or link in self._circle.outlasted:
+                return
+            deadlock = Deadlock(sentences[number:] + sentences[:number], full=is_full)
+            self._victims.append(Victim(self._circle, cell, link.target, deadlock))
+
+    def _add_other_handlers(self, actor: Cell, link: Link) -> None:
+        assert actor.own_router is not None
+        for handler in actor.own_router.busy:
+            if handler not in self._circle.members:
+                self._add_chain(handler, actor, wait_in_words(actor, handler, link.message))
+
+    def _waits_between(self, first: Cell, end: Cell) -> list[_Wait]:
+        """Follow the links; return none unless they lead to *end* through actors alone."""
+        waits: list[_Wait] = []
+        party = cast("Party", first)
+        while party is not end:
+            # A task that takes the items of a stream is no cell.
+            if not isinstance(party, Cell) or any(wait.cell is party for wait in waits):
+                return []
+            link = party.link()
+            if link is None:
+                return []
+            waits.append(_Wait(party, link, wait_in_words(party, link.target, link.message)))
+            party = link.target
+        return waits

@@ -45,7 +45,7 @@ from effactor_interpreters.runtime.state.mailbox import asker_left
 from effactor_interpreters.runtime.state.replies import ProgramWait
 from effactor_interpreters.runtime.state.system_names import SystemNames
 from effactor_interpreters.runtime.topics.system_topics import topics_of
-from effactor_interpreters.simulation.events.cycles import victims_of
+from effactor_interpreters.simulation.events.cycles import VictimSearch
 from effactor_interpreters.simulation.events.events import (
     SimulatedEvent,
 )
@@ -666,9 +666,8 @@ class SimulatedWorld:
 
     def breaks_circle_later(self, asker: Cell, target: Cell, deadlock: Deadlock) -> bool:
         """Offer the failure of each actor that may fail live, if there are several."""
-        victims = victims_of(
-            asker, target, deadlock, self.delivery.is_just_sent, self._outlasted_circles
-        )
+        search = VictimSearch(self.delivery.is_just_sent, self._outlasted_circles)
+        victims = search.victims(asker, target, deadlock)
         if len(victims) == 1:
             return False
         for each in victims:
