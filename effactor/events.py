@@ -12,8 +12,8 @@ from typing import TYPE_CHECKING, Any, final
 
 from typing_extensions import override
 
-from effactor._lazy import public_names
-from effactor._quoting import quoted
+from effactor._internal.lazy import public_names
+from effactor._internal.quoting import quoted
 from effactor.actors._envelope import Envelope
 
 __all__ = [

@@ -6,7 +6,7 @@ Interpreters run programs: `ActorSystem` on asyncio, `simulate` and `explore` in
 
 from typing import TYPE_CHECKING
 
-from effactor._lazy import public_names
+from effactor._internal.lazy import public_names
 
 if TYPE_CHECKING:
     from effactor.faults._budget import Faults

@@ -12,10 +12,10 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, Any, Generic, Self, TypeAlias, Unpack, overload
 
-from effactor._arguments import Duration, check_type, count, seconds
-from effactor._lazy import public_names
-from effactor._quoting import quoted
-from effactor._typevars import In, Out, R, T
+from effactor._internal.arguments import Duration, check_type, count, seconds
+from effactor._internal.lazy import public_names
+from effactor._internal.quoting import quoted
+from effactor._internal.typevars import In, Out, R, T
 from effactor.actors._actor import Actor
 from effactor.actors._supervision import ShutdownMode, When
 from effactor.actors._task import Assignment

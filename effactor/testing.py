@@ -13,8 +13,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from effactor._arguments import imported
-from effactor._lazy import public_names
+from effactor._internal.arguments import imported
+from effactor._internal.lazy import public_names
 
 imported("effactor.testing", "hypothesis", "Hypothesis", "testing")
 

@@ -18,9 +18,9 @@ from typing import (
 
 from typing_extensions import TypeVar, Unpack, override
 
-from effactor import _defaults
-from effactor._arguments import Duration, check_type
-from effactor._typevars import A, E, In, M, Out, R
+from effactor._internal import defaults
+from effactor._internal.arguments import Duration, check_type
+from effactor._internal.typevars import A, E, In, M, Out, R
 from effactor.actors._behavior import Behavior
 from effactor.actors._behavior_builder import behavior_of
 from effactor.actors._checks import is_name
@@ -306,7 +306,7 @@ class Actor(Generic[M_contra]):
         """
         how = props("start", options)
         starting: Coroutine[Any, Any, ActorRef[M_contra]]
-        starting = _defaults.start_in_private_system(self, name, how)
+        starting = defaults.start_in_private_system(self, name, how)
         return starting
 
     @overload

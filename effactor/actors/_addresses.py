@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from effactor._quoting import quoted
+from effactor._internal.quoting import quoted
 
 
 class RemoteAddress(NamedTuple):

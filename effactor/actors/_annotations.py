@@ -14,8 +14,8 @@ from collections import ChainMap
 from collections.abc import AsyncIterable, Iterator, Mapping
 from typing import Annotated, Any, NamedTuple, Never, NoReturn
 
-from effactor._quoting import quoted
-from effactor._type_hints import answer_of, fits, named, unaliased
+from effactor._internal.quoting import quoted
+from effactor._internal.type_hints import answer_of, fits, named, unaliased
 from effactor.actors._message import Priority, declared
 
 

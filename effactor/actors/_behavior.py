@@ -18,7 +18,7 @@ from dataclasses import dataclass
 from functools import cached_property, wraps
 from typing import TYPE_CHECKING, Any, Final, Never
 
-from effactor._quoting import quoted
+from effactor._internal.quoting import quoted
 from effactor.actors._handler import topics_of
 from effactor.actors._spawn_options import DEFAULT
 from effactor.programs._program import Program

@@ -12,8 +12,8 @@ import typing
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
-from effactor._quoting import class_of, quoted
-from effactor._type_hints import substitute
+from effactor._internal.quoting import class_of, quoted
+from effactor._internal.type_hints import substitute
 from effactor.actors._annotations import (
     MessageType,
     MessageTypes,

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable
 
 import effactor.programs._structure as structure
-from effactor._arguments import check_choice, check_type
-from effactor._quoting import quoted
+from effactor._internal.arguments import check_choice, check_type
+from effactor._internal.quoting import quoted
 
 
 def a_ref(where: str, ref: object, argument: str = "ref", *, wanted: str = "an ActorRef") -> None:

@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING, Any, Protocol, TypeAlias, overload
 
 from typing_extensions import TypeVar, Unpack
 
-from effactor._arguments import Duration
-from effactor._typevars import In, M, Out, R, T
+from effactor._internal.arguments import Duration
+from effactor._internal.typevars import In, M, Out, R, T
 from effactor.actors._envelope import Asking, SendOptions, Streaming
 from effactor.actors._message import Message, Query
 from effactor.actors._ref import ActorRef, ReplyIterator

@@ -15,9 +15,9 @@ from typing import TYPE_CHECKING, Any, Literal, Never, NoReturn, Protocol, Self,
 
 from typing_extensions import override
 
-from effactor._arguments import Duration, check_callable, check_plain, check_type, seconds
-from effactor._lazy import lazy_module
-from effactor._quoting import quoted
+from effactor._internal.arguments import Duration, check_callable, check_plain, check_type, seconds
+from effactor._internal.lazy import lazy_module
+from effactor._internal.quoting import quoted
 from effactor.actors._message import check_priority
 
 if TYPE_CHECKING:

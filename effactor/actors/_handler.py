@@ -11,9 +11,9 @@ from typing import Any, Final, Never, Protocol, overload
 
 from typing_extensions import TypeVar
 
-from effactor._arguments import check_type
-from effactor._quoting import quoted
-from effactor._typevars import E, M, R, T
+from effactor._internal.arguments import check_type
+from effactor._internal.quoting import quoted
+from effactor._internal.typevars import E, M, R, T
 from effactor.actors._annotations import (
     MessageType,
     MessageTypes,

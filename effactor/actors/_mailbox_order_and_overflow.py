@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any, Literal, Protocol
 
 from typing_extensions import override
 
-from effactor._lazy import lazy_module
+from effactor._internal.lazy import lazy_module
 
 if TYPE_CHECKING:
     import asyncio

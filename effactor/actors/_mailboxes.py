@@ -13,8 +13,8 @@ from typing import Literal, Never, final, get_args
 
 from typing_extensions import override
 
-from effactor._arguments import Duration, check_choice, count, seconds
-from effactor._quoting import quoted
+from effactor._internal.arguments import Duration, check_choice, count, seconds
+from effactor._internal.quoting import quoted
 from effactor.actors._mailbox_order_and_overflow import FifoInbox, Inbox, Overflow, PriorityInbox
 
 Order = Literal["fifo", "priority"]

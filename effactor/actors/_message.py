@@ -19,10 +19,10 @@ from typing import TYPE_CHECKING, Any, Final, Generic, Never, Protocol, Self, fi
 
 from typing_extensions import TypeVar
 
-from effactor._lazy import lazy_module
-from effactor._quoting import quoted
-from effactor._type_hints import arguments_of, unaliased
-from effactor.errors import Failed, is_one_of
+from effactor._internal.lazy import lazy_module
+from effactor._internal.quoting import quoted
+from effactor._internal.type_hints import arguments_of, unaliased
+from effactor.programs._errors import Failed, is_one_of
 
 if TYPE_CHECKING:
     from effactor import actors

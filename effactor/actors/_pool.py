@@ -8,8 +8,8 @@ from typing import Any, Generic, final
 
 from typing_extensions import override
 
-from effactor._arguments import count
-from effactor._typevars import M
+from effactor._internal.arguments import count
+from effactor._internal.typevars import M
 from effactor.actors._actor import Actor
 from effactor.actors._checks import check_spawn
 from effactor.actors._supervision import (

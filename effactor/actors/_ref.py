@@ -36,16 +36,16 @@ from zlib import crc32
 from typing_extensions import TypeVar, Unpack, override
 
 import effactor.programs._structure as structure
-from effactor import _defaults
-from effactor._arguments import Duration, count, waiting_time
-from effactor._lazy import lazy_module
-from effactor._quoting import quoted
-from effactor._typevars import E, E_co, In, Out, R, T, T_co
+from effactor._internal import defaults
+from effactor._internal.arguments import Duration, count, waiting_time
+from effactor._internal.lazy import lazy_module
+from effactor._internal.quoting import quoted
+from effactor._internal.typevars import E, E_co, In, Out, R, T, T_co
 from effactor.actors._addresses import remote_address
 from effactor.actors._checks import check_options, check_stop_mode
 from effactor.actors._envelope import Asking, SendOptions, Streaming
+from effactor.actors._errors import AskFailed, UnboundRef
 from effactor.actors._message import Query
-from effactor.errors import AskFailed, UnboundRef
 from effactor.programs._operation import Operation, R_co
 from effactor.programs._program import Program
 
@@ -630,7 +630,7 @@ class UnboundVirtual(Unbound):
 
     def _bound(self, where: str) -> Any:
         """Return the binding in the current system, or one that says that there is no actor."""
-        return _defaults.binding_in_current_system(where, ActorRef(self.path, None, self))
+        return defaults.binding_in_current_system(where, ActorRef(self.path, None, self))
 
     @override
     async def ask(

@@ -8,15 +8,15 @@ from typing import TYPE_CHECKING, Any, final, overload
 from typing_extensions import Unpack, override
 
 import effactor.programs._structure as structure
-from effactor._arguments import Duration, waiting_time
-from effactor._lazy import lazy_module
-from effactor._quoting import quoted
-from effactor._typevars import E, E_co, In, M, Out, R
+from effactor._internal.arguments import Duration, waiting_time
+from effactor._internal.lazy import lazy_module
+from effactor._internal.quoting import quoted
+from effactor._internal.typevars import E, E_co, In, M, Out, R
 from effactor.actors._checks import a_ref, check_options, is_callable
 from effactor.actors._envelope import Asking, SendOptions
+from effactor.actors._errors import AskFailed
 from effactor.actors._message import Query
 from effactor.actors._ref import ActorRef, Ask, Tell
-from effactor.errors import AskFailed
 from effactor.programs._operation import Operation, R_co
 from effactor.programs._program import Program
 

@@ -7,8 +7,8 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import Any, TypedDict, final
 
-from effactor._arguments import check_type, count
-from effactor._quoting import quoted
+from effactor._internal.arguments import check_type, count
+from effactor._internal.quoting import quoted
 from effactor.actors._envelope import Middleware
 from effactor.actors._mailboxes import Mailbox
 

@@ -8,14 +8,14 @@ from typing import TYPE_CHECKING, Any, Literal, final
 from typing_extensions import Unpack, override
 
 import effactor.programs._structure as structure
-from effactor._lazy import lazy_module
-from effactor._quoting import quoted
-from effactor._typevars import E_co, M
+from effactor._internal.lazy import lazy_module
+from effactor._internal.quoting import quoted
+from effactor._internal.typevars import E_co, M
 from effactor.actors._addresses import remote_address
 from effactor.actors._checks import a_ref, check_spawn, check_stop_mode
+from effactor.actors._errors import ActorNotFound
 from effactor.actors._ref import ActorRef, Join, Stop
 from effactor.actors._spawn_options import DEFAULT, Props, SpawnOptions, props
-from effactor.errors import ActorNotFound
 from effactor.programs._operation import Operation, R_co
 from effactor.programs._program import Program
 

@@ -11,7 +11,7 @@ from typing import Any, final
 from typing_extensions import override
 
 import effactor.programs._structure as structure
-from effactor._typevars import A_co
+from effactor._internal.typevars import A_co
 from effactor.actors._behavior_builder import check_become, names_of
 from effactor.programs._operation import Operation
 from effactor.programs._program import Program

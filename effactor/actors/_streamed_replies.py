@@ -9,14 +9,14 @@ from returns.maybe import Maybe, Some
 from typing_extensions import Unpack, override
 
 import effactor.programs._structure as structure
-from effactor._arguments import Duration, count, waiting_time
-from effactor._quoting import quoted
-from effactor._typevars import E2, E, E_co, M, T, T_co
+from effactor._internal.arguments import Duration, count, waiting_time
+from effactor._internal.quoting import quoted
+from effactor._internal.typevars import E2, E, E_co, M, T, T_co
 from effactor.actors._checks import a_ref, check_options
 from effactor.actors._envelope import SendOptions, Streaming
+from effactor.actors._errors import AskFailed
 from effactor.actors._message import Query
 from effactor.actors._ref import ActorRef
-from effactor.errors import AskFailed
 from effactor.programs._do import Do, program
 from effactor.programs._operation import Operation, R_co
 from effactor.programs._program import Program

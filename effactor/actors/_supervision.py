@@ -16,7 +16,7 @@ from typing import Any, ClassVar, Final, Literal, cast, final
 
 from typing_extensions import TypeIs, override
 
-from effactor._arguments import (
+from effactor._internal.arguments import (
     Duration,
     check_choice,
     check_plain,
@@ -24,8 +24,8 @@ from effactor._arguments import (
     count,
     in_seconds,
 )
-from effactor._quoting import quoted
-from effactor.errors import is_one_of
+from effactor._internal.quoting import quoted
+from effactor.programs._errors import is_one_of
 from effactor.schedules._schedule import Schedule
 
 NEVER_ASKED: Final = (KeyboardInterrupt, SystemExit, GeneratorExit)

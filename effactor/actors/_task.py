@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any, Generic, Protocol, cast, final
 
 from typing_extensions import TypeVar, override
 
-from effactor._quoting import quoted
+from effactor._internal.quoting import quoted
 from effactor.actors._message import PLAIN, TaskMessage
 
 In_co = TypeVar("In_co", covariant=True)

@@ -7,9 +7,9 @@ from typing import Any, Never, final
 from typing_extensions import override
 
 import effactor.programs._structure as structure
-from effactor._arguments import Duration, time_left
-from effactor._quoting import quoted
-from effactor._typevars import A_co, M
+from effactor._internal.arguments import Duration, time_left
+from effactor._internal.quoting import quoted
+from effactor._internal.typevars import A_co, M
 from effactor.actors._checks import a_ref
 from effactor.actors._ref import ActorRef
 from effactor.programs._operation import Operation

@@ -8,10 +8,10 @@ from typing import Any, NamedTuple, final
 
 from typing_extensions import override
 
-from effactor._arguments import check_type
-from effactor._module_names import module_of
-from effactor._quoting import class_of, quoted
-from effactor._typevars import M
+from effactor._internal.arguments import check_type
+from effactor._internal.module_names import module_of
+from effactor._internal.quoting import class_of, quoted
+from effactor._internal.typevars import M
 from effactor.actors._actor import Actor
 from effactor.actors._ref import VIRTUAL_ROOT, ActorRef, UnboundVirtual
 

@@ -2,7 +2,7 @@
 
 from typing import TYPE_CHECKING
 
-from effactor._lazy import public_names
+from effactor._internal.lazy import public_names
 from effactor.actors._task import Assignment, Task, TaskResult, TaskStatus
 from effactor.actors._task_events import StreamEvent, StreamItem, StreamResult, TaskEvent
 from effactor.agents._agent import AgentActor, AgentCard

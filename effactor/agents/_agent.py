@@ -13,16 +13,16 @@ from typing import Any, ClassVar, Final, Generic, cast, final
 
 from typing_extensions import TypeIs, TypeVar, override
 
-from effactor._arguments import Duration, check_type, seconds
-from effactor._quoting import quoted
-from effactor._type_hints import arguments_of
+from effactor._internal.arguments import Duration, check_type, seconds
+from effactor._internal.quoting import quoted
+from effactor._internal.type_hints import arguments_of
 from effactor.actors._actor import Actor
 from effactor.actors._handler import handler
 from effactor.actors._task import Assignment, Out, Task, TaskResult
 from effactor.actors._task_events import StreamResult, TaskEventType
 from effactor.agents._events import CURRENT, Followed, TaskSpan, outlet_of
-from effactor.errors import Failed
 from effactor.programs._call import free_call
+from effactor.programs._errors import Failed
 from effactor.programs._program import Program
 from effactor.programs._step_keys import new_attempt
 from effactor.programs._structure import is_program

@@ -18,7 +18,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final, final
 
-from effactor._quoting import quoted
+from effactor._internal.quoting import quoted
 from effactor.programs._exits import Succeeded
 from effactor.programs._step_keys import CheckpointId, current_scope
 

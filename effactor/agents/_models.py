@@ -8,11 +8,11 @@ from typing import TYPE_CHECKING, Any, Final, Literal, Protocol, final
 
 from typing_extensions import override
 
-from effactor._arguments import check_choice, check_type, imported
-from effactor._lazy import lazy_module
-from effactor._quoting import quoted
+from effactor._internal.arguments import check_choice, check_type, imported
+from effactor._internal.lazy import lazy_module
+from effactor._internal.quoting import quoted
 from effactor.agents._agent import AgentActor
-from effactor.errors import ModelFailed
+from effactor.agents._errors import ModelFailed
 
 if TYPE_CHECKING:
     from langchain_core import runnables

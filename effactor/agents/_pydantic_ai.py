@@ -9,16 +9,16 @@ from typing import TYPE_CHECKING, Any, Final
 
 from typing_extensions import TypeVar, override
 
-from effactor._arguments import check_type, imported
-from effactor._lazy import lazy_module
-from effactor._quoting import quoted
+from effactor._internal.arguments import check_type, imported
+from effactor._internal.lazy import lazy_module
+from effactor._internal.quoting import quoted
 from effactor.actors._handler import handler
 from effactor.actors._task import Task, TaskResult
 from effactor.agents._agent import AgentActor
 from effactor.agents._begun_calls import BegunCalls
+from effactor.agents._errors import ModelFailed
 from effactor.agents._events import CURRENT
 from effactor.agents._models import INCOMPLETE
-from effactor.errors import ModelFailed
 from effactor.programs._step_keys import current_scope
 
 if TYPE_CHECKING:

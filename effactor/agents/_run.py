@@ -14,10 +14,10 @@ from typing import Any, Generic
 from typing_extensions import override
 
 from effactor.actors._actor import Actor
+from effactor.actors._errors import ActorStopped, AskTimeout
 from effactor.actors._ref import HowToStop
 from effactor.actors._task import Task, TaskResult, TaskStatus, a_result
 from effactor.actors._task_events import Out_co, StreamEvent, StreamResult, TaskEvent
-from effactor.errors import ActorStopped, AskTimeout
 from effactor.streams._iterated import ForLoop, Iterated
 from effactor_interpreters.runtime.interface.ephemeral_actor import EphemeralActor
 from effactor_interpreters.runtime.interface.services import ScheduledCall, Services

@@ -10,9 +10,9 @@ from weakref import WeakKeyDictionary, WeakValueDictionary
 
 from typing_extensions import TypeVar, Unpack, override
 
-from effactor._arguments import Duration, check_type, seconds
-from effactor._arguments import count as a_count
-from effactor._typevars import In, M, Out
+from effactor._internal.arguments import Duration, check_type, seconds
+from effactor._internal.arguments import count as a_count
+from effactor._internal.typevars import In, M, Out
 from effactor.actors._actor import Actor
 from effactor.actors._checks import check_spawn
 from effactor.actors._ref import ActorRef

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Final, TextIO, cast
 import click
 from typing_extensions import override
 
-from effactor._quoting import printable
+from effactor._internal.quoting import printable
 
 if TYPE_CHECKING:
     from rich.console import RenderableType

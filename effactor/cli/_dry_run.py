@@ -10,7 +10,7 @@ import click
 
 import effactor.cli._console as console
 from effactor import interpreters
-from effactor._quoting import quoted
+from effactor._internal.quoting import quoted
 from effactor.cli._console import (
     FAILURE,
     SUCCESS,

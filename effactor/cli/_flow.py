@@ -10,7 +10,7 @@ from pathlib import Path
 import click
 
 import effactor.cli._console as console
-from effactor._typevars import A
+from effactor._internal.typevars import A
 from effactor.cli._console import FAILURE, SUCCESS, WrongInput
 from effactor.cli._targets import load_module
 from effactor.flow import BadFlow, to_mermaid

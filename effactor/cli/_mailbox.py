@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any, Final, Literal
 
 import click
 
-from effactor._quoting import one_line, quoted
+from effactor._internal.quoting import one_line, quoted
 from effactor.cli._console import MAX_LINE_WIDTH, WrongInput, document
 from effactor.errors import ServerFull
 from effactor_interpreters.redis.connection import Connection, settings_of

@@ -28,7 +28,7 @@ from rich.table import Table
 from rich.text import Text
 
 import effactor.cli._console as console
-from effactor._quoting import printable, quoted
+from effactor._internal.quoting import printable, quoted
 from effactor.cli._console import (
     FAILURE,
     INTERRUPTED,

@@ -10,7 +10,7 @@ from collections.abc import Awaitable, Callable, Iterable, Mapping
 from pathlib import Path
 from typing import Any, Final, NamedTuple
 
-from effactor._typevars import T
+from effactor._internal.typevars import T
 from effactor.cli._console import WrongInput
 from effactor.errors import EffactorError
 from effactor.topics._codecs import Codec

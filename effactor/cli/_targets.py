@@ -14,8 +14,8 @@ from types import ModuleType
 from typing import Any
 
 import effactor.cli._console as console
-from effactor._arguments import did_you_mean
-from effactor._quoting import quoted
+from effactor._internal.arguments import did_you_mean
+from effactor._internal.quoting import quoted
 from effactor.cli._console import WrongInput
 from effactor.cli._tracebacks import users_line
 from effactor.flow._flow import is_flow

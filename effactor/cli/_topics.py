@@ -12,8 +12,8 @@ import click
 
 import effactor.cli._console as console
 from effactor import interpreters
-from effactor._quoting import one_line
-from effactor._typevars import T
+from effactor._internal.quoting import one_line
+from effactor._internal.typevars import T
 from effactor.cli._console import (
     MAX_LINE_WIDTH,
     WrongInput,

@@ -10,7 +10,7 @@ from typing import Final
 
 import click
 
-from effactor._arguments import imported
+from effactor._internal.arguments import imported
 from effactor.cli import _console as console
 from effactor.cli._console import WrongInput
 from effactor.cli._run_databases import StoredRuns, request_of

@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING, Any, ClassVar, Generic, Never, final
 from typing_extensions import TypeVar, override
 
 import effactor.programs._structure as structure
-from effactor._quoting import quoted
-from effactor._typevars import A, A_co, E_co
+from effactor._internal.quoting import quoted
+from effactor._internal.typevars import A, A_co, E_co
 from effactor.coordination._handle import CoordinationHandle, W
 from effactor.programs._exits import FailedWith, Succeeded
 from effactor.programs._operation import InternalOperation

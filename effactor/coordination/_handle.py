@@ -11,7 +11,7 @@ from typing import Any, ClassVar, Never, Self
 
 from typing_extensions import TypeVar, override
 
-from effactor._quoting import quoted
+from effactor._internal.quoting import quoted
 
 W = TypeVar("W")  # what an interpreter puts into a waiting line
 

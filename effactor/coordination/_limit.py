@@ -8,9 +8,9 @@ from typing import Final, final
 from typing_extensions import override
 
 import effactor.programs._structure as structure
-from effactor._arguments import Duration, check_type, count, in_seconds
-from effactor._quoting import quoted
-from effactor._typevars import A, A_co, E, E_co, F
+from effactor._internal.arguments import Duration, check_type, count, in_seconds
+from effactor._internal.quoting import quoted
+from effactor._internal.typevars import A, A_co, E, E_co, F
 from effactor.programs._operation import InternalOperation
 from effactor.programs._program import AnyProgram, Program
 

@@ -17,9 +17,9 @@ from typing import Any, ClassVar, Generic, Literal, NamedTuple, final
 from typing_extensions import override
 
 import effactor.programs._structure as structure
-from effactor._arguments import check_choice, count
-from effactor._quoting import quoted
-from effactor._typevars import A, A_co, B, E, E_co, F, F_co
+from effactor._internal.arguments import check_choice, count
+from effactor._internal.quoting import quoted
+from effactor._internal.typevars import A, A_co, B, E, E_co, F, F_co
 from effactor.coordination._handle import CoordinationHandle, W
 from effactor.programs._operation import InternalOperation
 from effactor.programs._program import Always, AnyProgram, Composite, Map, Program

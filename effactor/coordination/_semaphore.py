@@ -12,9 +12,9 @@ from typing import TYPE_CHECKING, Any, ClassVar, Generic, final
 from typing_extensions import override
 
 import effactor.programs._structure as structure
-from effactor._arguments import count
-from effactor._quoting import quoted
-from effactor._typevars import A, A_co, E, E_co, F, F_co
+from effactor._internal.arguments import count
+from effactor._internal.quoting import quoted
+from effactor._internal.typevars import A, A_co, E, E_co, F, F_co
 from effactor.coordination._handle import CoordinationHandle, W
 from effactor.programs._operation import InternalOperation
 from effactor.programs._program import Always, AnyProgram, Composite, Program

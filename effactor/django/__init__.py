@@ -10,8 +10,8 @@ Add `"effactor.django"` to `INSTALLED_APPS`, and list the modules of your workfl
 
 from typing import TYPE_CHECKING
 
-from effactor._arguments import imported
-from effactor._lazy import public_names
+from effactor._internal.arguments import imported
+from effactor._internal.lazy import public_names
 
 imported("effactor.django", "django", "Django", "django")
 

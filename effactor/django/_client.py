@@ -20,8 +20,8 @@ from django import db
 from django.db import transaction
 from typing_extensions import override
 
-from effactor._arguments import Duration
-from effactor._quoting import quoted
+from effactor._internal.arguments import Duration
+from effactor._internal.quoting import quoted
 from effactor.django import _project
 from effactor.django._internals import (
     commit_callbacks,

@@ -15,7 +15,7 @@ from django.apps import apps
 from django.conf import settings
 from django.core.exceptions import ImproperlyConfigured
 
-from effactor._quoting import quoted
+from effactor._internal.quoting import quoted
 from effactor.django._internals import default_connection
 from effactor_interpreters.durable.programs import programs_in
 from effactor_interpreters.storage.django_databases import is_in_django_tests, url_of

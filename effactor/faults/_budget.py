@@ -15,8 +15,8 @@ from typing import Final, TypeAlias
 
 from typing_extensions import override
 
-from effactor._arguments import Duration, check_callable, check_type, count, in_seconds
-from effactor._quoting import quoted
+from effactor._internal.arguments import Duration, check_callable, check_type, count, in_seconds
+from effactor._internal.quoting import quoted
 from effactor.actors._ref import ActorRef
 from effactor.faults._fault import KINDS, LASTING, Fault, Kind, Where, path_of
 

@@ -10,8 +10,8 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from typing import Any, Final, Literal, TypeAlias, get_args
 
-from effactor._arguments import Duration, check_choice, count, in_seconds, to_seconds
-from effactor._quoting import quoted
+from effactor._internal.arguments import Duration, check_choice, count, in_seconds, to_seconds
+from effactor._internal.quoting import quoted
 from effactor.actors._ref import ActorRef
 
 Kind: TypeAlias = Literal[

@@ -2,7 +2,7 @@
 
 from typing import TYPE_CHECKING
 
-from effactor._lazy import public_names
+from effactor._internal.lazy import public_names
 from effactor.flow._checking import Problem, check
 from effactor.flow._constructors import (
     agent,

@@ -14,9 +14,9 @@ from typing import Any, NamedTuple, final, get_args, get_type_hints
 
 from typing_extensions import override
 
-import effactor._type_hints as type_hints
 import effactor.flow._flow as nodes
-from effactor._type_hints import Annotation, origin_of, union
+from effactor._internal import type_hints
+from effactor._internal.type_hints import Annotation, origin_of, union
 from effactor.agents._agent import AgentActor, types_of
 from effactor.flow._flow import AnyFlow, Flow, a_flow, is_flow
 from effactor.flow._loop_results import Continue, Done

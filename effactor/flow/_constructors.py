@@ -10,8 +10,8 @@ from typing import Any, Final, overload
 from typing_extensions import TypeVar
 
 import effactor.flow._flow as nodes
-from effactor._arguments import Duration, count, seconds
-from effactor._quoting import quoted
+from effactor._internal.arguments import Duration, count, seconds
+from effactor._internal.quoting import quoted
 from effactor.actors._actor import Actor
 from effactor.actors._checks import check_spawn
 from effactor.actors._task import Assignment

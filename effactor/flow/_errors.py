@@ -6,11 +6,10 @@ from typing import Any
 
 from typing_extensions import override
 
-from effactor._quoting import quoted
-from effactor.errors import EffactorError, with_fields
+from effactor._internal.errors import EffactorError
+from effactor._internal.quoting import quoted
 
 
-@with_fields
 class BadFlow(EffactorError, ValueError):
     """A text is not a valid flow, or a flow cannot be written as text.
 
@@ -18,14 +17,15 @@ class BadFlow(EffactorError, ValueError):
         problems: The problems, each with its location.
     """
 
-    problems: tuple[str, ...]
+    def __init__(self, problems: tuple[str, ...]) -> None:
+        super().__init__(problems)
+        self.problems = problems
 
     @override
     def __str__(self) -> str:
         return "\n".join(self.problems)
 
 
-@with_fields
 class FilterFailed(EffactorError):
     """The predicate of a flow's `filter` was false.
 
@@ -33,14 +33,15 @@ class FilterFailed(EffactorError):
         value: The value that did not pass.
     """
 
-    value: object
+    def __init__(self, value: object) -> None:
+        super().__init__(value)
+        self.value = value
 
     @override
     def __str__(self) -> str:
         return f"filter: the predicate is false for {quoted(self.value)}"
 
 
-@with_fields
 class GuardFailed(EffactorError):
     """The check of a flow's `guard` returned false.
 
@@ -48,14 +49,15 @@ class GuardFailed(EffactorError):
         value: The value that did not pass.
     """
 
-    value: object
+    def __init__(self, value: object) -> None:
+        super().__init__(value)
+        self.value = value
 
     @override
     def __str__(self) -> str:
         return f"guard: the check is false for {quoted(self.value)}"
 
 
-@with_fields
 class NoBranch(EffactorError, LookupError):
     """The output of a flow has a type for which `branch` has no flow.
 
@@ -64,8 +66,10 @@ class NoBranch(EffactorError, LookupError):
         types: The types that have a branch.
     """
 
-    value: object
-    types: tuple[type[Any], ...]
+    def __init__(self, value: object, types: tuple[type[Any], ...]) -> None:
+        super().__init__(value, types)
+        self.value = value
+        self.types = types
 
     @override
     def __str__(self) -> str:
@@ -76,7 +80,6 @@ class NoBranch(EffactorError, LookupError):
         )
 
 
-@with_fields
 class LoopExhausted(EffactorError, RuntimeError):
     """A flow's loop did not end within its maximum number of rounds.
 
@@ -85,8 +88,10 @@ class LoopExhausted(EffactorError, RuntimeError):
         value: The input of the next round.
     """
 
-    max_iter: int
-    value: object
+    def __init__(self, max_iter: int, value: object) -> None:
+        super().__init__(max_iter, value)
+        self.max_iter = max_iter
+        self.value = value
 
     @override
     def __str__(self) -> str:

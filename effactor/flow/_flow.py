@@ -18,8 +18,8 @@ from typing import TYPE_CHECKING, Any, Final, Generic, TypeAlias, overload
 from typing_extensions import TypeIs, TypeVar
 
 import effactor.programs._structure as structure
-from effactor._arguments import Duration, check_type, count, in_seconds
-from effactor._quoting import quoted
+from effactor._internal.arguments import Duration, check_type, count, in_seconds
+from effactor._internal.quoting import quoted
 from effactor.actors._actor import Actor
 from effactor.agents._agent import is_agent, not_a_flow
 from effactor.flow._step_table import step

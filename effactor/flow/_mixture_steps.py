@@ -13,7 +13,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Any, Generic, final
 
-from effactor._typevars import T
+from effactor._internal.typevars import T
 
 
 # Not slots: in Python 3.11 `LayerOutput[int](...)` fails for frozen generics with slots.

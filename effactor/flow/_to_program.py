@@ -24,19 +24,19 @@ from typing import Any, Final, NamedTuple, TypeAlias, TypeGuard
 
 import effactor.flow._flow as nodes
 import effactor.programs._parallel as parallel
-from effactor._quoting import quoted
-from effactor._undeclared import unwrapped
+from effactor._internal.quoting import quoted
 from effactor.actors._sending import AskEphemeral
 from effactor.actors._task import Task, a_result
+from effactor.actors._undeclared import unwrapped
 from effactor.coordination._queue import Queue
 from effactor.coordination._semaphore import Semaphore
-from effactor.errors import BranchesFailed, Failed
 from effactor.flow._errors import FilterFailed, GuardFailed, LoopExhausted, NoBranch
 from effactor.flow._flow import AnyFlow, is_flow
 from effactor.flow._loop_results import Continue, Done
 from effactor.flow.quorum import QuorumResult
 from effactor.programs._call import Call
 from effactor.programs._do import Do, program
+from effactor.programs._errors import BranchesFailed, Failed
 from effactor.programs._exits import Cancellation
 from effactor.programs._names import name_of_function
 from effactor.programs._program import (

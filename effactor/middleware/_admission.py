@@ -16,11 +16,12 @@ from typing import Any, Final, Literal, Protocol, cast, final, get_args
 
 from typing_extensions import override
 
-from effactor._arguments import check_callable, check_choice, check_type, count, number
-from effactor._quoting import quoted
+from effactor._internal.arguments import check_callable, check_choice, check_type, count, number
+from effactor._internal.quoting import quoted
 from effactor.actors._envelope import Middleware, MiddlewareContext, Next
+from effactor.actors._errors import MessageDropped, Unhandled
 from effactor.actors._ref import ActorRef
-from effactor.errors import MessageDropped, Unhandled, is_one_of
+from effactor.programs._errors import is_one_of
 from effactor.programs._structure import a_function
 from effactor.schedules._schedule import Schedule
 

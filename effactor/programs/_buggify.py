@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from contextvars import ContextVar
 
-from effactor._quoting import quoted
+from effactor._internal.quoting import quoted
 
 decides: ContextVar[Callable[[str], bool] | None] = ContextVar("buggify", default=None)
 """The function that decides for each site. Only the simulator sets it."""

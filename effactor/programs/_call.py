@@ -14,8 +14,8 @@ from typing import Any, Final, final, overload
 from typing_extensions import ParamSpec, override
 
 import effactor.programs._structure as structure
-from effactor._quoting import quoted
-from effactor._typevars import A
+from effactor._internal.quoting import quoted
+from effactor._internal.typevars import A
 from effactor.programs._operation import Operation, R_co
 from effactor.programs._program import Program
 

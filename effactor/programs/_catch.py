@@ -8,8 +8,8 @@ from typing import Any, Generic, overload
 from typing_extensions import TypeVar
 
 import effactor.programs._structure as structure
-from effactor._quoting import quoted
-from effactor._typevars import E2, E3, E4, E5, F2, A, B, E, F
+from effactor._internal.quoting import quoted
+from effactor._internal.typevars import E2, E3, E4, E5, F2, A, B, E, F
 from effactor.programs._program import Catch, Program
 
 E6 = TypeVar("E6")

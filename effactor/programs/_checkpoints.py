@@ -11,9 +11,9 @@ from typing import TYPE_CHECKING, Any, NamedTuple, overload
 
 from typing_extensions import ParamSpec
 
-from effactor._arguments import check_callable, check_type
-from effactor._quoting import quoted
-from effactor._typevars import A
+from effactor._internal.arguments import check_callable, check_type
+from effactor._internal.quoting import quoted
+from effactor._internal.typevars import A
 from effactor.programs._exits import Died, Succeeded
 from effactor.programs._step_keys import PROGRAM_BODY, CheckpointId, current_scope
 from effactor.programs._structure import is_program

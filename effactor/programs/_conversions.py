@@ -16,9 +16,9 @@ from typing import TYPE_CHECKING, Any, overload
 
 from returns.maybe import Maybe, Some
 
-from effactor._arguments import check_type
-from effactor._lazy import lazy_module
-from effactor._typevars import A, E
+from effactor._internal.arguments import check_type
+from effactor._internal.lazy import lazy_module
+from effactor._internal.typevars import A, E
 from effactor.programs._program import Fail, Program, Pure, from_result
 
 if TYPE_CHECKING:

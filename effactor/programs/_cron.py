@@ -5,8 +5,8 @@ from __future__ import annotations
 from datetime import UTC, datetime, timezone, tzinfo
 from typing import TYPE_CHECKING, Final, NamedTuple, cast
 
-from effactor._arguments import check_type, imported
-from effactor._quoting import quoted
+from effactor._internal.arguments import check_type, imported
+from effactor._internal.quoting import quoted
 from effactor.programs._do import Do, program
 from effactor.programs._program import Program
 from effactor.programs._time_random_log import Sleep, free_now

@@ -14,8 +14,8 @@ from typing import TYPE_CHECKING, Any, Never, cast
 
 from typing_extensions import ParamSpec, TypeAliasType, TypeVar, override
 
-from effactor._quoting import quoted
-from effactor._typevars import A1, A, E, F
+from effactor._internal.quoting import quoted
+from effactor._internal.typevars import A1, A, E, F
 from effactor.programs._program import Block, Program, Step
 
 if TYPE_CHECKING:

@@ -13,8 +13,8 @@ from typing import Any, Generic, Never, Protocol, Self, overload
 from typing_extensions import TypeIs, TypeVar
 
 import effactor.programs._structure as structure
-from effactor._quoting import quoted
-from effactor._typevars import E1, E2, E3, E4, E5, F1, F2, F3, F4, F5, A, E, E_co, F, R
+from effactor._internal.quoting import quoted
+from effactor._internal.typevars import E1, E2, E3, E4, E5, F1, F2, F3, F4, F5, A, E, E_co, F, R
 from effactor.programs._operation import Operation
 from effactor.programs._program import Handle, Program
 

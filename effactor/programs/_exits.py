@@ -12,7 +12,7 @@ from typing import Generic
 
 from typing_extensions import TypeAliasType, TypeVar
 
-from effactor._typevars import A, A_co, E
+from effactor._internal.typevars import A, A_co, E
 
 E_co = TypeVar("E_co", covariant=True)
 

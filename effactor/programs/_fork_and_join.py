@@ -10,7 +10,7 @@ from typing import Any, Generic, Never, final
 from typing_extensions import override
 
 import effactor.programs._structure as structure
-from effactor._typevars import A_co, E_co
+from effactor._internal.typevars import A_co, E_co
 from effactor.programs._exits import Exit
 from effactor.programs._operation import InternalOperation
 from effactor.programs._program import Program

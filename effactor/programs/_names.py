@@ -10,7 +10,7 @@ from datetime import datetime
 from typing import Final
 from uuid import UUID
 
-from effactor._quoting import error_text, one_line, quoted
+from effactor._internal.quoting import error_text, one_line, quoted
 from effactor.programs._operation import Operation
 from effactor.programs._program import Block, Named
 from effactor.programs._structure import in_words

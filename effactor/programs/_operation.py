@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any, Self
 from typing_extensions import TypeVar
 
 import effactor.programs._structure as structure
-from effactor._typevars import E_co
+from effactor._internal.typevars import E_co
 from effactor.programs._program import Program
 
 # With a default, so that a handler can annotate its argument as `Ask`.

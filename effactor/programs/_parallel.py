@@ -14,9 +14,9 @@ from typing import Any, Generic, Literal, Never, final, get_args, overload
 from typing_extensions import override
 
 import effactor.programs._structure as structure
-from effactor._arguments import check_choice, count
-from effactor._quoting import quoted
-from effactor._typevars import A, A_co, B, E, E_co, F, F_co
+from effactor._internal.arguments import check_choice, count
+from effactor._internal.quoting import quoted
+from effactor._internal.typevars import A, A_co, B, E, E_co, F, F_co
 from effactor.programs._exits import Exit
 from effactor.programs._operation import InternalOperation
 from effactor.programs._program import AnyProgram, Program

@@ -7,8 +7,8 @@ from typing import final
 from typing_extensions import override
 
 import effactor.programs._structure as structure
-from effactor._arguments import check_type
-from effactor._quoting import quoted
+from effactor._internal.arguments import check_type
+from effactor._internal.quoting import quoted
 from effactor.programs._operation import Operation, R_co
 from effactor.programs._program import Program
 

@@ -20,11 +20,11 @@ from returns.result import Failure, Result, Success
 from typing_extensions import TypeVar, override
 
 import effactor.programs._structure as structure
-from effactor._arguments import Duration, check_type, time_left
-from effactor._lazy import lazy_module
-from effactor._quoting import quoted
-from effactor._typevars import E2, F2, A, A_co, B, E, E_co, F_co
-from effactor.errors import Timeout
+from effactor._internal.arguments import Duration, check_type, time_left
+from effactor._internal.lazy import lazy_module
+from effactor._internal.quoting import quoted
+from effactor._internal.typevars import E2, F2, A, A_co, B, E, E_co, F_co
+from effactor.programs._errors import Timeout
 from effactor.programs._exits import Exit
 from effactor.programs._returns_interfaces import Applied, ResultLikeProgram, swapped
 from effactor.schedules._kinds import checked_schedule

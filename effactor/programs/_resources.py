@@ -12,7 +12,7 @@ from typing import Any, Never, overload
 from typing_extensions import override
 
 import effactor.programs._structure as structure
-from effactor._typevars import E2, F2, F3, A, A_co, B, E, E_co, F, F_co
+from effactor._internal.typevars import E2, F2, F3, A, A_co, B, E, E_co, F, F_co
 from effactor.programs._operation import InternalOperation
 from effactor.programs._program import (
     AnyProgram,

@@ -17,7 +17,7 @@ from returns.interfaces.specific.result import ResultLikeN
 from returns.primitives.hkt import SupportsKindN
 
 import effactor.programs._structure as structure
-from effactor._typevars import A, A_co, E, E_co, F_co
+from effactor._internal.typevars import A, A_co, E, E_co, F_co
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -14,8 +14,8 @@ from typing import TYPE_CHECKING, Any, Generic, Never, Protocol, overload
 from typing_extensions import TypeIs, TypeVar, override
 
 import effactor.programs._structure as structure
-from effactor._arguments import check_type
-from effactor._quoting import quoted
+from effactor._internal.arguments import check_type
+from effactor._internal.quoting import quoted
 from effactor.programs._effects import Effect, Handling, PartialHandler, Perform
 
 if TYPE_CHECKING:

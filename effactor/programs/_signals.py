@@ -7,9 +7,9 @@ from typing import Any, Final, final, overload
 from typing_extensions import TypeForm, override
 
 import effactor.programs._structure as structure
-from effactor._arguments import check_type
-from effactor._quoting import quoted
-from effactor._typevars import T
+from effactor._internal.arguments import check_type
+from effactor._internal.quoting import quoted
+from effactor._internal.typevars import T
 from effactor.programs._operation import Operation, R_co
 from effactor.programs._program import Program
 

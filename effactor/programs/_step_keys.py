@@ -27,7 +27,8 @@ from dataclasses import dataclass, field
 from functools import cached_property
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, NoReturn, Protocol, cast, final
 
-from effactor.errors import Failed, HandlerFailed
+from effactor._internal.errors import EffactorError
+from effactor.programs._errors import Failed
 from effactor.programs._exits import Died
 
 if TYPE_CHECKING:
@@ -192,8 +193,8 @@ def _ids_of_causes(error: object) -> set[int]:
             unvisited.append(cause.__cause__)
         if isinstance(cause, Failed):
             unvisited.append(cause.error)
-        elif isinstance(cause, HandlerFailed):
-            unvisited.append(cause.cause)
+        elif isinstance(cause, EffactorError) and "cause" in vars(cause):  # a `HandlerFailed`
+            unvisited.append(vars(cause)["cause"])
         elif isinstance(cause, BaseExceptionGroup):
             unvisited += cast("BaseExceptionGroup[BaseException]", cause).exceptions
     return found

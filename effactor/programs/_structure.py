@@ -36,7 +36,7 @@ from typing import TYPE_CHECKING, Any, Final, TypeGuard, cast, dataclass_transfo
 from returns.primitives.container import BaseContainer
 from typing_extensions import TypeIs, TypeVar, override
 
-from effactor._quoting import quoted
+from effactor._internal.quoting import quoted
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator

@@ -8,9 +8,9 @@ from typing import TYPE_CHECKING, Literal, final, get_args
 from typing_extensions import override
 
 import effactor.programs._structure as structure
-from effactor._arguments import Duration, check_choice, time_left
-from effactor._lazy import lazy_module
-from effactor._quoting import quoted
+from effactor._internal.arguments import Duration, check_choice, time_left
+from effactor._internal.lazy import lazy_module
+from effactor._internal.quoting import quoted
 from effactor.programs._operation import Operation, R_co
 from effactor.programs._program import Program
 

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import Any, Never, cast, overload
 
-from effactor._arguments import count
-from effactor._typevars import A1, A2, A3, A4, A5, E1, E2, E3, E4, E5, F1, F2, F3, F4, F5
-from effactor.errors import BranchesFailed
+from effactor._internal.arguments import count
+from effactor._internal.typevars import A1, A2, A3, A4, A5, E1, E2, E3, E4, E5, F1, F2, F3, F4, F5
+from effactor.programs._errors import BranchesFailed
 from effactor.programs._parallel import AtLeast, FirstSuccess, Quorum, Race, Zip, check_programs
 from effactor.programs._program import Program
 

@@ -8,7 +8,7 @@ from typing import Any, Final
 
 from typing_extensions import override
 
-from effactor._arguments import Duration, count, in_seconds, number
+from effactor._internal.arguments import Duration, count, in_seconds, number
 from effactor.schedules._schedule import Decision, Schedule, a_schedule
 
 LONGEST: Final = 1e9

@@ -18,9 +18,16 @@ from typing import Any, Final, Generic, NamedTuple, overload
 
 from typing_extensions import TypeVar, override
 
-from effactor._arguments import Duration, check_callable, check_plain, count, in_seconds, number
-from effactor._quoting import quoted
-from effactor._typevars import In
+from effactor._internal.arguments import (
+    Duration,
+    check_callable,
+    check_plain,
+    count,
+    in_seconds,
+    number,
+)
+from effactor._internal.quoting import quoted
+from effactor._internal.typevars import In
 
 In_contra = TypeVar("In_contra", contravariant=True)
 

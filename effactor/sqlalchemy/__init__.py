@@ -6,8 +6,8 @@ that such steps leave in your database.
 
 from typing import TYPE_CHECKING
 
-from effactor._arguments import imported
-from effactor._lazy import public_names
+from effactor._internal.arguments import imported
+from effactor._internal.lazy import public_names
 
 imported("effactor.sqlalchemy", "sqlalchemy.ext.asyncio", "SQLAlchemy", "sqlalchemy")
 

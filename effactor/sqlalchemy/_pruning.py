@@ -9,7 +9,7 @@ from typing import Any, TypeVar
 from sqlalchemy.ext.asyncio import async_sessionmaker
 from sqlalchemy.orm import Session, sessionmaker
 
-from effactor._arguments import Duration, check_type, in_seconds
+from effactor._internal.arguments import Duration, check_type, in_seconds
 from effactor.sqlalchemy._tables import engine_of, record_table
 from effactor.sqlalchemy._transaction import check_sessions
 from effactor_interpreters.durable.interpreter import Durable, engine_in

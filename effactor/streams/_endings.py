@@ -8,8 +8,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Final, final
 
-from effactor.errors import Timeout
 from effactor.programs._do import Do, program
+from effactor.programs._errors import Timeout
 from effactor.programs._program import Fail, Program, Pure
 from effactor.programs._time_random_log import free_sleep
 from effactor.streams._forks import PULL, Forks

@@ -12,8 +12,8 @@ from typing import (
     TypeAlias,
 )
 
-from effactor._arguments import check_plain
-from effactor._quoting import quoted
+from effactor._internal.arguments import check_plain
+from effactor._internal.quoting import quoted
 from effactor.programs._structure import a_function
 
 if TYPE_CHECKING:

@@ -26,8 +26,8 @@ from typing import (
 
 from typing_extensions import override
 
-from effactor._quoting import quoted
-from effactor._typevars import T
+from effactor._internal.quoting import quoted
+from effactor._internal.typevars import T
 from effactor.programs._do import Do, program
 from effactor.programs._operation import InternalOperation
 from effactor.programs._structure import slotted

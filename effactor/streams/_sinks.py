@@ -6,9 +6,9 @@ from collections.abc import Awaitable, Callable
 from functools import partial
 from typing import TYPE_CHECKING, Any, TypeAlias
 
-from effactor._arguments import check_type
-from effactor._quoting import quoted
-from effactor._typevars import A
+from effactor._internal.arguments import check_type
+from effactor._internal.quoting import quoted
+from effactor._internal.typevars import A
 from effactor.actors._ref import ActorRef
 from effactor.actors._sending import free_tell
 from effactor.coordination._queue import Queue

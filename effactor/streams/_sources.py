@@ -9,14 +9,14 @@ from typing import Any, Protocol, final, overload
 from returns.maybe import Maybe, Some
 from typing_extensions import override
 
-from effactor._arguments import Duration, check_type, count, in_seconds
-from effactor._quoting import quoted
-from effactor._typevars import A, E, M
+from effactor._internal.arguments import Duration, check_type, count, in_seconds
+from effactor._internal.quoting import quoted
+from effactor._internal.typevars import A, E, M
+from effactor.actors._errors import AskFailed
 from effactor.actors._message import Query
 from effactor.actors._ref import ActorRef
 from effactor.actors._streamed_replies import CREDITS, free_ask_stream
 from effactor.actors._streamed_replies import Replies as Handle
-from effactor.errors import AskFailed
 from effactor.programs._do import Do, program
 from effactor.programs._names import shown
 from effactor.programs._operation import InternalOperation

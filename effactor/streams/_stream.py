@@ -32,11 +32,18 @@ from typing import (
 
 from typing_extensions import TypeVar, override
 
-from effactor import _defaults
-from effactor._arguments import Duration, check_choice, check_plain, check_type, count, in_seconds
-from effactor._typevars import E2, F2, A, A_co, B, E_co, F_co
-from effactor.errors import Timeout
+from effactor._internal import defaults
+from effactor._internal.arguments import (
+    Duration,
+    check_choice,
+    check_plain,
+    check_type,
+    count,
+    in_seconds,
+)
+from effactor._internal.typevars import E2, F2, A, A_co, B, E_co, F_co
 from effactor.programs._do import Do, program
+from effactor.programs._errors import Timeout
 from effactor.programs._names import name_of_function
 from effactor.programs._program import X2, X3, Composite, Program, Pure, X
 from effactor.programs._structure import (
@@ -312,7 +319,7 @@ class Stream(FunctionValue, Generic[A_co, E_co, F_co]):
         Raises:
             RuntimeError: If there is no actor system.
         """
-        items: AsyncIterable[A] = _defaults.items_in_current_system(self)
+        items: AsyncIterable[A] = defaults.items_in_current_system(self)
         return aiter(items)
 
     @override

@@ -19,13 +19,13 @@ from uuid import UUID
 
 from typing_extensions import TypeVar, override
 
-from effactor._arguments import imported
-from effactor._declared import declared_fields
-from effactor._module_names import module_of
-from effactor._quoting import error_text, quoted
-from effactor._type_hints import named, unaliased
-from effactor._typevars import T
-from effactor.errors import Undecodable, Unencodable
+from effactor._internal.arguments import imported
+from effactor._internal.declared import declared_fields
+from effactor._internal.module_names import module_of
+from effactor._internal.quoting import error_text, quoted
+from effactor._internal.type_hints import named, unaliased
+from effactor._internal.typevars import T
+from effactor.topics._errors import Undecodable, Unencodable
 from effactor.topics._reasons import why_changed, why_not
 
 if TYPE_CHECKING:

@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from math import ceil
 from typing import TYPE_CHECKING, Final, Generic, NamedTuple, final
 
-from effactor._typevars import M
+from effactor._internal.typevars import M
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

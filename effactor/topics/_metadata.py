@@ -9,7 +9,7 @@ from collections.abc import Mapping, Sequence
 from datetime import UTC, datetime, timedelta
 from typing import Final, NamedTuple, TypeAlias, cast, final
 
-from effactor._quoting import quoted
+from effactor._internal.quoting import quoted
 
 Timestamp: TypeAlias = float | datetime
 """Seconds since 1970, or a `datetime` with a time zone."""

@@ -6,13 +6,13 @@ from typing import Any, Never, final
 
 from typing_extensions import override
 
-from effactor._arguments import Duration, check_type, waiting_time
-from effactor._quoting import quoted
-from effactor._typevars import M
+from effactor._internal.arguments import Duration, check_type, waiting_time
+from effactor._internal.quoting import quoted
+from effactor._internal.typevars import M
 from effactor.actors._checks import a_ref
+from effactor.actors._errors import AskFailed
 from effactor.actors._ref import ActorRef
 from effactor.actors._sending import free_ask
-from effactor.errors import AskFailed
 from effactor.programs._exits import Exit
 from effactor.programs._operation import Operation
 from effactor.programs._parallel import gather

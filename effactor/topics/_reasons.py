@@ -6,8 +6,8 @@ import re
 from datetime import datetime
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeAlias
 
-from effactor._fields import fields, hidden_names_of
-from effactor._quoting import class_of, error_text, one_line, quoted
+from effactor._internal.fields import fields, hidden_names_of
+from effactor._internal.quoting import class_of, error_text, one_line, quoted
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -95,7 +95,9 @@ def _change(one: object, other: object) -> Path | None:
     others = _parts(other)
     if type(one) is not type(other) or parts.keys() != others.keys():
         return []
-    from effactor._canonical import canonical  # it loads slowly, and equal values never need it
+    from effactor._internal.canonical import (
+        canonical,  # it loads slowly, and equal values never need it
+    )
 
     # The texts are compared because `==` is false for two NaNs, and for objects without `__eq__`.
     if not parts and canonical(one) != canonical(other):

@@ -12,7 +12,7 @@ from zlib import crc32
 
 from typing_extensions import TypeVar
 
-from effactor._arguments import (
+from effactor._internal.arguments import (
     Duration,
     check_callable,
     check_choice,
@@ -20,14 +20,14 @@ from effactor._arguments import (
     count,
     in_seconds,
 )
-from effactor._quoting import error_text, quoted
-from effactor._type_hints import named
+from effactor._internal.quoting import error_text, quoted
+from effactor._internal.type_hints import named
 from effactor.actors._annotations import message_types
-from effactor.errors import Undecodable as UndecodableError
-from effactor.errors import Unencodable
 from effactor.schedules._kinds import exponential
 from effactor.schedules._schedule import Schedule, a_schedule
 from effactor.topics._codecs import TOMBSTONE, Codec, Encoded, TopicEnvelope
+from effactor.topics._errors import Undecodable as UndecodableError
+from effactor.topics._errors import Unencodable
 
 Published = TypeVar("Published")
 M = TypeVar("M", default=Any)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from hashlib import blake2b
 
-from effactor._canonical import canonical
+from effactor._internal.canonical import canonical
 from effactor.traces._record import TraceRecord
 
 

@@ -20,9 +20,9 @@ from uuid import UUID
 
 from returns.primitives.container import BaseContainer
 
-from effactor._canonical import canonical
-from effactor._fields import shown_fields
-from effactor._quoting import class_of, one_line
+from effactor._internal.canonical import canonical
+from effactor._internal.fields import shown_fields
+from effactor._internal.quoting import class_of, one_line
 from effactor.programs._names import shown
 from effactor.traces._record import made_by, sentence
 

@@ -10,7 +10,7 @@ from functools import cache
 from html import escape
 from importlib.resources import files
 
-from effactor._quoting import printable, redacted
+from effactor._internal.quoting import printable, redacted
 
 
 def safe(text: str) -> str:

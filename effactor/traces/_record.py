@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 from functools import partial
 from typing import Any, Final, Literal, NamedTuple
 
-from effactor._quoting import class_of
+from effactor._internal.quoting import class_of
 from effactor.programs._exits import Died, Exit, FailedWith, Interrupted, Succeeded
 from effactor.programs._names import shown
 from effactor.programs._operation import Operation

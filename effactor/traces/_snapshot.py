@@ -18,7 +18,7 @@ from enum import Enum
 from itertools import islice
 from typing import Any, Final, NamedTuple
 
-from effactor._quoting import class_of, one_line, quoted, redacted, redacting, repr_fields
+from effactor._internal.quoting import class_of, one_line, quoted, redacted, redacting, repr_fields
 from effactor.actors._ref import ActorRef
 from effactor.programs._names import shown
 

@@ -11,7 +11,7 @@ from collections.abc import Callable, Hashable, Iterable, Sequence
 from dataclasses import dataclass, field
 from typing import Final, Literal, NamedTuple, TypeAlias
 
-from effactor._quoting import class_of
+from effactor._internal.quoting import class_of
 from effactor.programs import Call
 from effactor.programs._names import name_of_function
 from effactor.traces._formats import ARROWS, label

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from effactor._quoting import one_line
+from effactor._internal.quoting import one_line
 from effactor.traces._record import seconds, sentence
 
 if TYPE_CHECKING:

@@ -9,13 +9,15 @@ from typing import Any
 
 import pytest
 
+import effactor
 from effactor import errors, flow
-from effactor._canonical import canonical
+from effactor._internal.canonical import canonical
+from effactor._internal.module_names import module_of
 from effactor.errors import ActorNotFound, AskTimeout, Deadlock, NameTaken, Timeout
 
 ERRORS: list[Any] = [
     cls
-    for cls in (*vars(errors).values(), *vars(flow).values())
+    for cls in (*(getattr(errors, name) for name in errors.__all__), *vars(flow).values())
     if isinstance(cls, type) and issubclass(cls, errors.EffactorError) and "__init__" in vars(cls)
 ]
 
@@ -73,6 +75,29 @@ def test_a_pickled_one_has_its_facts_whole(cls: Any) -> None:
     assert type(again) is cls
     assert canonical(again.args) == canonical(error.args)
     assert canonical(again.__dict__) == canonical(error.__dict__)
+
+
+@pytest.mark.parametrize("cls", ERRORS)
+def test_its_repr_does_not_end_in_flags(cls: Any) -> None:
+    assert not repr(made_with(cls, "it")).endswith(("True)", "False)", "None)"))
+
+
+def test_a_repr_leaves_out_only_the_defaults_at_its_end() -> None:
+    assert repr(errors.RunStuck("a", "why")) == "RunStuck('a', 'why')"
+    assert repr(errors.RunStuck("a", "why", "", "x")) == "RunStuck('a', 'why', '', 'x')"
+    assert repr(errors.Failed(None)) == "Failed(None)"
+    assert repr(Deadlock(("/a waits",), full=True)) == "Deadlock(('/a waits',))"
+
+
+def test_a_pickled_deadlock_keeps_its_advice() -> None:
+    deadlock = Deadlock(("/a waits",), full=True)
+    assert str(pickle.loads(pickle.dumps(deadlock))) == str(deadlock)
+
+
+@pytest.mark.parametrize("name", errors.__all__)
+def test_it_is_stored_under_its_public_name_wherever_it_is_defined(name: str) -> None:
+    module = "effactor" if name in effactor.__all__ else "effactor.errors"
+    assert module_of(getattr(errors, name)) == module
 
 
 def test_a_deadlock_of_many_names_the_first_few() -> None:

@@ -14,10 +14,10 @@ from importlib import import_module
 import pytest
 
 import effactor
-from effactor._canonical import canonical
-from effactor._module_names import module_of, with_public_modules
-from effactor._quoting import quoted
-from effactor._type_hints import named
+from effactor._internal.canonical import canonical
+from effactor._internal.module_names import module_of, with_public_modules
+from effactor._internal.quoting import quoted
+from effactor._internal.type_hints import named
 
 PUBLIC_MODULES = [
     "effactor",

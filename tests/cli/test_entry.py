@@ -71,7 +71,9 @@ def test_files_of_the_current_folder_hide_no_installed_module(shell: Shell) -> N
     for name in ("typing", "re", "random", "socket", "click", "effactor_interpreters"):
         shell.write(f"{name}.py", HIDING)
     shell.write("fine.py", "def scenario(sim): ...")
-    result = started(shell, "-m", "effactor", "simulate", "fine:scenario")
+    result = started(
+        shell, str(Path(sys.executable).with_name("effactor")), "simulate", "fine:scenario"
+    )
     assert result.returncode == 0
     assert result.stderr == ""
     assert result.stdout.startswith("fine:scenario: no failure")

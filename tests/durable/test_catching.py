@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, Final
 import pytest
 
 from effactor import free_call, free_log, free_now, free_uuid, program, pure
-from effactor._undeclared import unwrapped
+from effactor.actors._undeclared import unwrapped
 from effactor.errors import HandlerFailed
 from effactor.programs._program import FailWith
 from effactor_interpreters.fibers import catching

@@ -30,7 +30,7 @@ from effactor import (
     spaced,
     virtual,
 )
-from effactor._arguments import imported
+from effactor._internal.arguments import imported
 from effactor.agents import AgentActor, Task
 from effactor.errors import RunStuck, StoreFailed
 from effactor.interpreters import Durable, Simulation, crash_sweep, simulate

@@ -16,7 +16,7 @@ from lives import DAY, as_main, engine_of, let_fail, outsider, process
 from waiting import until
 
 from effactor import Do, free_call, free_signal, program, pure
-from effactor._arguments import imported
+from effactor._internal.arguments import imported
 from effactor.coordination import Limit
 from effactor.errors import RunStuck, StoreFailed
 from effactor_interpreters.durable.sql import run_ownership

@@ -17,7 +17,7 @@ from forgery import TRIPWIRE, forgeries, touched
 from hypothesis import given, settings
 
 from effactor import Actor, ActorRef, Do, SendOptions, free_ask, free_call, free_tell, program
-from effactor._quoting import class_of
+from effactor._internal.quoting import class_of
 from effactor.actors import free_join, free_lookup, free_stop
 from effactor.errors import Undecodable, Unencodable
 from effactor.programs import Effect, Program, perform

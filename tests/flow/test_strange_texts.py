@@ -15,7 +15,7 @@ from flows import flows
 from hypothesis import given
 from hypothesis import strategies as st
 
-from effactor._quoting import quoted
+from effactor._internal.quoting import quoted
 from effactor.agents import AgentActor
 from effactor.agents._agent import is_agent
 from effactor.flow import (

@@ -12,7 +12,7 @@ import pytest
 from failure_kinds import Card, Debit, failure_of, two_buyers, two_payments
 from typing_extensions import override
 
-from effactor._quoting import without
+from effactor._internal.quoting import without
 from effactor.errors import AskFailed
 from effactor.traces._record import TraceRecord
 from effactor.traces._snapshot import ValueChange, snapshot_of, words

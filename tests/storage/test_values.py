@@ -32,7 +32,7 @@ from returns.maybe import Nothing, Some
 from returns.result import Failure, Success
 
 from effactor import ActorRef, ActorSystem, errors
-from effactor._quoting import class_of
+from effactor._internal.quoting import class_of
 from effactor.agents import StreamEvent, StreamResult, Task, TaskEvent, TaskResult, TaskStatus
 from effactor.errors import Undecodable, Unencodable
 from effactor.interpreters import MemoryBroker

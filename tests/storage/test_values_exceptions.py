@@ -21,8 +21,8 @@ from pydantic_core import PydanticCustomError, PydanticSerializationError
 from typing_extensions import override
 
 from effactor import errors
-from effactor._exception_parts import put_together, take_apart
-from effactor._quoting import error_text
+from effactor._internal.exception_parts import put_together, take_apart
+from effactor._internal.quoting import error_text
 from effactor.errors import NotStored
 from effactor.programs import Died, FailedWith
 from effactor_interpreters.storage.values import Values, shown

@@ -17,7 +17,7 @@ import pydantic
 import pytest
 from typing_extensions import override
 
-from effactor._quoting import error_text, quoted
+from effactor._internal.quoting import error_text, quoted
 from effactor.errors import Undecodable, Unencodable
 from effactor.programs import Died
 from effactor_interpreters.storage.values import Values, shown

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 from hypothesis import strategies as st
 
-from effactor._quoting import class_of
+from effactor._internal.quoting import class_of
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

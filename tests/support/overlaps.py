@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, NamedTuple, TypeVar
 from postgres_node import with_search_path
 from waiting import until
 
-from effactor._arguments import imported
+from effactor._internal.arguments import imported
 from effactor_interpreters.storage.postgres import PostgresDatabase
 from effactor_interpreters.storage.transactions import execute
 from effactor_interpreters.storage.user_connections import OfAsyncpg

@@ -179,7 +179,7 @@ def test_leaves(sim): os._exit(0)
         [
             "E *SystemExit: 0",
             "  replay:  pytest test_it.py::test_exits --effactor-replay=ef*",
-            "E *effactor.errors.EscapedEffect: os._exit at test_it.py:*",
+            "E *.errors.EscapedEffect: os._exit at test_it.py:*",
         ]
     )
 

@@ -24,7 +24,7 @@ from hypothesis import example, given
 from hypothesis import strategies as st
 
 from effactor import ActorRef
-from effactor._canonical import canonical
+from effactor._internal.canonical import canonical
 from effactor.errors import Undecodable, Unencodable
 from effactor.topics import Codec, Encoded
 

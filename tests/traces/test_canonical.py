@@ -24,7 +24,7 @@ from pydantic import BaseModel
 from returns.result import Failure, Success
 
 from effactor import ActorRef, Do, Message, free_ask, program, pure
-from effactor._canonical import canonical
+from effactor._internal.canonical import canonical
 from effactor.errors import HandlerFailed
 from effactor.interpreters import Trace
 from effactor.traces import TraceRecord, digest
@@ -254,7 +254,7 @@ DIGESTING = """
 from dataclasses import dataclass
 from effactor import ActorRef
 from effactor import free_ask
-from effactor._canonical import canonical
+from effactor._internal.canonical import canonical
 from effactor.traces import digest
 from effactor.traces import TraceRecord
 class Silent: pass

@@ -11,9 +11,9 @@ import pytest
 from common import Point
 from pydantic import BaseModel, Field
 
-from effactor._canonical import canonical
-from effactor._fields import brief
-from effactor._quoting import error_text, quoted
+from effactor._internal.canonical import canonical
+from effactor._internal.fields import brief
+from effactor._internal.quoting import error_text, quoted
 
 
 @dataclass

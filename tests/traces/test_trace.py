@@ -34,7 +34,7 @@ from effactor import (
     free_call,
     free_log,
 )
-from effactor._quoting import one_line
+from effactor._internal.quoting import one_line
 from effactor.interpreters import Trace
 from effactor.programs._names import shown
 from effactor.traces import TraceRecord

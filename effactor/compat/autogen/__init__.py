@@ -1,5 +1,6 @@
 """Agents with a type and a key that send and publish messages, as in AutoGen's core."""
 
+from effactor.actors._errors import MessageDropped as MessageDroppedException
 from effactor.compat.autogen._agents import (
     Agent,
     ClosureAgent,
@@ -40,7 +41,6 @@ from effactor.compat.autogen._observer import (
     MessageSerializer,
     try_get_known_serializers_for_type,
 )
-from effactor.errors import MessageDropped as MessageDroppedException
 
 # Other names, most of them AutoGen's.
 AgentEngine = LocalAgentEngine

@@ -8,15 +8,15 @@ from typing import TYPE_CHECKING, ClassVar, Final
 
 from typing_extensions import override
 
-from effactor._arguments import Duration
+from effactor._internal.arguments import Duration
 from effactor.actors._actor import Actor
+from effactor.actors._errors import ActorStopped
 from effactor.actors._handler import handler
 from effactor.actors._spawn_options import props
 from effactor.actors._supervision import AfterIdle, Directive, OneForOneStrategy
 from effactor.compat.autogen._agents import Agent
 from effactor.compat.autogen._contexts import HANDLING, Delivery
 from effactor.compat.autogen._held_messages import HeldMessages
-from effactor.errors import ActorStopped
 from effactor_interpreters.runtime.interface.keyed_actors import KeyedActors
 from effactor_interpreters.runtime.interface.services import Services
 

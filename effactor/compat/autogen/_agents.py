@@ -11,9 +11,10 @@ from typing import TYPE_CHECKING, Any, ClassVar, Final, Protocol, Self, TypedDic
 
 from typing_extensions import TypeVar, Unpack, override, runtime_checkable
 
-from effactor._lazy import lazy_module
-from effactor._quoting import quoted
+from effactor._internal.lazy import lazy_module
+from effactor._internal.quoting import quoted
 from effactor.actors._annotations import annotated_types, message_parameter
+from effactor.actors._errors import Unhandled
 from effactor.compat.autogen._contexts import (
     AgentInstantiationContext,
     CancellationToken,
@@ -30,7 +31,6 @@ from effactor.compat.autogen._ids import (
     TopicPrefixSubscription,
     TopicSubscription,
 )
-from effactor.errors import Unhandled
 
 if TYPE_CHECKING:
     from effactor.compat import autogen

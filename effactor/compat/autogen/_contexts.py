@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any, Final
 from typing_extensions import TypeVar
 
 import effactor.actors._envelope as envelope
-from effactor._lazy import lazy_module
+from effactor._internal.lazy import lazy_module
 from effactor.actors._envelope import SendOptions
 
 if TYPE_CHECKING:

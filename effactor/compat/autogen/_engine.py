@@ -11,10 +11,11 @@ from typing import TYPE_CHECKING, Any, Final, TypeAlias, overload
 
 from typing_extensions import TypeVar
 
-from effactor._arguments import Duration, check_type
-from effactor._lazy import lazy_module
-from effactor._quoting import error_text, quoted
+from effactor._internal.arguments import Duration, check_type
+from effactor._internal.lazy import lazy_module
+from effactor._internal.quoting import error_text, quoted
 from effactor.actors._envelope import Middleware, SendOptions
+from effactor.actors._errors import ActorStopped, AskCancelled
 from effactor.actors._supervision import ShutdownMode, When
 from effactor.compat.autogen._actors import AgentActors
 from effactor.compat.autogen._agents import Agent
@@ -34,7 +35,6 @@ from effactor.compat.autogen._ids import (
 )
 from effactor.compat.autogen._instances import AgentInstances
 from effactor.compat.autogen._observer import MessageSerializer, Observer
-from effactor.errors import ActorStopped, AskCancelled
 from effactor_interpreters.runtime.interface.losses import Loss
 
 if TYPE_CHECKING:

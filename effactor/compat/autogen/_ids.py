@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple, Protocol, Self, TypedDict
 
 from typing_extensions import override
 
-from effactor._quoting import quoted
+from effactor._internal.quoting import quoted
 from effactor.compat.autogen._contexts import HANDLING, AgentInstantiationContext, also_spelled
 
 if TYPE_CHECKING:

@@ -7,8 +7,8 @@ import logging
 import warnings
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from effactor._arguments import did_you_mean
-from effactor._quoting import quoted
+from effactor._internal.arguments import did_you_mean
+from effactor._internal.quoting import quoted
 from effactor.compat.autogen._agents import Agent
 from effactor.compat.autogen._contexts import AgentInstantiationContext
 from effactor.compat.autogen._observer import EVENTS, AgentConstructionExceptionEvent

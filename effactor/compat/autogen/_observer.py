@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, Final, Protocol, TypeAlias, cast
 
 from typing_extensions import TypeVar, override
 
-from effactor._quoting import error_text
+from effactor._internal.quoting import error_text
 from effactor.compat.autogen._ids import AgentId, MessageChannel
 from effactor.traces._formats import jsonable
 

@@ -12,7 +12,7 @@ from uuid import uuid4
 
 from typing_extensions import override
 
-from effactor._arguments import Duration, check_type, seconds, to_seconds
+from effactor._internal.arguments import Duration, check_type, seconds, to_seconds
 from effactor.actors._message import Message, Priority
 from effactor.programs._call import free_call
 from effactor.programs._parallel import traverse

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import asyncio
 
-from effactor._arguments import Duration, check_callable
-from effactor._quoting import error_text, quoted
+from effactor._internal.arguments import Duration, check_callable
+from effactor._internal.quoting import error_text, quoted
 from effactor.compat.messaging._agents import (
     AgentError,
     AgentMessage,

@@ -7,10 +7,11 @@ from typing import TYPE_CHECKING
 
 from typing_extensions import override
 
-from effactor._arguments import Duration
-from effactor._quoting import quoted
+from effactor._internal.arguments import Duration
+from effactor._internal.quoting import quoted
 from effactor.actors._actor import Actor
 from effactor.actors._envelope import CancellationToken, SendOptions
+from effactor.actors._errors import ActorStopped
 from effactor.actors._mailboxes import MemoryMailbox
 from effactor.actors._supervision import Directive, OneForOneStrategy
 from effactor.compat.messaging._agents import (
@@ -21,7 +22,6 @@ from effactor.compat.messaging._agents import (
     handle_with_timeout,
     respond,
 )
-from effactor.errors import ActorStopped
 from effactor_interpreters.runtime.interface.services import Services
 from effactor_interpreters.runtime.system.actor_system import ActorSystem
 

@@ -13,8 +13,8 @@ from typing import Any, Final, Generic, TypeAlias
 
 from typing_extensions import TypeIs
 
-from effactor._quoting import quoted
-from effactor._typevars import T
+from effactor._internal.quoting import quoted
+from effactor._internal.typevars import T
 
 DocumentPath: TypeAlias = tuple[object, ...]
 """The keys and indices that lead to a place in a document."""

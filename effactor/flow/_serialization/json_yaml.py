@@ -7,8 +7,8 @@ from collections import Counter
 from itertools import islice
 from typing import Any, Final
 
-from effactor._arguments import check_type, imported
-from effactor._quoting import one_line, quoted
+from effactor._internal.arguments import check_type, imported
+from effactor._internal.quoting import one_line, quoted
 from effactor.flow._checking import FlowChecker, Problem
 from effactor.flow._errors import BadFlow
 from effactor.flow._flow import AnyFlow, Flow

@@ -13,9 +13,9 @@ from typing import Any, Final, TypeAlias
 
 from typing_extensions import override
 
-from effactor._arguments import did_you_mean
-from effactor._module_names import public_module
-from effactor._quoting import quoted
+from effactor._internal.arguments import did_you_mean
+from effactor._internal.module_names import public_module
+from effactor._internal.quoting import quoted
 from effactor.flow._flow import is_flow
 from effactor.flow._mixture_steps import LayerOutput, directed, output, result
 from effactor.flow.quorum import QuorumResult

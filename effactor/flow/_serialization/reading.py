@@ -11,9 +11,9 @@ from graphlib import CycleError, TopologicalSorter
 from typing import Any, Final
 
 import effactor.flow._constructors as constructors
-from effactor._arguments import did_you_mean
-from effactor._quoting import one_line, quoted
-from effactor._typevars import T
+from effactor._internal.arguments import did_you_mean
+from effactor._internal.quoting import one_line, quoted
+from effactor._internal.typevars import T
 from effactor.agents._agent import is_agent
 from effactor.flow._errors import BadFlow
 from effactor.flow._flow import METHOD_FOR_FLOWS, AnyFlow, Flow, is_flow

@@ -12,7 +12,7 @@ from typing import Any, Final
 
 from typing_extensions import TypeIs
 
-from effactor._quoting import quoted
+from effactor._internal.quoting import quoted
 from effactor.schedules._kinds import exponential, fixed, recurs, spaced
 from effactor.schedules._schedule import Schedule
 

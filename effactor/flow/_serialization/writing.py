@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import Any, Final, NamedTuple
 
-from effactor._quoting import quoted
+from effactor._internal.quoting import quoted
 from effactor.flow._errors import BadFlow
 from effactor.flow._flow import AgentStep, AnyFlow, FlatMapStep, Flow, a_flow, is_flow
 from effactor.flow._serialization.documents import is_json_data, is_list, is_mapping

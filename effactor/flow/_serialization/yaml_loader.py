@@ -15,7 +15,7 @@ import yaml
 from typing_extensions import override
 from yaml.constructor import ConstructorError
 
-from effactor._quoting import quoted
+from effactor._internal.quoting import quoted
 from effactor.flow._serialization.documents import YamlNode
 
 _MAX_BRACKETS: Final = 200

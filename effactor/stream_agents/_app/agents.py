@@ -30,10 +30,10 @@ from typing import (
 
 from typing_extensions import override
 
-from effactor._arguments import Duration, check_type, waiting_time
-from effactor._quoting import quoted
-from effactor._typevars import R, V
-from effactor.errors import ActorStopped, AskFailed, HandlerFailed, MessageDropped
+from effactor._internal.arguments import Duration, check_type, waiting_time
+from effactor._internal.quoting import quoted
+from effactor._internal.typevars import R, V
+from effactor.actors._errors import ActorStopped, AskFailed, HandlerFailed, MessageDropped
 from effactor.programs._call import free_call
 from effactor.programs._program import Program
 from effactor.stream_agents._app.streams import StreamT

@@ -15,7 +15,7 @@ from typing import Any, Final, Protocol, Self, TypedDict, Unpack, final, overloa
 
 from typing_extensions import TypeVar, override
 
-from effactor._arguments import (
+from effactor._internal.arguments import (
     Duration,
     check_callable,
     check_type,
@@ -23,9 +23,9 @@ from effactor._arguments import (
     in_seconds,
     seconds,
 )
-from effactor._quoting import quoted
-from effactor._typevars import R, V
-from effactor.errors import ActorStopped
+from effactor._internal.quoting import quoted
+from effactor._internal.typevars import R, V
+from effactor.actors._errors import ActorStopped
 from effactor.schedules._schedule import Schedule
 from effactor.stream_agents._app.agents import StreamAgent, types_of, yields
 from effactor.stream_agents._app.streams import StreamT

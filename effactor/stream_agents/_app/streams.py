@@ -24,9 +24,9 @@ from typing import (
 
 from typing_extensions import TypeVar
 
-from effactor._arguments import Duration, check_plain, check_type, count, in_seconds
-from effactor._lazy import lazy_module
-from effactor._typevars import B
+from effactor._internal.arguments import Duration, check_plain, check_type, count, in_seconds
+from effactor._internal.lazy import lazy_module
+from effactor._internal.typevars import B
 from effactor.programs._structure import a_function
 from effactor.stream_agents._joins.join import DurableJoin, JoinSource
 from effactor.stream_agents._loop.agent_loop import INSTEAD_OF_WAITING, AgentLoop, Step, Units

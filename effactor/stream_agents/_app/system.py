@@ -12,8 +12,8 @@ from functools import cached_property
 from math import inf
 from typing import TYPE_CHECKING, Final, final
 
-from effactor._arguments import imported
-from effactor.errors import ActorStopped
+from effactor._internal.arguments import imported
+from effactor.actors._errors import ActorStopped
 from effactor.stream_agents._app.agents import Instance
 from effactor.stream_agents._app.owners import find_owners
 from effactor.stream_agents._app.timers import Call, Leader

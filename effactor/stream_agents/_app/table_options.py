@@ -9,8 +9,8 @@ from functools import partial
 from inspect import isclass, signature
 from typing import Any, get_origin
 
-from effactor._arguments import Duration, check_callable, check_type, count, in_seconds
-from effactor._type_hints import unaliased
+from effactor._internal.arguments import Duration, check_callable, check_type, count, in_seconds
+from effactor._internal.type_hints import unaliased
 from effactor.programs._structure import a_function
 from effactor.stream_agents._records.keys import check_key_type
 from effactor.stream_agents._tables.app_tables import AppTables

@@ -22,8 +22,8 @@ from typing import TYPE_CHECKING, Final, TypeAlias, final
 from uuid import uuid4
 from zoneinfo import ZoneInfo
 
-from effactor._arguments import check_type, imported
-from effactor._quoting import quoted
+from effactor._internal.arguments import check_type, imported
+from effactor._internal.quoting import quoted
 from effactor.stream_agents._loop.agent_loop import AgentLoop, Units
 from effactor.stream_agents._loop.attempts import Attempts
 from effactor.stream_agents._loop.consumer import EventConsumer

@@ -22,8 +22,7 @@ from datetime import UTC, datetime
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, NoReturn, TypeAlias, cast, final
 
-from effactor._quoting import quoted
-from effactor.errors import Undecodable
+from effactor._internal.quoting import quoted
 from effactor.stream_agents._joins.store import SERDE, JoinEvent, JoinStore, KeptEvent
 from effactor.stream_agents._loop.agent_loop import Units
 from effactor.stream_agents._loop.attempts import Attempts, JoinRefused, OutOfOrder
@@ -40,6 +39,7 @@ from effactor.stream_agents._tables.values import ValueCodec
 from effactor.stream_agents._windows.watermarks import keep_time
 from effactor.streams._event_fields import moment
 from effactor.topics._codecs import Encoded
+from effactor.topics._errors import Undecodable
 from effactor.topics._topic import topic as named_topic
 from effactor_interpreters.runtime.interface.losses import Loss
 

@@ -26,12 +26,12 @@ from typing import TYPE_CHECKING, Final, NamedTuple, final
 
 from typing_extensions import override
 
-from effactor._quoting import error_text
-from effactor.errors import Undecodable
+from effactor._internal.quoting import error_text
 from effactor.stream_agents._records.keys import MARK, entry_key, table_key
 from effactor.stream_agents._tables.drafts import NO_VALUE
 from effactor.stream_agents._windows.event_time import NEVER, EventTimeStore
 from effactor.streams._join import KeptItems
+from effactor.topics._errors import Undecodable
 from effactor.topics._metadata import MessageMetadata
 
 if TYPE_CHECKING:

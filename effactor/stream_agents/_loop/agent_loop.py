@@ -23,7 +23,7 @@ from asyncio import current_task, get_running_loop, sleep
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, NoReturn, Self, TypeAlias, final
 from weakref import ref
 
-from effactor._quoting import quoted
+from effactor._internal.quoting import quoted
 from effactor.stream_agents._loop.consumer import NOTHING
 from effactor.stream_agents._loop.failures import EntryFailed, NotInEvent, Outdated, WrongTime
 from effactor.stream_agents._records.decoding import SKIPPED

@@ -23,8 +23,8 @@ from contextlib import contextmanager
 from math import inf
 from typing import TYPE_CHECKING, Final, NamedTuple, final
 
-from effactor._quoting import quoted
-from effactor.errors import ActorStopped
+from effactor._internal.quoting import quoted
+from effactor.actors._errors import ActorStopped
 from effactor.stream_agents._loop.agent_loop import AgentLoop, CallOver, Refused
 from effactor.stream_agents._loop.failures import EntryFailed, Outdated, WrongTime
 from effactor.stream_agents._records.batches import MemberPartition, Position

@@ -7,8 +7,8 @@ from typing import Any, Generic, final
 
 from typing_extensions import override
 
-from effactor._quoting import quoted
-from effactor._typevars import V
+from effactor._internal.quoting import quoted
+from effactor._internal.typevars import V
 from effactor.stream_agents._loop.consumer import EventConsumer
 
 

@@ -7,10 +7,10 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Final, TypeAlias, cast, final
 
-from effactor._quoting import quoted
-from effactor.errors import Undecodable
+from effactor._internal.quoting import quoted
 from effactor.stream_agents._records.batches import Position
 from effactor.topics._codecs import TopicEnvelope
+from effactor.topics._errors import Undecodable
 from effactor_interpreters.runtime.interface.losses import Loss
 
 if TYPE_CHECKING:

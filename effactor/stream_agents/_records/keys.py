@@ -7,9 +7,9 @@ from functools import cache
 from inspect import isclass
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, get_origin
 
-from effactor._arguments import imported
-from effactor._fields import names_of
-from effactor._quoting import class_of, quoted
+from effactor._internal.arguments import imported
+from effactor._internal.fields import names_of
+from effactor._internal.quoting import class_of, quoted
 
 if TYPE_CHECKING:
     from effactor.topics._topic import Key

@@ -9,7 +9,7 @@ from typing import Any, Final, Optional, Self, final
 
 from typing_extensions import dataclass_transform, override
 
-from effactor._quoting import quoted
+from effactor._internal.quoting import quoted
 
 _POSITIONS: Final = "__match_args__"  # type checkers allow no assignment to it
 

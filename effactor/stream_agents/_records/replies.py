@@ -26,9 +26,10 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final, final
 from uuid import uuid4
 
-from effactor._quoting import error_text, quoted
-from effactor.errors import ActorStopped, AskTimeout, Undecodable, Unencodable
+from effactor._internal.quoting import error_text, quoted
+from effactor.actors._errors import ActorStopped, AskTimeout
 from effactor.topics._codecs import Codec, Encoded, TopicEnvelope
+from effactor.topics._errors import Undecodable, Unencodable
 from effactor.topics._topic import Key, Topic
 from effactor_interpreters.runtime.interface.losses import Loss
 

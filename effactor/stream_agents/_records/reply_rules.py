@@ -16,8 +16,8 @@ import re
 from collections.abc import Iterable
 from typing import Final, final
 
-from effactor._arguments import check_type
-from effactor._quoting import quoted
+from effactor._internal.arguments import check_type
+from effactor._internal.quoting import quoted
 from effactor.topics._topic import Prefix, is_reply_topic
 
 _INTERNAL_OF_ANY_APP: Final = r".+-changelog|.+\.dead-letters|__.+"

@@ -22,9 +22,9 @@ from functools import partial
 from inspect import iscoroutinefunction
 from typing import Any, Final, Literal, TypeAlias, final
 
-from effactor._arguments import check_callable, imported
-from effactor._quoting import error_text, quoted
-from effactor.errors import Undecodable, Unencodable
+from effactor._internal.arguments import check_callable, imported
+from effactor._internal.quoting import error_text, quoted
+from effactor.topics._errors import Undecodable, Unencodable
 
 Header: TypeAlias = tuple[str, bytes | None]
 

@@ -10,12 +10,11 @@ from uuid import uuid4
 
 from typing_extensions import TypeVar, override
 
-from effactor._arguments import check_type
-from effactor._arguments import count as whole_number
-from effactor._lazy import lazy_module
-from effactor._quoting import quoted
-from effactor._type_hints import named
-from effactor.errors import Undecodable
+from effactor._internal.arguments import check_type
+from effactor._internal.arguments import count as whole_number
+from effactor._internal.lazy import lazy_module
+from effactor._internal.quoting import quoted
+from effactor._internal.type_hints import named
 from effactor.programs._program import Pure
 from effactor.programs._structure import slotted
 from effactor.stream_agents._records.decoding import SKIPPED, EventDecoder
@@ -28,6 +27,7 @@ from effactor.streams._running import Running, unacknowledged
 from effactor.streams._sources import AwaitSource
 from effactor.streams._stream import Stream
 from effactor.topics._codecs import Codec, TopicEnvelope
+from effactor.topics._errors import Undecodable
 from effactor.topics._metadata import (
     NO_METADATA,
     Headers,

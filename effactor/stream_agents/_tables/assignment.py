@@ -23,7 +23,7 @@ from itertools import islice, starmap
 from sys import maxsize
 from typing import TYPE_CHECKING, Any, Final, final
 
-from effactor._quoting import quoted
+from effactor._internal.quoting import quoted
 from effactor.stream_agents._loop.routes import Route, path_of
 from effactor.stream_agents._records.batches import MemberPartition, Position, TakenBatch
 from effactor.stream_agents._records.keys import KeyPlacement, depth_of, event_keys_for

@@ -18,7 +18,7 @@ from uuid import uuid4
 
 from typing_extensions import override
 
-from effactor._quoting import one_line, quoted
+from effactor._internal.quoting import one_line, quoted
 from effactor.stream_agents._loop.failures import Outdated
 from effactor.stream_agents._records.handling import HANDLED, EventAttempt
 from effactor.stream_agents._records.keys import KeyPlacement, depth_of, event_keys_for

@@ -16,8 +16,8 @@ from __future__ import annotations
 from copy import deepcopy
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar, final
 
-from effactor.errors import Undecodable, Unencodable
 from effactor.stream_agents._tables.values import SCALARS, can_change
+from effactor.topics._errors import Undecodable, Unencodable
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Mapping

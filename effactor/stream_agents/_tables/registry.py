@@ -29,9 +29,9 @@ from contextlib import suppress
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final, final
 
-from effactor.errors import Undecodable
 from effactor.stream_agents._records.keys import MARK
 from effactor.topics._codecs import Encoded
+from effactor.topics._errors import Undecodable
 from effactor.topics._topic import topic
 
 if TYPE_CHECKING:

@@ -20,7 +20,7 @@ from datetime import datetime
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeAlias, final
 
-from effactor._quoting import quoted
+from effactor._internal.quoting import quoted
 from effactor.stream_agents._records.keys import (
     ESCAPED_STARTS,
     MARK,

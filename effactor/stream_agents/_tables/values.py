@@ -8,9 +8,9 @@ from datetime import date, datetime, timedelta
 from decimal import Decimal
 from typing import Any, Final, final, get_origin
 
-from effactor._quoting import class_of
-from effactor.errors import Undecodable, Unencodable
+from effactor._internal.quoting import class_of
 from effactor.topics._codecs import Codec, Encoded
+from effactor.topics._errors import Undecodable, Unencodable
 
 SCALARS: Final = {int, str, float, bool, type(None), bytes, Decimal, datetime, date, timedelta}
 

@@ -15,7 +15,7 @@ from typing import (
     final,
 )
 
-from effactor._arguments import Duration, in_seconds
+from effactor._internal.arguments import Duration, in_seconds
 from effactor.streams._event_fields import EPOCH, LONGEST, Field, part_of
 
 if TYPE_CHECKING:

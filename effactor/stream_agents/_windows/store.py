@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Final, final
 
 from typing_extensions import TypeVar, override
 
-from effactor._quoting import quoted
+from effactor._internal.quoting import quoted
 from effactor.stream_agents._loop.failures import EntryFailed
 from effactor.stream_agents._records.keys import MARK, key_text
 from effactor.stream_agents._tables.changes import FailedEntry

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, Generic, NoReturn, cast, final
 
 from typing_extensions import TypeVar, override
 
-from effactor._quoting import quoted
+from effactor._internal.quoting import quoted
 from effactor.stream_agents._tables.drafts import Draft
 from effactor.stream_agents._tables.table import BaseTable
 from effactor.stream_agents._tables.values import can_change

@@ -22,7 +22,7 @@ from __future__ import annotations
 import asyncio
 from typing import TYPE_CHECKING, Final
 
-from effactor._quoting import quoted
+from effactor._internal.quoting import quoted
 from effactor.stream_agents._windows.event_time import Clock, EventTimeStore
 
 if TYPE_CHECKING:

@@ -28,9 +28,9 @@ from returns.result import Failure, Result, Success
 from returns.unsafe import unsafe_perform_io
 from typing_extensions import ReadOnly, is_typeddict, override
 
-from effactor._declared import declared_fields
-from effactor._module_names import module_of
-from effactor._type_hints import arguments_of, unaliased
+from effactor._internal.declared import declared_fields
+from effactor._internal.module_names import module_of
+from effactor._internal.type_hints import arguments_of, unaliased
 from effactor.topics._json import containers, pydantic_types, records, scalars
 from effactor.topics._json.containers import Variant
 from effactor.topics._json.shape import Data, Shape, all_shapes, parse, serialize

@@ -10,9 +10,9 @@ from typing import TYPE_CHECKING, Any, NamedTuple, get_args, get_origin, get_typ
 import msgspec
 from typing_extensions import override
 
-from effactor._declared import NO_DEFAULT, DeclaredField, declared_fields
-from effactor._exception_parts import ExceptionParts, put_together, take_apart
-from effactor._type_hints import arguments_of, substitute
+from effactor._internal.declared import NO_DEFAULT, DeclaredField, declared_fields
+from effactor._internal.exception_parts import ExceptionParts, put_together, take_apart
+from effactor._internal.type_hints import arguments_of, substitute
 from effactor.topics._json.scalars import Undeclared
 from effactor.topics._json.shape import Data, OwnShape, Shape, check_kind, within
 

@@ -18,8 +18,8 @@ from zoneinfo import ZoneInfo
 import msgspec
 from typing_extensions import override
 
-from effactor._quoting import class_of, quoted
-from effactor._type_hints import named
+from effactor._internal.quoting import class_of, quoted
+from effactor._internal.type_hints import named
 from effactor.actors._ref import ActorRef
 from effactor.actors._virtual import ROOT
 from effactor.topics._json.shape import ALL_KINDS, Data, Shape, check_kind, kind_of, with_floats

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, Final, TypeAlias
 import msgspec
 from typing_extensions import override
 
-from effactor._quoting import error_text
+from effactor._internal.quoting import error_text
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Iterator

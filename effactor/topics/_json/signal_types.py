@@ -8,8 +8,8 @@ from typing import Any, Final, final, get_origin
 
 from typing_extensions import is_typeddict
 
-from effactor._quoting import class_of, error_text, one_line
-from effactor._type_hints import named
+from effactor._internal.quoting import class_of, error_text, one_line
+from effactor._internal.type_hints import named
 from effactor.topics._json.formats import Formats, members_of
 from effactor.topics._json.scalars import Unsupported
 from effactor.topics._json.shape import MISFIT_ERRORS, all_shapes

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from typing_extensions import override
 
-from effactor._quoting import quoted
+from effactor._internal.quoting import quoted
 from effactor.topics._json.records import DictWithTypes, WithFields
 from effactor.topics._json.scalars import Literals
 from effactor.topics._json.shape import Data, Shape, kind_of

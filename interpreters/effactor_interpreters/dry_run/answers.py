@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any, Final
 
-from effactor._quoting import class_of, quoted
+from effactor._internal.quoting import class_of, quoted
 from effactor.actors._actor import Actor
 from effactor.actors._ref import ActorRef, Ask
 from effactor.actors._streamed_replies import AskStream

@@ -13,8 +13,8 @@ from typing import Any, Final, Never
 
 from typing_extensions import override
 
-from effactor._arguments import count
-from effactor.errors import Deadlock, Livelock, MissingAnswer
+from effactor._internal.arguments import count
+from effactor.actors._errors import Deadlock
 from effactor.programs._again import in_rounds
 from effactor.programs._effects import Effect
 from effactor.programs._names import name_of
@@ -23,11 +23,13 @@ from effactor.programs._structure import a_program
 from effactor.traces._record import Branch, Kind, TraceRecord, sentence
 from effactor.traces._trace import Trace
 from effactor_interpreters.dry_run.answers import Answers
+from effactor_interpreters.dry_run.errors import MissingAnswer
 from effactor_interpreters.dry_run.operations import Operations
 from effactor_interpreters.fibers.fiber import Fiber
 from effactor_interpreters.fibers.outcomes import FUEL, MAX_NAMES, Abandoned
 from effactor_interpreters.fibers.parallel import BranchGroup, group_of, number_of
 from effactor_interpreters.fibers.synchronous import VirtualOwner
+from effactor_interpreters.simulation.errors import Livelock
 
 
 def dry_run(

@@ -20,8 +20,8 @@ from returns.io import IO, IOResult, IOSuccess
 from returns.maybe import Maybe, Nothing
 from returns.result import Result, Success
 
-from effactor._fields import names_of
-from effactor._type_hints import unaliased
+from effactor._internal.fields import names_of
+from effactor._internal.type_hints import unaliased
 from effactor.actors._ref import ActorRef
 from effactor.programs._program import Program
 from effactor_interpreters.fibers.outcomes import Marker

@@ -5,7 +5,8 @@ from __future__ import annotations
 import asyncio
 from typing import TYPE_CHECKING, final
 
-from effactor.errors import RunStuck, Undecodable
+from effactor.programs._errors import RunStuck
+from effactor.topics._errors import Undecodable
 from effactor_interpreters.durable.engine import check_open_steps, take_turns
 from effactor_interpreters.durable.held_exceptions import RunRaised
 from effactor_interpreters.durable.state_machine import Machine

@@ -21,11 +21,12 @@ import logging
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, NoReturn, Protocol, TypeVar, final
 
-from effactor._quoting import quoted
-from effactor.errors import StoreFailed, Undecodable, Unencodable
+from effactor._internal.quoting import quoted
 from effactor.programs._step_keys import CheckpointId
+from effactor.topics._errors import Undecodable, Unencodable
 from effactor_interpreters.durable.step_errors import OutcomeUnstorable, StepStuck
 from effactor_interpreters.storage.checkpoints import CheckpointRow, ListedCheckpoint
+from effactor_interpreters.storage.errors import StoreFailed
 from effactor_interpreters.storage.transactions import as_text
 
 if TYPE_CHECKING:

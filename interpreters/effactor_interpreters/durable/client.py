@@ -19,9 +19,9 @@ from datetime import datetime
 from os import PathLike
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar, cast, final
 
-from effactor._arguments import Duration, check_type, seconds
-from effactor._lazy import lazy_module
-from effactor._quoting import quoted
+from effactor._internal.arguments import Duration, check_type, seconds
+from effactor._internal.lazy import lazy_module
+from effactor._internal.quoting import quoted
 from effactor.programs._again import Again
 from effactor.programs._program import Program
 from effactor.topics._codecs import Codec

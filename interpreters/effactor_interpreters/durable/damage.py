@@ -28,7 +28,7 @@ from typing import (
     get_type_hints,
 )
 
-from effactor._quoting import class_of
+from effactor._internal.quoting import class_of
 from effactor_interpreters.durable.engine import State
 from effactor_interpreters.durable.events import LATEST_TIME, Reaction, RunWait
 from effactor_interpreters.storage.transactions import as_text

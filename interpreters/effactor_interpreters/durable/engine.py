@@ -9,10 +9,12 @@ from dataclasses import dataclass, replace
 from datetime import datetime
 from typing import TYPE_CHECKING, Final, Literal, NamedTuple, Protocol, final
 
-from effactor._quoting import quoted
-from effactor.errors import AskFailed, RunStuck, Undecodable
+from effactor._internal.quoting import quoted
+from effactor.actors._errors import AskFailed
+from effactor.programs._errors import RunStuck
 from effactor.programs._exits import Died
 from effactor.programs._signals import is_reserved
+from effactor.topics._errors import Undecodable
 from effactor_interpreters.durable.logged_errors import without_secrets
 from effactor_interpreters.durable.metrics import RunMetrics, run_metrics_of
 from effactor_interpreters.durable.performer import LOG, error_of

@@ -12,8 +12,9 @@ import json
 from contextlib import suppress
 from typing import TYPE_CHECKING, Final, Literal, NamedTuple, Self, final
 
-from effactor._quoting import quoted
-from effactor.errors import RunStuck, Undecodable
+from effactor._internal.quoting import quoted
+from effactor.programs._errors import RunStuck
+from effactor.topics._errors import Undecodable
 from effactor_interpreters.durable.damage import damaged_fields
 from effactor_interpreters.durable.events import RESUMED, Reaction, to_json
 from effactor_interpreters.durable.performer import LOG, error_of

@@ -5,8 +5,8 @@ from __future__ import annotations
 from traceback import TracebackException
 from typing import Final
 
-from effactor._declared import declared_fields
-from effactor._quoting import class_of, error_text, text_of, without_credentials
+from effactor._internal.declared import declared_fields
+from effactor._internal.quoting import class_of, error_text, text_of, without_credentials
 from effactor_interpreters.fibers.source_lines import OWN_FOLDERS
 
 _MAX_DEPTH: Final = 10

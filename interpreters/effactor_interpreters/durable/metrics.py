@@ -20,7 +20,7 @@ from typing import TYPE_CHECKING, Any, Final, final
 
 from typing_extensions import override
 
-from effactor._quoting import class_of
+from effactor._internal.quoting import class_of
 from effactor.actors._ref import Ask, Tell
 from effactor.actors._sending import AskEphemeral
 from effactor.programs._call import Call

@@ -9,28 +9,21 @@ from collections.abc import Mapping
 from inspect import signature
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast, final
 
-from effactor._arguments import check_callable, check_type
-from effactor._quoting import class_of, error_text
+from effactor._internal.arguments import check_callable, check_type
+from effactor._internal.quoting import class_of, error_text
+from effactor.actors._errors import HandlerFailed, MailboxFull
 from effactor.actors._ref import Ask, Tell, binding_of
 from effactor.actors._sending import AskEphemeral
 from effactor.actors._virtual import ROOT, Address
-from effactor.errors import (
-    Failed,
-    HandlerFailed,
-    MailboxFull,
-    RunSuspended,
-    StoreFailed,
-    Undecodable,
-    Unencodable,
-    UnhandledEffect,
-)
 from effactor.programs._call import Call, free_call
 from effactor.programs._effects import Perform, effect_class
+from effactor.programs._errors import Failed, RunSuspended, UnhandledEffect
 from effactor.programs._exits import Died, FailedWith, Succeeded
 from effactor.programs._operation import Operation
 from effactor.programs._program import pure
 from effactor.programs._step_keys import KeyedWork, KeyScope
 from effactor.programs._structure import is_program
+from effactor.topics._errors import Undecodable, Unencodable
 from effactor_interpreters.durable.checkpoints import StepCheckpoints
 from effactor_interpreters.durable.metrics import run_metrics_of
 from effactor_interpreters.durable.step_errors import OutcomeUnstorable, StepStuck
@@ -44,6 +37,7 @@ from effactor_interpreters.runtime.persistence.object_state import is_of_load_st
 from effactor_interpreters.runtime.system.actor_system import system_of
 from effactor_interpreters.runtime.system.retried_steps import with_default_id
 from effactor_interpreters.storage.django_databases import django_connections
+from effactor_interpreters.storage.errors import StoreFailed
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator

@@ -14,9 +14,9 @@ from pathlib import PurePath
 from typing import Annotated, Any, Final, TypeAlias, cast, final
 from uuid import UUID
 
-from effactor._declared import declared_fields
-from effactor._fields import shown_fields
-from effactor._quoting import class_of, quoted
+from effactor._internal.declared import declared_fields
+from effactor._internal.fields import shown_fields
+from effactor._internal.quoting import class_of, quoted
 
 _LONGEST_TEXT: Final = 1000  # characters of a value for which JSON has no form
 _LARGEST_INTEGER: Final = 10**_LONGEST_TEXT  # Python refuses to write much larger ones in decimal

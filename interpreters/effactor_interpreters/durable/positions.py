@@ -15,7 +15,7 @@ from functools import partial
 from hashlib import blake2b
 from typing import TYPE_CHECKING, Any, Final, Protocol, final
 
-from effactor._quoting import class_of
+from effactor._internal.quoting import class_of
 from effactor.programs._program import Block, FlatMap, Pure
 from effactor_interpreters.fibers.durable_branches import DurableGroup
 

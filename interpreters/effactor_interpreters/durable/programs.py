@@ -10,12 +10,12 @@ from types import CodeType, FunctionType
 from typing import TYPE_CHECKING, Any, NamedTuple, Protocol, final
 from weakref import WeakKeyDictionary
 
-from effactor._arguments import check_type
-from effactor._module_names import importable_module
-from effactor._quoting import class_of, quoted
-from effactor.errors import Unencodable
+from effactor._internal.arguments import check_type
+from effactor._internal.module_names import importable_module
+from effactor._internal.quoting import class_of, quoted
 from effactor.programs._program import Block
 from effactor.programs._structure import a_program, function_name, is_program
+from effactor.topics._errors import Unencodable
 from effactor_interpreters.storage.django_databases import has_django_app
 
 if TYPE_CHECKING:

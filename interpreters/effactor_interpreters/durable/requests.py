@@ -24,11 +24,12 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol, cast, final
 from uuid import UUID
 
 from effactor import programs as operations
-from effactor._quoting import class_of, quoted
+from effactor._internal.quoting import class_of, quoted
+from effactor.actors._errors import AskFailed
 from effactor.actors._ref import Ask, Tell
 from effactor.actors._sending import AskEphemeral
-from effactor.errors import AskFailed, NoInterpreter, Unencodable
 from effactor.programs._cron import OtherCron
+from effactor.programs._errors import NoInterpreter
 from effactor.programs._exits import FailedWith, Succeeded
 from effactor.programs._names import name_of
 from effactor.programs._operation import Operation
@@ -36,6 +37,7 @@ from effactor.programs._runs import ReportProgress
 from effactor.programs._signals import is_reserved
 from effactor.programs._structure import is_program
 from effactor.streams import _sources as sources
+from effactor.topics._errors import Unencodable
 from effactor_interpreters.durable import positions
 from effactor_interpreters.durable.events import (
     CRON,

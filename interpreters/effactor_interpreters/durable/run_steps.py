@@ -53,7 +53,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast, final
 from typing_extensions import override
 
 import effactor.programs._structure as structure
-from effactor._quoting import quoted
+from effactor._internal.quoting import quoted
 from effactor.coordination._limit import Limit
 from effactor.programs._exits import Died, Succeeded
 from effactor.programs._operation import InternalOperation

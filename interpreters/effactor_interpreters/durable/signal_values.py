@@ -14,9 +14,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, NamedTuple, final
 
-from effactor._quoting import quoted
-from effactor.errors import Undecodable, Unencodable
+from effactor._internal.quoting import quoted
 from effactor.programs._signals import Signal
+from effactor.topics._errors import Undecodable, Unencodable
 from effactor_interpreters.durable.performer import LOG
 from effactor_interpreters.fibers.coordination import SET_ASIDE
 from effactor_interpreters.fibers.signal_types import fitted

@@ -35,23 +35,17 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast, final
 from typing_extensions import override
 
 from effactor import programs as operations
-from effactor._quoting import class_of, error_text, quoted
+from effactor._internal.quoting import class_of, error_text, quoted
+from effactor.actors._errors import HandlerFailed
 from effactor.actors._ref import Tell
-from effactor.errors import (
-    Failed,
-    HandlerFailed,
-    RunCancelled,
-    RunStuck,
-    Timeout,
-    Undecodable,
-    Unencodable,
-)
+from effactor.programs._errors import Failed, RunCancelled, RunStuck, Timeout
 from effactor.programs._exits import Died, Interrupted, Succeeded
 from effactor.programs._program import Block
 from effactor.programs._runs import ReportProgress
 from effactor.programs._signals import is_reserved
 from effactor.programs._step_keys import PROGRAM_BODY, current_scope
 from effactor.programs._structure import is_program, on_build
+from effactor.topics._errors import Undecodable, Unencodable
 from effactor_interpreters.durable.damage import is_time
 from effactor_interpreters.durable.events import (
     CRON_CHANGED,

@@ -34,9 +34,9 @@ from types import (
 )
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, final
 
-from effactor._fields import fields
-from effactor._module_names import importable_module, module_of
-from effactor._quoting import class_of
+from effactor._internal.fields import fields
+from effactor._internal.module_names import importable_module, module_of
+from effactor._internal.quoting import class_of
 from effactor.programs._structure import ProgramNode
 from effactor.topics._topic import Topic
 from effactor_interpreters.durable.global_reads import GlobalRead, global_reads

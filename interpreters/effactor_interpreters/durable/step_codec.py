@@ -12,12 +12,12 @@ from inspect import isroutine
 from types import NoneType
 from typing import TYPE_CHECKING, Any, Final, final, get_args
 
-from effactor._fields import fields, names_of
-from effactor._quoting import class_of, quoted
+from effactor._internal.fields import fields, names_of
+from effactor._internal.quoting import class_of, quoted
 from effactor.actors._envelope import SendOptions
 from effactor.actors._ref import ActorRef, HowToStop
-from effactor.errors import Unencodable
 from effactor.programs._effects import Effect
+from effactor.topics._errors import Unencodable
 from effactor.topics._topic import Topic
 from effactor_interpreters.durable.run_steps import ReturnPermit, TakePermit
 from effactor_interpreters.durable.step_catalog import StepCatalog

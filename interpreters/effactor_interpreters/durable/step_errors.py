@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Self
 
 if TYPE_CHECKING:
-    from effactor.errors import Unencodable
+    from effactor.topics._errors import Unencodable
 
 
 class StepStuck(Exception):

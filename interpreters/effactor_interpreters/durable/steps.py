@@ -7,7 +7,7 @@ from functools import lru_cache, partial
 from types import FunctionType, NoneType
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast
 
-from effactor._quoting import class_of, quoted
+from effactor._internal.quoting import class_of, quoted
 from effactor.actors._ref import Ask, Join, Stop, Tell
 from effactor.actors._sending import AskEphemeral
 from effactor.actors._spawn_stop_join import Lookup

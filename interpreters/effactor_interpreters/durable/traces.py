@@ -21,7 +21,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final, TypeAlias, final
 
-from effactor._quoting import class_of
+from effactor._internal.quoting import class_of
 from effactor_interpreters.durable.events import to_json
 from effactor_interpreters.durable.positions import comes_before
 from effactor_interpreters.fibers.spans import CurrentSpan

@@ -33,7 +33,7 @@ from __future__ import annotations
 from itertools import count
 from typing import TYPE_CHECKING, Final, Literal, NamedTuple, Protocol, cast, final
 
-from effactor.errors import HandlerFailed
+from effactor.actors._errors import HandlerFailed
 from effactor_interpreters.fibers.catching import is_caught, is_undeclared
 from effactor_interpreters.fibers.outcomes import FAILURE, Interruption
 

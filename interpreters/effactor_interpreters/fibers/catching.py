@@ -15,9 +15,9 @@ from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 from uuid import UUID
 
-from effactor._undeclared import is_undeclared_failure, unwrapped
+from effactor.actors._undeclared import is_undeclared_failure, unwrapped
 from effactor.coordination._queue import QueueJoin
-from effactor.errors import is_one_of
+from effactor.programs._errors import is_one_of
 from effactor.programs._exits import Succeeded
 from effactor.programs._program import FailWith
 from effactor.programs._runs import ReportProgress

@@ -23,7 +23,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, Final, Protocol, TypeAlias, Typ
 
 from typing_extensions import override
 
-from effactor._arguments import check_type
+from effactor._internal.arguments import check_type
 from effactor.programs._names import name_of
 from effactor.programs._operation import Operation
 from effactor.programs._program import AnyProgram, ExitOf, Named

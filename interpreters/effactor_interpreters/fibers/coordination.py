@@ -12,7 +12,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, ClassVar, Final, TypeAlias
 from weakref import WeakKeyDictionary
 
-from effactor._arguments import check_type
+from effactor._internal.arguments import check_type
 from effactor.coordination._deferred import DeferredComplete, DeferredGet, DeferredIsDone
 from effactor.coordination._queue import Queue, QueueDone, QueueGet, QueueJoin, QueuePut, QueueSize
 from effactor.coordination._semaphore import (

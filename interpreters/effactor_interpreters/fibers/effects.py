@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple, Never
 
 from typing_extensions import override
 
-from effactor.errors import NoInterpreter, UnhandledEffect
+from effactor.programs._errors import NoInterpreter, UnhandledEffect
 from effactor.programs._operation import InternalOperation, Operation
 from effactor.programs._program import AnyProgram, Program
 from effactor_interpreters.fibers.outcomes import SUSPENDED

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Final
 
 from typing_extensions import override
 
-from effactor.errors import Failed
+from effactor.programs._errors import Failed
 from effactor_interpreters.fibers.source_lines import OWN_FOLDERS
 
 if TYPE_CHECKING:

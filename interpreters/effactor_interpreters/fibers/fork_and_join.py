@@ -5,7 +5,8 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final, final
 
-from effactor.errors import Deadlock, FiberInterrupted
+from effactor.actors._errors import Deadlock
+from effactor.programs._errors import FiberInterrupted
 from effactor.programs._exits import Died, Exit, FailedWith, Interrupted, Succeeded
 from effactor.programs._fork_and_join import Fiber as ForkHandle
 from effactor.programs._fork_and_join import InterruptFiber, JoinFiber, WaitFiber

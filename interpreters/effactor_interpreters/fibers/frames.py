@@ -15,10 +15,11 @@ from typing import TYPE_CHECKING, Any, Final, Never, TypeAlias
 
 from returns.result import Failure, Success
 
-from effactor._quoting import quoted
-from effactor._undeclared import is_undeclared_failure
-from effactor.errors import AskFailed, Failed, NoInterpreter, Timeout, is_one_of
+from effactor._internal.quoting import quoted
+from effactor.actors._errors import AskFailed
+from effactor.actors._undeclared import is_undeclared_failure
 from effactor.programs._again import Round
+from effactor.programs._errors import Failed, NoInterpreter, Timeout, is_one_of
 from effactor.programs._exits import Died, FailedWith, Succeeded
 from effactor.programs._operation import Operation
 from effactor.programs._program import (

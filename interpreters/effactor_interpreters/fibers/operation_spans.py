@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Final
 
-from effactor._quoting import class_of
+from effactor._internal.quoting import class_of
 from effactor.actors._ref import Ask
 from effactor.actors._sending import AskEphemeral
 from effactor.programs._call import Call

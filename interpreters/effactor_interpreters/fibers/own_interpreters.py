@@ -15,13 +15,14 @@ from typing import Any, Generic, NamedTuple, cast
 from returns.maybe import Some
 from typing_extensions import override
 
-from effactor._quoting import quoted
-from effactor._typevars import A, E
+from effactor._internal.quoting import quoted
+from effactor._internal.typevars import A, E
+from effactor.actors._errors import AskTimeout
 from effactor.actors._ref import Ask
 from effactor.actors._sending import AskEphemeral
 from effactor.actors._streamed_replies import AskStream, CloseReplies, NextReply
-from effactor.errors import AskTimeout, UnhandledEffect
 from effactor.programs._effects import Perform
+from effactor.programs._errors import UnhandledEffect
 from effactor.programs._exits import Died, Exit, FailedWith, Interrupted, Succeeded
 from effactor.programs._operation import Operation
 from effactor.programs._program import Program

@@ -5,7 +5,7 @@ from __future__ import annotations
 from functools import lru_cache
 from typing import TYPE_CHECKING, Any
 
-from effactor._arguments import imported
+from effactor._internal.arguments import imported
 from effactor.programs._signals import Signal
 
 if TYPE_CHECKING:

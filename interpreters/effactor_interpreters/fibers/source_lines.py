@@ -9,7 +9,7 @@ from gc import get_referents
 from types import AsyncGeneratorType, CoroutineType, FrameType, GeneratorType
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
-import effactor._quoting as a_module_of_effactor
+import effactor._internal.quoting as a_module_of_effactor
 import effactor_interpreters
 
 if TYPE_CHECKING:

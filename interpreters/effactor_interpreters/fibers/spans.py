@@ -10,9 +10,10 @@ from __future__ import annotations
 from contextvars import Context
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, Self, TypeAlias, final
 
-from effactor._arguments import imported
-from effactor._quoting import error_text
-from effactor.errors import AskFailed, Timeout
+from effactor._internal.arguments import imported
+from effactor._internal.quoting import error_text
+from effactor.actors._errors import AskFailed
+from effactor.programs._errors import Timeout
 from effactor_interpreters.fibers.outcomes import DEFECT, FAILURE, INTERRUPT, SUCCESS
 
 if TYPE_CHECKING:

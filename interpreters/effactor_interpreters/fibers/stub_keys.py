@@ -8,7 +8,7 @@ from __future__ import annotations
 import inspect
 import typing
 
-from effactor._quoting import quoted
+from effactor._internal.quoting import quoted
 from effactor.actors._handler import marked
 from effactor.programs._structure import function_name
 

@@ -16,11 +16,12 @@ from dataclasses import dataclass
 from datetime import UTC, datetime
 from typing import Any, Final, Never, cast, overload
 
-from effactor._quoting import quoted
-from effactor._typevars import A
-from effactor.errors import Deadlock, Failed, HandlerFailed
+from effactor._internal.quoting import quoted
+from effactor._internal.typevars import A
+from effactor.actors._errors import Deadlock, HandlerFailed
 from effactor.programs._again import Again, in_rounds
 from effactor.programs._effects import Perform, is_effect_class
+from effactor.programs._errors import Failed
 from effactor.programs._exits import Died, Exit, FailedWith, Succeeded
 from effactor.programs._operation import Operation
 from effactor.programs._program import AnyProgram, Handle, Program

@@ -23,7 +23,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from returns.primitives.exceptions import UnwrapFailedError
 
-from effactor._quoting import class_of, quoted
+from effactor._internal.quoting import class_of, quoted
 from effactor.programs._program import Program
 from effactor.programs._structure import (
     AWAITABLE_ADVICE,

@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple, NoReturn, final
 
 from typing_extensions import override
 
-from effactor._quoting import quoted
+from effactor._internal.quoting import quoted
 from effactor.programs._step_keys import KeyedWork, KeyScope, current_scope
 from effactor_interpreters.runtime.handling.message_keys import digest_for, receiver_in_keys
 from effactor_interpreters.runtime.persistence.encoding import Encoding, encoding_of

@@ -14,8 +14,8 @@ import traceback
 from contextlib import suppress
 from typing import TYPE_CHECKING, NamedTuple
 
-from effactor._exception_parts import ExceptionParts, fill_in, put_together, take_apart
-from effactor._quoting import class_of, error_text, quoted, text_of
+from effactor._internal.exception_parts import ExceptionParts, fill_in, put_together, take_apart
+from effactor._internal.quoting import class_of, error_text, quoted, text_of
 from effactor_interpreters.fibers.exception_notes import note
 from effactor_interpreters.storage.values.omitted import Omission, Omitted, OmittedError
 

@@ -14,8 +14,8 @@ from typing import TYPE_CHECKING, Any, NamedTuple, cast, final
 from typing_extensions import override
 
 from effactor.actors._envelope import CancellationToken, SendOptions
+from effactor.actors._errors import AskLost
 from effactor.actors._ref import ActorRef, binding_of
-from effactor.errors import AskLost
 from effactor_interpreters.fibers.spans import Tracer
 from effactor_interpreters.hosts.calls import CallCancellation, CallLink, PendingCall
 from effactor_interpreters.hosts.checkpoints import RefusedCheckpoints

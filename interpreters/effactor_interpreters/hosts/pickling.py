@@ -12,8 +12,8 @@ from __future__ import annotations
 from contextvars import ContextVar
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
-from effactor._arguments import imported
-from effactor._quoting import quoted
+from effactor._internal.arguments import imported
+from effactor._internal.quoting import quoted
 from effactor.actors._ref import ActorRef, Unbound, binding_of
 from effactor.actors._virtual import Address
 from effactor_interpreters.hosts.copied_errors import CopiedError, copy_error, rebuild_error

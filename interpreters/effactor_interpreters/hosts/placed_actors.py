@@ -22,8 +22,8 @@ from typing import TYPE_CHECKING, Any, ClassVar, Final, NamedTuple, cast, final
 from typing_extensions import override
 
 from effactor.actors._actor import Actor
+from effactor.actors._errors import AskCancelled, AskFailed, AskLost, HandlerFailed, Unhandled
 from effactor.actors._supervision import StopMode
-from effactor.errors import AskCancelled, AskFailed, AskLost, HandlerFailed, Unhandled
 from effactor.programs._step_keys import current_scope
 from effactor_interpreters.hosts.calls import CallResult
 from effactor_interpreters.hosts.checkpoints import ScopeOfProxy

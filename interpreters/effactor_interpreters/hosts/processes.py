@@ -19,8 +19,8 @@ from typing import Final, final
 
 from typing_extensions import override
 
-from effactor._arguments import Duration
-from effactor._quoting import quoted
+from effactor._internal.arguments import Duration
+from effactor._internal.quoting import quoted
 from effactor_interpreters.hosts import host_main
 from effactor_interpreters.hosts.socket_pipe import SocketEnds, SocketPipe, socket_ends
 from effactor_interpreters.runtime.state.hosts import Hosts, LinkPacket, Placement, RunningHost

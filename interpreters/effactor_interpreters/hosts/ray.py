@@ -25,7 +25,7 @@ from typing import Any, Final, NamedTuple, TypeAlias, final
 
 from typing_extensions import override
 
-from effactor._arguments import Duration, imported, in_seconds
+from effactor._internal.arguments import Duration, imported, in_seconds
 from effactor_interpreters.runtime.state.hosts import (
     Buffer,
     Hosts,

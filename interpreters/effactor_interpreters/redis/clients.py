@@ -13,9 +13,11 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeAlias, cast, final
 from typing_extensions import override
 
 from effactor.actors._addresses import remote_address
-from effactor.errors import AskLost, Failed, MailboxFull, ServerFull
+from effactor.actors._errors import AskLost, MailboxFull
+from effactor.programs._errors import Failed
 from effactor_interpreters.redis.connection import server_name
 from effactor_interpreters.redis.encoding import read_error, read_value, write_message
+from effactor_interpreters.redis.errors import ServerFull
 from effactor_interpreters.redis.suspects import SuspectLine
 from effactor_interpreters.runtime.actors.remote_cell import RemoteCell
 from effactor_interpreters.runtime.asking.ask import expire

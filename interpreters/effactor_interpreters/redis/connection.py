@@ -11,9 +11,9 @@ from urllib.parse import quote, urlsplit
 
 from typing_extensions import override
 
-from effactor._arguments import imported
-from effactor._quoting import quoted
-from effactor.errors import ServerFull
+from effactor._internal.arguments import imported
+from effactor._internal.quoting import quoted
+from effactor_interpreters.redis.errors import ServerFull
 from effactor_interpreters.redis.silence import Traffic
 
 if TYPE_CHECKING:

@@ -9,17 +9,11 @@ from contextlib import ExitStack
 from math import inf
 from typing import TYPE_CHECKING, Final, final
 
-from effactor._quoting import error_text, quoted
+from effactor._internal.quoting import error_text, quoted
+from effactor.actors._errors import ActorStopped, AskLost, MessageDropped, Unhandled
 from effactor.actors._message import is_declared
-from effactor.errors import (
-    ActorStopped,
-    AskLost,
-    MessageDropped,
-    ServerFull,
-    Undecodable,
-    Unhandled,
-)
 from effactor.topics._codecs import Encoded
+from effactor.topics._errors import Undecodable
 from effactor_interpreters.redis.clients import RETRY_PAUSE, clients_of
 from effactor_interpreters.redis.encoding import (
     read_message,
@@ -27,6 +21,7 @@ from effactor_interpreters.redis.encoding import (
     write_refusal,
     write_result,
 )
+from effactor_interpreters.redis.errors import ServerFull
 from effactor_interpreters.redis.suspects import is_suspect
 from effactor_interpreters.runtime.asking.ask import run_inline
 from effactor_interpreters.runtime.state.dead_letters import (

@@ -2,21 +2,22 @@
 
 from __future__ import annotations
 
-import builtins
 import json
 import traceback
 from contextlib import suppress
 from functools import cache
+from importlib import import_module
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeAlias, TypedDict, cast
 
-from effactor import errors
-from effactor._exception_parts import ExceptionParts, put_together, take_apart
-from effactor._module_names import module_of
-from effactor._quoting import class_of, error_text, quoted, text_of
+from effactor._internal.exception_parts import ExceptionParts, put_together, take_apart
+from effactor._internal.module_names import module_of
+from effactor._internal.quoting import class_of, error_text, quoted, text_of
 from effactor.actors._envelope import SendOptions
+from effactor.actors._errors import AskFailed
 from effactor.actors._message import declared
-from effactor.errors import AskFailed, Failed, Undecodable, Unencodable
+from effactor.programs._errors import Failed
 from effactor.topics._codecs import Codec, Encoded
+from effactor.topics._errors import Undecodable, Unencodable
 from effactor_interpreters.redis.server import Entry, Fields, StoredReply
 
 if TYPE_CHECKING:
@@ -28,7 +29,7 @@ _MAX_DEPTH: Final = 3
 
 
 # Besides those that a message declares, only the classes of these modules are made again.
-_TRUSTED_MODULES: Final = {"builtins": builtins, "effactor": errors, errors.__name__: errors}
+_TRUSTED_MODULES: Final = frozenset({"builtins", "effactor", "effactor.errors"})
 
 
 class _DescribedError(TypedDict):
@@ -257,7 +258,9 @@ def _trusted_class(name: str, message: object) -> type[Exception] | None:
     """Find a class of errors that the message declares, or that is Python's or effactor's."""
     failures = {_name(kind): kind for kind in declared(class_of(message)).failures}
     module, _, qualname = name.partition(":")
-    kind: object = failures.get(name) or getattr(_TRUSTED_MODULES.get(module), qualname, None)
+    kind: object = failures.get(name)
+    if kind is None and module in _TRUSTED_MODULES:
+        kind = getattr(import_module(module), qualname, None)
     if isinstance(kind, type) and issubclass(kind, Exception):
         return kind
     return None

@@ -9,8 +9,8 @@ from typing import TYPE_CHECKING, Any, Final, cast, final
 
 from typing_extensions import override
 
-from effactor._arguments import Duration, check_type, count, in_seconds
-from effactor._quoting import quoted
+from effactor._internal.arguments import Duration, check_type, count, in_seconds
+from effactor._internal.quoting import quoted
 from effactor.actors._mailbox_order_and_overflow import Inbox, Queued
 from effactor.actors._mailboxes import Mailbox
 from effactor.actors._ref import ActorRef

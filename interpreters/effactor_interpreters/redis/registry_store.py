@@ -6,7 +6,7 @@ from typing import Any, final
 
 from typing_extensions import override
 
-from effactor._arguments import check_type
+from effactor._internal.arguments import check_type
 from effactor.actors._virtual import RegistryStore
 from effactor_interpreters.redis.connection import Command, Connection, settings_of
 

@@ -21,8 +21,7 @@ import time
 from functools import partial
 from typing import TYPE_CHECKING, Final, NamedTuple, TypeVar, final
 
-from effactor._arguments import imported
-from effactor.errors import StoreFailed
+from effactor._internal.arguments import imported
 from effactor_interpreters.storage.database import (
     ADDED_TABLES,
     FORMAT,
@@ -33,6 +32,7 @@ from effactor_interpreters.storage.database import (
     creation_of,
     schema_statements,
 )
+from effactor_interpreters.storage.errors import StoreFailed
 from effactor_interpreters.storage.postgres_hints import NotifyHints
 from effactor_interpreters.storage.postgres_pool import (
     TOO_MANY_CONNECTIONS,

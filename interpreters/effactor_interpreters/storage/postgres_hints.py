@@ -15,8 +15,8 @@ from uuid import uuid4
 
 from typing_extensions import override
 
-from effactor.errors import StoreFailed
 from effactor_interpreters.storage.database import Hints
+from effactor_interpreters.storage.errors import StoreFailed
 from effactor_interpreters.storage.transactions import execute
 
 if TYPE_CHECKING:

@@ -32,7 +32,6 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, Generic, TypeVar
 
-from effactor.errors import StoreFailed
 from effactor_interpreters.storage.commit_thread import CommitThread
 from effactor_interpreters.storage.database import (
     ADDED_TABLES,
@@ -43,6 +42,7 @@ from effactor_interpreters.storage.database import (
     creation_of,
     schema,
 )
+from effactor_interpreters.storage.errors import StoreFailed
 from effactor_interpreters.storage.sqlite_files import (
     IN_MEMORY,
     FileConnection,

@@ -24,7 +24,7 @@ from typing import TYPE_CHECKING, Final, TypeVar
 
 from typing_extensions import override
 
-from effactor.errors import StoreFailed
+from effactor_interpreters.storage.errors import StoreFailed
 from effactor_interpreters.storage.forks import never_finalize, watch_forks
 
 if TYPE_CHECKING:

@@ -19,8 +19,8 @@ from hypothesis import strategies as st
 from hypothesis.errors import HypothesisException, StopTest
 from typing_extensions import override
 
-from effactor._arguments import Duration, to_seconds
-from effactor._typevars import A
+from effactor._internal.arguments import Duration, to_seconds
+from effactor._internal.typevars import A
 from effactor.faults._budget import Faults
 from effactor.programs._program import Program
 from effactor_interpreters.simulation.choices.conditions import (

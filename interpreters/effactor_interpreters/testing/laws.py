@@ -19,8 +19,8 @@ from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 from typing_extensions import override
 
-from effactor._arguments import check_type, count
-from effactor._canonical import canonical
+from effactor._internal.arguments import check_type, count
+from effactor._internal.canonical import canonical
 from effactor.programs import Operation, Program, fail, free_log, free_sleep, handle, pure
 from effactor.programs._program import AnyProgram
 from effactor.programs._structure import a_program

@@ -42,7 +42,7 @@ class KeptToken:
     @property
     def shown(self) -> str:
         """The token on one line, whatever stands in the file."""
-        from effactor._quoting import one_line  # sessions without simulations need it not
+        from effactor._internal.quoting import one_line  # sessions without simulations need it not
 
         return one_line(self.token, _TOKEN)
 

@@ -18,11 +18,11 @@ from zlib import crc32
 
 import pytest
 
-from effactor.errors import BadToken, NonDeterminism, Violation
 from effactor_interpreters.fibers.source_lines import is_machinery
 from effactor_interpreters.simulation.choices.conditions import CALM
 from effactor_interpreters.simulation.choices.servers import real_servers
 from effactor_interpreters.simulation.choices.token import Recording, decode
+from effactor_interpreters.simulation.errors import BadToken, NonDeterminism, Violation
 from effactor_interpreters.simulation.exploration.explore import Failure, explore, failure_of
 from effactor_interpreters.simulation.exploration.replay import replay_checked
 from effactor_interpreters.simulation.scenario.arguments import (

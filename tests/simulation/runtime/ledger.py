@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Final, Literal
 
 from effactor import Actor, ActorRef, SendOptions
-from effactor._arguments import to_seconds
+from effactor._internal.arguments import to_seconds
 from effactor.actors import CancellationToken
 from effactor.errors import Violation
 

@@ -8,7 +8,7 @@ from typing import Any
 from django.core.management import BaseCommand
 from typing_extensions import override
 
-from effactor._arguments import imported
+from effactor._internal.arguments import imported
 
 
 class Command(BaseCommand):

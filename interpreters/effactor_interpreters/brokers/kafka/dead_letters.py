@@ -10,8 +10,8 @@ import asyncio
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final, NamedTuple, final
 
-from effactor.errors import Unencodable
 from effactor.topics._broker import no_group
+from effactor.topics._errors import Unencodable
 from effactor_interpreters.brokers.kafka.reader import TopicReader
 from effactor_interpreters.brokers.kafka.records import (
     OutgoingRecord,

@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Final, Literal, NamedTuple, final
 
 from confluent_kafka import KafkaError, KafkaException
 
-from effactor._quoting import one_line
+from effactor._internal.quoting import one_line
 
 if TYPE_CHECKING:
     from collections.abc import Generator, Iterable

@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeAlias
 
 import msgspec
 
-from effactor._quoting import error_text
+from effactor._internal.quoting import error_text
 from effactor.topics._broker import Resent, StoredDeadLetter
 from effactor.topics._codecs import TOMBSTONE, Codec, Encoded, TopicEnvelope
 from effactor.topics._metadata import (

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Final
 
-from effactor._quoting import quoted
+from effactor._internal.quoting import quoted
 
 REPLICATION_FACTOR: Final = "replication.factor"
 """The one key of `topic_config` that Kafka takes apart from the settings of a topic."""

@@ -11,8 +11,8 @@ from functools import partial
 from time import monotonic
 from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias, final
 
-from effactor.errors import Unencodable
 from effactor.topics._broker import no_partition
+from effactor.topics._errors import Unencodable
 from effactor_interpreters.brokers.kafka.catalog import check_name
 from effactor_interpreters.brokers.kafka.clients import TICK, kafka
 from effactor_interpreters.brokers.kafka.creation import LARGEST_RECORD

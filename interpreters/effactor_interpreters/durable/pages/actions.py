@@ -17,9 +17,9 @@ import json
 from hashlib import blake2b
 from typing import TYPE_CHECKING, Final, Literal, TypeAlias, get_args
 
-from effactor._quoting import quoted
-from effactor.errors import Unencodable
+from effactor._internal.quoting import quoted
 from effactor.programs._signals import is_reserved
+from effactor.topics._errors import Unencodable
 from effactor_interpreters.durable.pages.one_run import RunRow, RunView, read_record
 from effactor_interpreters.durable.pages.queries import select
 

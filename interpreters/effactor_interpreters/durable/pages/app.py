@@ -26,8 +26,7 @@ from starlette.requests import Request
 from starlette.responses import HTMLResponse, RedirectResponse, Response
 from starlette.routing import Route
 
-from effactor._quoting import Redact, quoted, redacted, without
-from effactor.errors import StoreFailed
+from effactor._internal.quoting import Redact, quoted, redacted, without
 from effactor_interpreters.durable.interpreter import store_of
 from effactor_interpreters.durable.pages import actions, run_list, stored_actors
 from effactor_interpreters.durable.pages.actions import VERBS, Verb
@@ -39,6 +38,7 @@ from effactor_interpreters.durable.pages.rendering import address, render, style
 from effactor_interpreters.durable.pages.replicas import read_replicas
 from effactor_interpreters.durable.pages.run_list import STATES, RunKey, RunSelection
 from effactor_interpreters.durable.pages.schedules import SEARCHED_RUNS, read_schedules
+from effactor_interpreters.storage.errors import StoreFailed
 from effactor_interpreters.storage.urls import is_url
 
 if TYPE_CHECKING:

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from hashlib import blake2b
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from effactor._quoting import one_line, redacted
+from effactor._internal.quoting import one_line, redacted
 from effactor_interpreters.durable.damage import difference_in, readable
 from effactor_interpreters.durable.engine import State
 from effactor_interpreters.durable.pages.queries import select

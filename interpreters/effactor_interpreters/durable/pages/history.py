@@ -7,7 +7,7 @@ from typing import Final, final
 
 from typing_extensions import override
 
-from effactor._quoting import one_line
+from effactor._internal.quoting import one_line
 from effactor_interpreters.durable.pages.one_run import RunView
 from effactor_interpreters.durable.pages.timeline import TimelineRow
 from effactor_interpreters.durable.pages.times import duration_text

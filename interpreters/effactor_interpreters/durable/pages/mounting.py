@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable
 from typing import Any, Literal
 
-from effactor._arguments import check_type, imported
-from effactor._quoting import Redact, quoted, without
+from effactor._internal.arguments import check_type, imported
+from effactor._internal.quoting import Redact, quoted, without
 from effactor_interpreters.durable.interpreter import Durable, sql_engine_of
 
 

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from functools import partial
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from effactor._quoting import quoted, redacted
+from effactor._internal.quoting import quoted, redacted
 from effactor.programs._signals import is_reserved
 from effactor_interpreters.durable.damage import (
     difference_in,

@@ -14,7 +14,7 @@ from urllib.parse import urlencode
 import jinja2
 from markupsafe import Markup, escape
 
-from effactor._quoting import one_line, printable, redacted
+from effactor._internal.quoting import one_line, printable, redacted
 from effactor_interpreters.durable.pages.one_run import open_waits
 from effactor_interpreters.durable.pages.times import duration_text, relative_text, utc_text
 

@@ -14,7 +14,7 @@ from dataclasses import dataclass, field
 from itertools import pairwise
 from typing import TYPE_CHECKING, Final, NamedTuple, final
 
-from effactor._quoting import quoted
+from effactor._internal.quoting import quoted
 from effactor_interpreters.durable.damage import reaction_in, record_in
 from effactor_interpreters.durable.events import (
     CHILD_VERB,

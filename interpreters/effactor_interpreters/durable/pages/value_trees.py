@@ -15,7 +15,7 @@ from dataclasses import dataclass, field
 from itertools import islice
 from typing import Final
 
-from effactor._quoting import one_line, redacted
+from effactor._internal.quoting import one_line, redacted
 from effactor_interpreters.storage.values import shown
 from effactor_interpreters.storage.values.display import parts_of_data, text_of_data
 

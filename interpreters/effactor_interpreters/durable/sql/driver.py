@@ -24,7 +24,7 @@ from collections import deque
 from functools import partial
 from typing import TYPE_CHECKING, Final, Protocol, TypeVar, final
 
-from effactor.errors import RunStuck, RunSuspended
+from effactor.programs._errors import RunStuck, RunSuspended
 from effactor_interpreters.durable.damage import damaged_fields, is_time
 from effactor_interpreters.durable.engine import (
     check_open_steps,

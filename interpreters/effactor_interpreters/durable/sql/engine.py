@@ -7,8 +7,8 @@ from contextlib import contextmanager, suppress
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, TypeVar, final
 
-from effactor._quoting import quoted
-from effactor.errors import RunSuspended, StoreFailed
+from effactor._internal.quoting import quoted
+from effactor.programs._errors import RunSuspended
 from effactor.programs._exits import Interrupted
 from effactor_interpreters.durable import permits
 from effactor_interpreters.durable.engine import RunSnapshot
@@ -33,6 +33,7 @@ from effactor_interpreters.durable.state_machine import TERMINATED, Ending
 from effactor_interpreters.durable.steps import JournalName
 from effactor_interpreters.storage import checkpoints
 from effactor_interpreters.storage.django_databases import has_django_app
+from effactor_interpreters.storage.errors import StoreFailed
 from effactor_interpreters.storage.postgres import PostgresDatabase
 from effactor_interpreters.storage.postgres_schema import DEFAULT_SCHEMA
 from effactor_interpreters.storage.user_connections import TakesConnections

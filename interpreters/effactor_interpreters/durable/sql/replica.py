@@ -17,8 +17,8 @@ import math
 from functools import partial
 from typing import TYPE_CHECKING, Final, NamedTuple, TypeVar, final
 
-from effactor._quoting import error_text, quoted
-from effactor.errors import RunStuck, RunSuspended, StoreFailed
+from effactor._internal.quoting import error_text, quoted
+from effactor.programs._errors import RunStuck, RunSuspended
 from effactor_interpreters.durable.held_exceptions import RunRaised
 from effactor_interpreters.durable.performer import LOG
 from effactor_interpreters.durable.sql import children, commands, inbox, journal, run_ownership
@@ -30,6 +30,7 @@ from effactor_interpreters.durable.sql.run_ownership import DUE, ENDED, Claim, L
 from effactor_interpreters.durable.sql.step_turns import StepTurns
 from effactor_interpreters.durable.sql.thread_turns import ThreadTurns
 from effactor_interpreters.storage.database import CommitUnknown
+from effactor_interpreters.storage.errors import StoreFailed
 from effactor_interpreters.storage.store import LeaseLost
 
 if TYPE_CHECKING:

@@ -22,9 +22,9 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Final, Protocol, final
 
-from effactor.errors import StoreFailed
 from effactor_interpreters.durable.sql import run_ownership
 from effactor_interpreters.durable.sql.polling import wait_for_event
+from effactor_interpreters.storage.errors import StoreFailed
 from effactor_interpreters.storage.postgres import PostgresDatabase
 from effactor_interpreters.storage.sqlite import SqliteDatabase, run_transaction
 

@@ -11,11 +11,11 @@ import math
 from functools import partial
 from typing import TYPE_CHECKING, Final, final
 
-from effactor.errors import StoreFailed
 from effactor_interpreters.durable.sql import statuses
 from effactor_interpreters.durable.sql.inbox import UnknownRun
 from effactor_interpreters.durable.sql.polling import Poller
 from effactor_interpreters.durable.sql.run_ownership import ENDED
+from effactor_interpreters.storage.errors import StoreFailed
 
 if TYPE_CHECKING:
     from collections.abc import Callable

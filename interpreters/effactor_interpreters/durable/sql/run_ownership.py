@@ -25,7 +25,7 @@ import math
 from itertools import pairwise
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, get_args
 
-from effactor.errors import RunStuck
+from effactor.programs._errors import RunStuck
 from effactor_interpreters.durable.damage import (
     LARGEST_COUNT,
     StoredDifference,

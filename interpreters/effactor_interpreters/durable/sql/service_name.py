@@ -13,8 +13,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from effactor._module_names import importable_module
-from effactor._quoting import quoted
+from effactor._internal.module_names import importable_module
+from effactor._internal.quoting import quoted
 from effactor_interpreters.storage.transactions import execute
 
 if TYPE_CHECKING:

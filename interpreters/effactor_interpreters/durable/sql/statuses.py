@@ -5,7 +5,7 @@ from __future__ import annotations
 from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Final, NamedTuple, get_args
 
-from effactor.errors import RunStuck
+from effactor.programs._errors import RunStuck
 from effactor.programs._signals import is_reserved
 from effactor_interpreters.durable.damage import readable, waits_in
 from effactor_interpreters.durable.engine import (

@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Final, Literal, NamedTuple
 
 from temporalio import exceptions
 
-from effactor._quoting import quoted
+from effactor._internal.quoting import quoted
 from effactor.programs._exits import Died, Interrupted
 from effactor_interpreters.durable.run_steps import died, id_exists, succeeded
 from effactor_interpreters.storage.values import Values

@@ -12,9 +12,9 @@ from temporalio.common import RawValue
 from temporalio.runtime import Runtime, TelemetryConfig
 from temporalio.service import RPCError, RPCStatusCode
 
-from effactor._arguments import check_type
-from effactor._quoting import quoted
-from effactor.errors import StoreFailed
+from effactor._internal.arguments import check_type
+from effactor._internal.quoting import quoted
+from effactor_interpreters.storage.errors import StoreFailed
 
 if TYPE_CHECKING:
     from collections.abc import AsyncGenerator

@@ -17,10 +17,11 @@ import asyncio
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final, final
 
-from effactor._quoting import quoted
-from effactor.errors import RunStuck, Unencodable
+from effactor._internal.quoting import quoted
+from effactor.programs._errors import RunStuck
 from effactor.programs._exits import Died
 from effactor.programs._signals import is_reserved
+from effactor.topics._errors import Unencodable
 from effactor_interpreters.durable.engine import report_repetition, take_turns
 from effactor_interpreters.durable.events import LISTED_UNREAD, JournalEvent, Reaction, is_success
 from effactor_interpreters.durable.held_exceptions import RunRaised

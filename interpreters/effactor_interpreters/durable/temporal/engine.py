@@ -21,8 +21,8 @@ from temporalio.common import WorkflowIDReusePolicy
 from temporalio.exceptions import ApplicationError, TerminatedError, WorkflowAlreadyStartedError
 from temporalio.service import RPCError, RPCStatusCode
 
-from effactor._quoting import error_text, quoted
-from effactor.errors import RunStuck, RunSuspended, StoreFailed
+from effactor._internal.quoting import error_text, quoted
+from effactor.programs._errors import RunStuck, RunSuspended
 from effactor_interpreters.durable.engine import (
     RunSnapshot,
     RunStatus,
@@ -59,6 +59,7 @@ from effactor_interpreters.durable.temporal.workflow_state import (
     digest_of_key,
 )
 from effactor_interpreters.fibers.synchronous import SECOND
+from effactor_interpreters.storage.errors import StoreFailed
 from effactor_interpreters.storage.postgres_schema import DEFAULT_SCHEMA
 
 if TYPE_CHECKING:

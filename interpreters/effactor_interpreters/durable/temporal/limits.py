@@ -27,8 +27,7 @@ from typing import TYPE_CHECKING, Final, final
 
 from temporalio.client import WorkflowExecutionStatus
 
-from effactor._quoting import error_text, quoted
-from effactor.errors import StoreFailed
+from effactor._internal.quoting import error_text, quoted
 from effactor_interpreters.durable import permits
 from effactor_interpreters.durable.performer import LOG
 from effactor_interpreters.durable.run_steps import (
@@ -41,6 +40,7 @@ from effactor_interpreters.durable.run_steps import (
 from effactor_interpreters.durable.step_errors import StepStuck
 from effactor_interpreters.durable.temporal.history import WorkflowReader
 from effactor_interpreters.durable.temporal.workflow_state import PERMIT, SignalNews
+from effactor_interpreters.storage.errors import StoreFailed
 
 if TYPE_CHECKING:
     from collections.abc import Container, Sequence

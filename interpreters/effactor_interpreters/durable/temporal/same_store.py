@@ -22,7 +22,7 @@ from temporalio.api.enums.v1 import TaskQueueType
 from temporalio.api.taskqueue.v1 import TaskQueue
 from temporalio.api.workflowservice import v1 as service
 
-from effactor.errors import StoreFailed
+from effactor_interpreters.storage.errors import StoreFailed
 
 if TYPE_CHECKING:
     from effactor_interpreters.durable.temporal.connection import TemporalConnection

@@ -25,8 +25,8 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeAlias, final
 from temporalio import activity
 from temporalio.exceptions import ApplicationError, ApplicationErrorCategory
 
-from effactor._quoting import quoted
-from effactor.errors import StoreFailed, Undecodable
+from effactor._internal.quoting import quoted
+from effactor.topics._errors import Undecodable
 from effactor_interpreters.durable.events import to_json
 from effactor_interpreters.durable.logged_errors import traceback_of
 from effactor_interpreters.durable.performer import LOG
@@ -38,6 +38,7 @@ from effactor_interpreters.durable.temporal.limits import no_store, run_of
 from effactor_interpreters.durable.temporal.payloads import label_of, payload_of, text_in
 from effactor_interpreters.durable.temporal.system_loop import Handover
 from effactor_interpreters.fibers.fiber import described
+from effactor_interpreters.storage.errors import StoreFailed
 
 if TYPE_CHECKING:
     from temporalio.common import RawValue

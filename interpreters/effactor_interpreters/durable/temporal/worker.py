@@ -29,8 +29,8 @@ from temporalio.plugin import SimplePlugin
 from temporalio.worker import Worker, WorkerConfig
 from typing_extensions import override
 
-from effactor._quoting import error_text
-from effactor.errors import RunStuck, StoreFailed
+from effactor._internal.quoting import error_text
+from effactor.programs._errors import RunStuck
 from effactor_interpreters.durable.engine import report_failure
 from effactor_interpreters.durable.performer import LOG
 from effactor_interpreters.durable.state_machine import DAMAGED, Machine
@@ -50,6 +50,7 @@ from effactor_interpreters.durable.temporal.workflow_state import (
     STEP,
     WorkflowState,
 )
+from effactor_interpreters.storage.errors import StoreFailed
 
 A = TypeVar("A")
 

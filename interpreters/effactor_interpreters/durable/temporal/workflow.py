@@ -18,7 +18,7 @@ from typing import Any, ClassVar, Final, Protocol
 from temporalio import exceptions, workflow
 from temporalio.common import RawValue, RetryPolicy, WorkflowIDReusePolicy
 
-from effactor._quoting import quoted
+from effactor._internal.quoting import quoted
 from effactor_interpreters.durable.engine import report_unread
 from effactor_interpreters.durable.events import LISTED_UNREAD
 from effactor_interpreters.durable.performer import LOG

@@ -22,9 +22,9 @@ from contextlib import contextmanager
 from contextvars import ContextVar
 from typing import TYPE_CHECKING, Any, ClassVar, Final, NamedTuple, NoReturn, cast, final
 
-from effactor._fields import fields
-from effactor.errors import Undecodable, Unencodable
+from effactor._internal.fields import fields
 from effactor.programs._exits import Succeeded
+from effactor.topics._errors import Undecodable, Unencodable
 from effactor_interpreters.storage.postgres import sqlstate_of
 from effactor_interpreters.storage.values.writing import is_mapped, why_not_mapped
 

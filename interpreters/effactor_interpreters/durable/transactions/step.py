@@ -32,7 +32,7 @@ from typing import TYPE_CHECKING, Any, TypeAlias, final
 
 from typing_extensions import override
 
-from effactor._quoting import quoted
+from effactor._internal.quoting import quoted
 from effactor.programs._call import builder_of_calls
 from effactor.programs._step_keys import (
     KeyScope,

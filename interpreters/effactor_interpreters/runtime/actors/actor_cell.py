@@ -25,8 +25,8 @@ from typing import TYPE_CHECKING, Any
 
 from typing_extensions import override
 
-from effactor._arguments import Duration
-from effactor._quoting import quoted
+from effactor._internal.arguments import Duration
+from effactor._internal.quoting import quoted
 from effactor.actors._checks import check_stop_mode
 from effactor.actors._ref import ActorRef, HowToStop
 from effactor.programs._program import Program

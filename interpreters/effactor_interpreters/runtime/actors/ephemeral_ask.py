@@ -16,10 +16,10 @@ from typing import TYPE_CHECKING, Any, cast
 
 from typing_extensions import override
 
-from effactor._quoting import quoted
+from effactor._internal.quoting import quoted
+from effactor.actors._errors import AskFailed, AskTimeout, Deadlock, HandlerFailed
 from effactor.actors._ref import ActorRef, Ask
 from effactor.actors._sending import AskEphemeral
-from effactor.errors import AskFailed, AskTimeout, Deadlock, HandlerFailed
 from effactor.programs._exits import Died, FailedWith, Interrupted, Succeeded
 from effactor_interpreters.fibers.at_once import LATER, NEEDS_FIBER, NoReplyYet
 from effactor_interpreters.fibers.fiber import Fiber

@@ -6,13 +6,13 @@ from dataclasses import dataclass
 from itertools import islice
 from typing import TYPE_CHECKING, Any, Final, Never, cast
 
-from effactor._arguments import Duration, waiting_time
-from effactor._quoting import quoted
+from effactor._internal.arguments import Duration, waiting_time
+from effactor._internal.quoting import quoted
 from effactor.actors._checks import check_stop_mode
+from effactor.actors._errors import ActorNotFound, ActorStopped, HandlerFailed
 from effactor.actors._message import is_declared
 from effactor.actors._ref import ActorRef, Binding, HowToStop, Unbound, binding_of
 from effactor.actors._virtual import ROOT
-from effactor.errors import ActorNotFound, ActorStopped, HandlerFailed
 from effactor_interpreters.fibers.outcomes import OperationFailed
 from effactor_interpreters.runtime.asking.reply_consumers import ReplyStream
 from effactor_interpreters.runtime.state.dead_letters import NOBODY

@@ -9,8 +9,8 @@ from typing_extensions import override
 
 from effactor.actors._actor import Actor
 from effactor.actors._checks import check_options
+from effactor.actors._errors import ActorStopped, AskLost
 from effactor.actors._ref import ActorRef
-from effactor.errors import ActorStopped, AskLost
 from effactor_interpreters.runtime.actors.actor_cell import ActorCell
 from effactor_interpreters.runtime.asking.ask import tell_in_envelope
 from effactor_interpreters.runtime.state import replies

@@ -10,13 +10,13 @@ from typing import TYPE_CHECKING, Any, cast
 
 from typing_extensions import TypeVar
 
-from effactor._quoting import quoted
+from effactor._internal.quoting import quoted
 from effactor.actors._checks import check_spawn
+from effactor.actors._errors import ActorStopped, NameTaken
 from effactor.actors._mailbox_order_and_overflow import FifoInbox
 from effactor.actors._pool import Pool, PoolFront
 from effactor.actors._ref import ActorRef, forget_methods
 from effactor.actors._spawn_options import DEFAULT, Props
-from effactor.errors import ActorStopped, NameTaken
 from effactor_interpreters.runtime.actors.configured import ConfiguredCell
 from effactor_interpreters.runtime.actors.plain import PlainCell
 from effactor_interpreters.runtime.actors.pool import PoolRouter

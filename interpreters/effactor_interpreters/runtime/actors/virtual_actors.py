@@ -18,12 +18,12 @@ from typing import TYPE_CHECKING, Any, Final, TypeAlias, cast, final
 
 from typing_extensions import override
 
-from effactor._quoting import quoted
+from effactor._internal.quoting import quoted
+from effactor.actors._errors import ActorStopped
 from effactor.actors._mailbox_order_and_overflow import FifoInbox, Full
 from effactor.actors._ref import ActorRef, binding_of
 from effactor.actors._spawn_options import props
 from effactor.actors._virtual import ROOT, Address, VirtualId, kind_of, name_of
-from effactor.errors import ActorStopped
 from effactor_interpreters.fibers.outcomes import FATAL
 from effactor_interpreters.runtime.actors.configured import ConfiguredCell
 from effactor_interpreters.runtime.actors.router import HANDLERS_TIMEOUT

@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from typing import TYPE_CHECKING, final
 
-from effactor._arguments import Duration, waiting_time
+from effactor._internal.arguments import Duration, waiting_time
 from effactor.actors._checks import check_options
 from effactor_interpreters.runtime.asking import deadlocks
 from effactor_interpreters.runtime.state.cell import Cell
@@ -13,7 +13,7 @@ from effactor_interpreters.runtime.state.replies import END_OF
 
 if TYPE_CHECKING:
     from effactor.actors._envelope import SendOptions
-    from effactor.errors import Deadlock
+    from effactor.actors._errors import Deadlock
     from effactor_interpreters.fibers.fiber import Fiber
     from effactor_interpreters.runtime.state.runs import ProgramRun
     from effactor_interpreters.runtime.state.system import System

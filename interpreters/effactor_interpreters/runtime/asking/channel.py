@@ -9,8 +9,8 @@ from typing import TYPE_CHECKING, Any, Literal, final, get_args
 
 from typing_extensions import TypeVar, override
 
-from effactor._arguments import check_choice, check_type, count
-from effactor.errors import ChannelClosed, ChannelFull
+from effactor._internal.arguments import check_choice, check_type, count
+from effactor.actors._errors import ChannelClosed, ChannelFull
 from effactor_interpreters.runtime.asking.reply_consumers import Pulled
 
 if TYPE_CHECKING:

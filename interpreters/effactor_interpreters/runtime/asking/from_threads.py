@@ -14,8 +14,8 @@ from dataclasses import dataclass, field
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
-from effactor._arguments import Duration
-from effactor.errors import ActorStopped
+from effactor._internal.arguments import Duration
+from effactor.actors._errors import ActorStopped
 from effactor_interpreters.runtime.asking.ask import ask_nowait
 from effactor_interpreters.runtime.asking.asker import ask_seconds
 from effactor_interpreters.runtime.state.held_sends import is_held

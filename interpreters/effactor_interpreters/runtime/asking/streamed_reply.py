@@ -16,8 +16,8 @@ from weakref import ref
 
 from typing_extensions import override
 
+from effactor.actors._errors import AskCancelled, AskTimeout, Deadlock
 from effactor.actors._message import is_declared
-from effactor.errors import AskCancelled, AskTimeout, Deadlock
 from effactor_interpreters.fibers.outcomes import Marker
 from effactor_interpreters.runtime.asking.ask import run_inline
 from effactor_interpreters.runtime.asking.deadlocks import (

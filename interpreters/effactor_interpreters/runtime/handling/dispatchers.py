@@ -18,9 +18,9 @@ from typing import TYPE_CHECKING, Any, Final
 
 from typing_extensions import override
 
-from effactor import _defaults
-from effactor._arguments import count
-from effactor._quoting import quoted
+from effactor._internal import defaults
+from effactor._internal.arguments import count
+from effactor._internal.quoting import quoted
 from effactor.actors._behavior import NoGuardHolds
 from effactor.actors._pool import Pool, PoolFront
 from effactor.actors._spawn_options import DEFAULT, Props
@@ -218,7 +218,7 @@ class Dispatchers(Part):
         if self._is_on_host or is_proxy or type(kind) is Pool:
             return None
         if name not in self.placements:
-            hosts: Hosts = self.hosts[name] or _defaults.process_hosts()
+            hosts: Hosts = self.hosts[name] or defaults.process_hosts()
             self.placements[name] = hosts.placement(system)
         return self.placements[name].proxy_factory(factory, check)  # pyright: ignore[reportUnknownArgumentType]
 

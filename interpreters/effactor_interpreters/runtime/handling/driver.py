@@ -19,10 +19,10 @@ from asyncio import CancelledError
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final, final
 
-from effactor._quoting import quoted
+from effactor._internal.quoting import quoted
 from effactor.actors._behavior import NoGuardHolds
+from effactor.actors._errors import ActorStopped
 from effactor.actors._message import PLAIN, is_declared
-from effactor.errors import ActorStopped
 from effactor.programs._program import Program
 from effactor_interpreters.fibers.outcomes import Marker
 from effactor_interpreters.runtime.handling.receiving import receive, report_failure

@@ -15,7 +15,7 @@ from inspect import CORO_CREATED, getcoroutinestate, isawaitable, iscoroutine
 from types import GeneratorType
 from typing import TYPE_CHECKING, Any, Final, cast
 
-from effactor._quoting import quoted
+from effactor._internal.quoting import quoted
 from effactor.actors._message import PLAIN
 from effactor.programs._step_keys import new_attempt
 from effactor_interpreters.fibers.outcomes import Marker

@@ -8,7 +8,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, final
 
-from effactor._quoting import class_of
+from effactor._internal.quoting import class_of
 from effactor_interpreters.runtime.state.envelope import envelope_of
 from effactor_interpreters.runtime.turns.current_task import Steps, coroutine
 

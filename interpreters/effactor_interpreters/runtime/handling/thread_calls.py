@@ -26,7 +26,7 @@ from typing import TYPE_CHECKING, Final, final
 
 from typing_extensions import override
 
-from effactor._quoting import error_text, quoted
+from effactor._internal.quoting import error_text, quoted
 from effactor.programs._exits import Died, Succeeded
 from effactor.programs._names import name_of_function
 from effactor.programs._step_keys import current_scope

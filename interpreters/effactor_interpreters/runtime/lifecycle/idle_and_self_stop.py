@@ -5,8 +5,8 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, ClassVar, Final, final
 
-from effactor._arguments import to_seconds
-from effactor._quoting import quoted
+from effactor._internal.arguments import to_seconds
+from effactor._internal.quoting import quoted
 from effactor.actors._supervision import AfterIdle, AfterMessage, StopMode
 from effactor_interpreters.runtime.lifecycle.start_and_stop import request_stop
 from effactor_interpreters.runtime.state.cell import is_busy

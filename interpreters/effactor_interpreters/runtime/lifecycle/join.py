@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Final
 
-from effactor.errors import Deadlock
+from effactor.actors._errors import Deadlock
 from effactor_interpreters.runtime.state.cell import Cell
 from effactor_interpreters.runtime.state.replies import END_OF, Callback, Reply, new_reply, outcome
 from effactor_interpreters.runtime.turns.turn import STOPPED

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any, Final, cast, final
 
 from typing_extensions import override
 
-from effactor._quoting import quoted
+from effactor._internal.quoting import quoted
 from effactor.actors._actor import Actor
 from effactor.actors._stash_and_become import stash
 from effactor.events import Restarted

@@ -42,7 +42,7 @@ from itertools import islice
 from sys import maxsize
 from typing import TYPE_CHECKING, Final, NamedTuple, cast
 
-from effactor._arguments import to_seconds
+from effactor._internal.arguments import to_seconds
 from effactor.actors._supervision import When, check_shutdown_mode
 from effactor_interpreters.fibers.frames import innermost_waits
 from effactor_interpreters.runtime.lifecycle.canceled_handlers import leave_behind

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from typing_extensions import override
 
-from effactor.errors import ActorStopped
+from effactor.actors._errors import ActorStopped
 from effactor_interpreters.runtime.state.dead_letters import CLOSED
 from effactor_interpreters.runtime.state.envelope import (
     unpack_item,

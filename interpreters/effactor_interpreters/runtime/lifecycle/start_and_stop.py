@@ -14,7 +14,7 @@ from contextlib import suppress
 from threading import get_ident
 from typing import TYPE_CHECKING, Any, Final
 
-from effactor._quoting import quoted
+from effactor._internal.quoting import quoted
 from effactor.actors._actor import Actor
 from effactor.events import SpawnFailed, Stopped
 from effactor_interpreters.runtime.lifecycle.join import when_stopped

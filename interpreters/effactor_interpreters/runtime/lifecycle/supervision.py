@@ -13,7 +13,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast
 
-from effactor._quoting import quoted
+from effactor._internal.quoting import quoted
+from effactor.actors._errors import ActorStopped
 from effactor.actors._message import TaskMessage
 from effactor.actors._pool import PoolFront
 from effactor.actors._supervision import (
@@ -22,7 +23,7 @@ from effactor.actors._supervision import (
     a_strategy,
     restart_or_escalate,
 )
-from effactor.errors import ActorStopped, StoreFailed, is_one_of
+from effactor.programs._errors import is_one_of
 from effactor_interpreters.fibers.outcomes import FATAL
 from effactor_interpreters.runtime.lifecycle import restart, start_and_stop
 from effactor_interpreters.runtime.lifecycle.shutdown import shutdown_of
@@ -35,6 +36,7 @@ from effactor_interpreters.runtime.state.system_messages import (
     StopRequest,
     SystemMessage,
 )
+from effactor_interpreters.storage.errors import StoreFailed
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator

@@ -16,17 +16,13 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Final, Protocol, final
 
-from effactor._quoting import error_text
-from effactor.errors import (
-    ActorStopped,
-    MailboxFull,
-    RunSuspended,
-    StoreFailed,
-    Undecodable,
-    Unencodable,
-)
+from effactor._internal.quoting import error_text
+from effactor.actors._errors import ActorStopped, MailboxFull
+from effactor.programs._errors import RunSuspended
+from effactor.topics._errors import Undecodable, Unencodable
 from effactor_interpreters.runtime.outbox.receivers import Need
 from effactor_interpreters.storage import outbox
+from effactor_interpreters.storage.errors import StoreFailed
 from effactor_interpreters.storage.outbox import ChannelProgress, FailedAttempt
 
 if TYPE_CHECKING:

@@ -23,7 +23,6 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, final
 
-from effactor.errors import StoreFailed
 from effactor_interpreters.runtime.lifecycle.shutdown import ShutdownPhase, shutdown_of
 from effactor_interpreters.runtime.lifecycle.shutdown_gate import context_inside
 from effactor_interpreters.runtime.outbox.channel_delivery import ChannelDelivery
@@ -31,6 +30,7 @@ from effactor_interpreters.runtime.outbox.holding import HeldSends
 from effactor_interpreters.runtime.outbox.receivers import Need
 from effactor_interpreters.runtime.persistence.stores import stores_of
 from effactor_interpreters.storage import outbox
+from effactor_interpreters.storage.errors import StoreFailed
 from effactor_interpreters.storage.outbox import ChannelLease
 from effactor_interpreters.storage.sqlite import SqliteDatabase, run_transaction
 from effactor_interpreters.storage.urls import is_url

@@ -16,11 +16,11 @@ from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING, Any, Protocol, final
 
-from effactor._quoting import error_text
+from effactor._internal.quoting import error_text
 from effactor.actors._checks import check_options
 from effactor.actors._envelope import SendOptions
-from effactor.errors import Unencodable
 from effactor.programs._names import name_of
+from effactor.topics._errors import Unencodable
 from effactor_interpreters.brokers.memory import MemoryBroker
 from effactor_interpreters.runtime.state.cell import Cell
 from effactor_interpreters.runtime.state.dead_letters import UNDELIVERED

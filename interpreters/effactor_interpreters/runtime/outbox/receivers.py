@@ -12,14 +12,15 @@ import sys
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, Protocol, final
 
-from effactor._arguments import to_seconds
-from effactor._quoting import error_text, quoted
+from effactor._internal.arguments import to_seconds
+from effactor._internal.quoting import error_text, quoted
 from effactor.actors._envelope import SendOptions
+from effactor.actors._errors import AskFailed
 from effactor.actors._message import is_declared
 from effactor.actors._ref import ActorRef
 from effactor.actors._virtual import ROOT, VirtualId, is_actor_class, kind_of
-from effactor.errors import AskFailed, StoreFailed, Undecodable
 from effactor.programs._names import name_of
+from effactor.topics._errors import Undecodable
 from effactor.topics._topic import Topic
 from effactor_interpreters.runtime.actors.finding import no_actor_error, receiver
 from effactor_interpreters.runtime.actors.virtual_actors import activations_of
@@ -28,6 +29,7 @@ from effactor_interpreters.runtime.persistence.persistent_classes import is_stab
 from effactor_interpreters.runtime.state.dead_letters import LATE
 from effactor_interpreters.runtime.topics.subscriptions import StoredPublisher
 from effactor_interpreters.runtime.topics.system_topics import topics_of
+from effactor_interpreters.storage.errors import StoreFailed
 from effactor_interpreters.storage.outbox import NewEntry
 
 if TYPE_CHECKING:

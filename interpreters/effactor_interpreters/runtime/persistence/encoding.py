@@ -5,7 +5,7 @@ from __future__ import annotations
 from functools import cached_property
 from typing import TYPE_CHECKING, Any
 
-from effactor._arguments import check_type
+from effactor._internal.arguments import check_type
 from effactor.topics._codecs import Codec
 from effactor_interpreters.runtime.state.parts import Part
 

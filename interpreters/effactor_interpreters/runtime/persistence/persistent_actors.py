@@ -28,11 +28,12 @@ from typing import TYPE_CHECKING, Any, Final, NoReturn, cast, final
 
 from typing_extensions import override
 
-from effactor._quoting import class_of, quoted
+from effactor._internal.quoting import class_of, quoted
 from effactor.actors._envelope import Middleware
+from effactor.actors._errors import AskTimeout, HandlerFailed
 from effactor.actors._message import is_declared
 from effactor.actors._virtual import ROOT, VirtualId
-from effactor.errors import AskTimeout, Failed, HandlerFailed, StoreFailed
+from effactor.programs._errors import Failed
 from effactor.programs._exits import Exit, FailedWith, Succeeded
 from effactor_interpreters.fibers.synchronous import answer_of
 from effactor_interpreters.runtime.persistence.actor_record import ActorRecord, Handled
@@ -40,6 +41,7 @@ from effactor_interpreters.runtime.persistence.encoding import encoding_of
 from effactor_interpreters.runtime.persistence.object_state import ObjectState
 from effactor_interpreters.runtime.persistence.shared_commit import SharedCommit
 from effactor_interpreters.runtime.state.held_sends import holding
+from effactor_interpreters.storage.errors import StoreFailed
 from effactor_interpreters.storage.store import StoredName, StoredReply
 
 if TYPE_CHECKING:

@@ -6,8 +6,8 @@ from typing import TYPE_CHECKING, Any, Final, final
 
 from typing_extensions import override
 
-from effactor._arguments import check_type, count
-from effactor._quoting import quoted
+from effactor._internal.arguments import check_type, count
+from effactor._internal.quoting import quoted
 from effactor.actors._virtual import ROOT, is_actor_class
 from effactor_interpreters.runtime.persistence.stores import stores_of
 from effactor_interpreters.runtime.state.parts import Part

@@ -20,7 +20,6 @@ from contextvars import Context
 from functools import partial
 from typing import TYPE_CHECKING, Final, NamedTuple, final
 
-from effactor.errors import StoreFailed
 from effactor_interpreters.runtime.state.replies import (
     FiberWait,
     Wait,
@@ -29,6 +28,7 @@ from effactor_interpreters.runtime.state.replies import (
     settle,
     when_settled,
 )
+from effactor_interpreters.storage.errors import StoreFailed
 
 if TYPE_CHECKING:
     from collections.abc import Callable

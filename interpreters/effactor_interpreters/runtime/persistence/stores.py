@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, final
 
 from typing_extensions import override
 
-from effactor._arguments import check_type
+from effactor._internal.arguments import check_type
 from effactor_interpreters.runtime.state.parts import Part
 from effactor_interpreters.storage.urls import is_url, plain_address
 

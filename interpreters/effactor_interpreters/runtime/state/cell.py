@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, Final
 
 from typing_extensions import override
 
-from effactor.errors import Unhandled
+from effactor.actors._errors import Unhandled
 from effactor.events import Started
 from effactor_interpreters.runtime.state.cell_extras import CellExtras
 from effactor_interpreters.runtime.state.dead_letters import (

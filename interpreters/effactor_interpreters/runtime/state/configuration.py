@@ -9,7 +9,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Protocol, final
 
-from effactor._arguments import seconds
+from effactor._internal.arguments import seconds
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Sequence

@@ -20,10 +20,10 @@ from typing import TYPE_CHECKING, Any, Final, NoReturn, Protocol, TypeAlias, fin
 
 from typing_extensions import override
 
-from effactor._arguments import to_seconds
-from effactor._fields import brief
+from effactor._internal.arguments import to_seconds
+from effactor._internal.fields import brief
 from effactor.actors._envelope import SendOptions
-from effactor.errors import AskCancelled, AskFailed, MessageDropped, Unhandled
+from effactor.actors._errors import AskCancelled, AskFailed, MessageDropped, Unhandled
 from effactor.events import Sent
 from effactor.programs._step_keys import current_scope
 

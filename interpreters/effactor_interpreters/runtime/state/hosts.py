@@ -5,7 +5,7 @@ from __future__ import annotations
 from abc import ABC, abstractmethod
 from typing import TYPE_CHECKING, Any, NamedTuple, Protocol, TypeAlias
 
-from effactor._arguments import Duration, count, in_seconds
+from effactor._internal.arguments import Duration, count, in_seconds
 from effactor_interpreters.runtime.state.system import System
 
 if TYPE_CHECKING:

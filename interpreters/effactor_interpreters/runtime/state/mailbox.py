@@ -42,9 +42,9 @@ from typing import TYPE_CHECKING, Any, Final, TypeAlias, cast, final
 
 from typing_extensions import TypeVar
 
-from effactor._quoting import quoted
+from effactor._internal.quoting import quoted
+from effactor.actors._errors import ActorStopped, MailboxFull, MessageDropped
 from effactor.actors._mailbox_order_and_overflow import FifoInbox, Full, Inbox
-from effactor.errors import ActorStopped, MailboxFull, MessageDropped
 from effactor_interpreters.runtime.state.dead_letters import (
     Refusal,
     emit_dropped,

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any, Final, Protocol, TypeAlias, cast, final
 
 from typing_extensions import override
 
-from effactor.errors import ActorStopped
+from effactor.actors._errors import ActorStopped
 from effactor_interpreters.runtime.state.handler_outcomes import as_failure
 from effactor_interpreters.runtime.turns.current_task import coroutine
 from effactor_interpreters.runtime.turns.turn import Pause

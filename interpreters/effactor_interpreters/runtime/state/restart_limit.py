@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import deque
 from typing import TYPE_CHECKING, Any
 
-from effactor._arguments import to_seconds
+from effactor._internal.arguments import to_seconds
 
 if TYPE_CHECKING:
     from effactor.actors._supervision import SupervisorStrategy

@@ -20,7 +20,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol
 
 from typing_extensions import override
 
-from effactor._quoting import quoted
+from effactor._internal.quoting import quoted
 from effactor.actors._supervision import OneForOneStrategy, SupervisorStrategy
 from effactor.events import DeadLettered, SystemEvent
 from effactor.programs._step_keys import IN_HANDLER, current_call

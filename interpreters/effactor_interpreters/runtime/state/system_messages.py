@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, Literal, TypeAlias, final
 
 from typing_extensions import override
 
-from effactor._quoting import quoted
+from effactor._internal.quoting import quoted
 from effactor.actors._message import Terminated
 from effactor_interpreters.runtime.state.cell_extras import instance_of
 

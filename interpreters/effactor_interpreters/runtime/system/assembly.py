@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from typing import TYPE_CHECKING, Any, Final
 
-from effactor import _defaults
+from effactor._internal import defaults
 from effactor_interpreters.runtime.actors.virtual_actors import Activations
 from effactor_interpreters.runtime.handling.dispatchers import Dispatchers
 from effactor_interpreters.runtime.handling.driver import make_driver
@@ -47,7 +47,7 @@ def world_here(*, inline: bool = True) -> World:
     simulated: World | None = getattr(running, "effactor_world", None)
     if simulated is not None:
         return simulated
-    live: World = _defaults.live_world(inline=inline)
+    live: World = defaults.live_world(inline=inline)
     return live
 
 

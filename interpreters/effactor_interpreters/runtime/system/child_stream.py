@@ -6,8 +6,8 @@ from typing import TYPE_CHECKING, Any, cast, final
 
 from typing_extensions import override
 
+from effactor.actors._errors import AskTimeout
 from effactor.actors._ref import ActorRef, HowToStop, Join, Stop, binding_of
-from effactor.errors import AskTimeout
 from effactor.programs._operation import Operation
 from effactor.programs._program import Always, Ensure, FlatMap, Program, Pure
 from effactor.programs._structure import function_name

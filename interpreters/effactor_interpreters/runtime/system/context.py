@@ -5,14 +5,14 @@ from __future__ import annotations
 from threading import get_ident
 from typing import TYPE_CHECKING, Any
 
-from effactor._arguments import Duration, in_seconds, time_left
+from effactor._internal.arguments import Duration, in_seconds, time_left
 from effactor.actors._behavior_builder import check_become
 from effactor.actors._checks import a_ref, check_options, check_spawn
+from effactor.actors._errors import ActorStopped
 from effactor.actors._ref import ActorRef, binding_of
 from effactor.actors._spawn_options import props
 from effactor.actors._supervision import StopMode
 from effactor.actors._timers import ScheduleOnce
-from effactor.errors import ActorStopped
 from effactor.schedules._kinds import SHORTEST
 from effactor_interpreters.runtime.actors.finding import binding_for
 from effactor_interpreters.runtime.actors.spawning import spawn
@@ -38,7 +38,7 @@ if TYPE_CHECKING:
 
     from typing_extensions import Unpack
 
-    from effactor._typevars import A, M
+    from effactor._internal.typevars import A, M
     from effactor.actors._actor import Actor
     from effactor.actors._envelope import Envelope, SendOptions
     from effactor.actors._ref import HowToStop

@@ -16,8 +16,8 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final
 from weakref import WeakKeyDictionary
 
-from effactor._quoting import quoted
-from effactor.errors import UnboundRef
+from effactor._internal.quoting import quoted
+from effactor.actors._errors import UnboundRef
 from effactor.programs._step_keys import PROGRAM_BODY, current_scope
 from effactor_interpreters.runtime.actors.finding import binding_for
 from effactor_interpreters.runtime.actors.virtual_actors import activations_of

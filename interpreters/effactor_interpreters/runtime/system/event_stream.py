@@ -13,8 +13,8 @@ from typing import TYPE_CHECKING, Any, Final, Self, cast
 from weakref import WeakKeyDictionary
 
 from effactor import events
-from effactor._arguments import check_callable, count
-from effactor._quoting import quoted
+from effactor._internal.arguments import check_callable, count
+from effactor._internal.quoting import quoted
 from effactor_interpreters.runtime.actors.configured import configure_later
 from effactor_interpreters.runtime.asking.channel import Channel
 from effactor_interpreters.runtime.state.loop_checks import check_here

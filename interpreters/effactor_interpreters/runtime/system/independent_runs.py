@@ -5,7 +5,7 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING, Any, final
 
-from effactor._quoting import quoted
+from effactor._internal.quoting import quoted
 from effactor.programs._again import in_rounds
 from effactor.programs._exits import Died, FailedWith
 from effactor.programs._names import name_of

@@ -9,14 +9,14 @@ from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, cast
 
-from effactor._arguments import count, waiting_time
-from effactor._quoting import quoted
+from effactor._internal.arguments import count, waiting_time
+from effactor._internal.quoting import quoted
 from effactor.actors._checks import check_options, check_spawn
 from effactor.actors._ref import ActorRef, Ask
 from effactor.actors._sending import AskEphemeral
 from effactor.actors._spawn_stop_join import Lookup
 from effactor.actors._streamed_replies import CREDITS
-from effactor.errors import BranchesFailed
+from effactor.programs._errors import BranchesFailed
 from effactor.programs._parallel import FirstSuccess, Gather, Zip, check_concurrency, collected
 from effactor.programs._program import Fail, FlatMap, Lash
 from effactor_interpreters.fibers.at_once import AtOnce, NoReplyYet

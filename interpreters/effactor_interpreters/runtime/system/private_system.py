@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 from typing_extensions import TypeVar, override
 
-from effactor._quoting import quoted
+from effactor._internal.quoting import quoted
 from effactor.actors._checks import check_spawn
 from effactor.actors._spawn_options import DEFAULT
 from effactor.actors._supervision import Directive, OneForOneStrategy

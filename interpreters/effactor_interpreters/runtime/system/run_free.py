@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-from effactor.errors import ActorStopped
+from effactor.actors._errors import ActorStopped
 from effactor.programs._again import Again, in_rounds
 from effactor.programs._exits import FailedWith
 from effactor.programs._structure import a_program

@@ -12,8 +12,8 @@ from typing import TYPE_CHECKING, Any, ClassVar, Final
 
 from typing_extensions import override
 
-from effactor._fields import brief
-from effactor._quoting import quoted
+from effactor._internal.fields import brief
+from effactor._internal.quoting import quoted
 from effactor.actors._timers import CancelTimer, ScheduleOnce, Timer
 from effactor_interpreters.runtime.actors.finding import known_cell, tell_from_timer
 from effactor_interpreters.runtime.state.cell import Cell

@@ -14,10 +14,10 @@ from typing import TYPE_CHECKING, Any, Literal, NamedTuple
 
 from typing_extensions import override
 
-from effactor._arguments import check_choice, check_type
-from effactor._quoting import quoted
+from effactor._internal.arguments import check_choice, check_type
+from effactor._internal.quoting import quoted
 from effactor.actors._actor import Actor
-from effactor.errors import ActorStopped, HandlerFailed, UnknownActors
+from effactor.actors._errors import ActorStopped, HandlerFailed, UnknownActors
 from effactor_interpreters.fibers.exception_notes import note
 from effactor_interpreters.runtime.actors.finding import nearest
 from effactor_interpreters.runtime.actors.pool import Worker

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from effactor._arguments import check_type
-from effactor._lazy import lazy_module
+from effactor._internal.arguments import check_type
+from effactor._internal.lazy import lazy_module
 from effactor_interpreters.fibers.spans import Tracer
 from effactor_interpreters.runtime.state.loop_checks import check_here
 from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of

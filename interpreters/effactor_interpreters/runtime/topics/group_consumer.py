@@ -12,9 +12,10 @@ from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, Protocol, cast
 
-from effactor._arguments import to_seconds
+from effactor._internal.arguments import to_seconds
 from effactor.actors._envelope import SendOptions
-from effactor.errors import AskTimeout, MailboxFull, MessageDropped, Undecodable, Unhandled
+from effactor.actors._errors import AskTimeout, MailboxFull, MessageDropped, Unhandled
+from effactor.topics._errors import Undecodable
 from effactor_interpreters.fibers.context_variables import using
 from effactor_interpreters.fibers.topic_spans import of_delivery
 from effactor_interpreters.runtime.lifecycle.join import call_when_stopped

@@ -22,11 +22,12 @@ import asyncio
 from math import ceil
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol, cast, final
 
-from effactor._arguments import to_seconds
-from effactor._quoting import one_line, quoted
-from effactor.errors import AskFailed, HandlerFailed, Undecodable
+from effactor._internal.arguments import to_seconds
+from effactor._internal.quoting import one_line, quoted
+from effactor.actors._errors import AskFailed, HandlerFailed
 from effactor.topics._broker import Resent
 from effactor.topics._codecs import Encoded
+from effactor.topics._errors import Undecodable
 from effactor.topics._topic import PAUSE
 from effactor_interpreters.runtime.state.dead_letters import FAILED, UNDECODABLE
 from effactor_interpreters.runtime.state.replies import settle

@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING, Any, Final, cast, final
 
 from typing_extensions import override
 
-from effactor._arguments import check_type, count
-from effactor._quoting import quoted
+from effactor._internal.arguments import check_type, count
+from effactor._internal.quoting import quoted
 from effactor.topics._broker import Broker, check_not_redis
 from effactor.topics._topic import MOST_WAITING, Subscription, Topic, subscription_of
 from effactor_interpreters.runtime.state.parts import Part, Reading

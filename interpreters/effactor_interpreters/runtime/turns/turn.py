@@ -27,7 +27,7 @@ from typing import TYPE_CHECKING, Any, Final, Generic, Protocol
 
 from typing_extensions import TypeVar
 
-from effactor._quoting import quoted
+from effactor._internal.quoting import quoted
 from effactor_interpreters.fibers.outcomes import Marker
 from effactor_interpreters.runtime.turns.current_task import current_tasks
 

@@ -6,7 +6,7 @@ import math
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Final, Literal, get_args
 
-from effactor._arguments import check_choice, check_type, in_seconds, number
+from effactor._internal.arguments import check_choice, check_type, in_seconds, number
 from effactor.faults._budget import Faults
 from effactor.faults._fault import KINDS, Kind
 from effactor_interpreters.simulation.choices.servers import NO_SERVERS, RealServers

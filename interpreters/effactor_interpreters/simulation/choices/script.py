@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Final, Literal, NamedTuple, Protocol, TypeAlia
 
 from typing_extensions import override
 
-from effactor.errors import NonDeterminism
+from effactor_interpreters.simulation.errors import NonDeterminism
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence

@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 from typing import Final, Literal, NoReturn, TypeAlias
 from urllib.parse import SplitResult, parse_qsl, unquote, urlsplit
 
-from effactor._arguments import check_callable
+from effactor._internal.arguments import check_callable
 
 ServerKind: TypeAlias = Literal["Postgres", "Redis"]
 

@@ -17,8 +17,7 @@ from dataclasses import dataclass, field
 from io import BytesIO
 from typing import Final, get_args
 
-from effactor._quoting import quoted
-from effactor.errors import BadToken
+from effactor._internal.quoting import quoted
 from effactor.faults._fault import RECORDED, check_clock
 from effactor_interpreters.simulation.choices.conditions import TASK_ORDERS, Conditions
 from effactor_interpreters.simulation.choices.script import (
@@ -28,6 +27,7 @@ from effactor_interpreters.simulation.choices.script import (
     RecordedFault,
     Script,
 )
+from effactor_interpreters.simulation.errors import BadToken
 from effactor_interpreters.simulation.events.in_flight import DELIVERIES
 
 PREFIX: Final = "ef6:"

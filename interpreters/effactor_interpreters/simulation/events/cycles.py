@@ -15,7 +15,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, NamedTuple, cast
 
-from effactor.errors import Deadlock
+from effactor.actors._errors import Deadlock
 from effactor_interpreters.runtime.asking.deadlocks import (
     Asked,
     Party,

@@ -14,10 +14,10 @@ from collections import Counter
 from itertools import zip_longest
 from typing import TYPE_CHECKING, Any, Final
 
-from effactor._canonical import canonical
-from effactor.errors import NonDeterminism
+from effactor._internal.canonical import canonical
 from effactor.programs._names import shown
 from effactor.traces._record import TraceRecord, sentence
+from effactor_interpreters.simulation.errors import NonDeterminism
 from effactor_interpreters.simulation.scenario.run import Run, repeatable_end, repeatable_trace
 from effactor_interpreters.simulation.servers.connections import OR_WARM_UP
 

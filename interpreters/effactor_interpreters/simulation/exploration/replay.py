@@ -12,9 +12,8 @@ from collections.abc import Callable, Coroutine, Sequence
 from dataclasses import replace
 from typing import Any, Final, Literal, overload
 
-from effactor._arguments import check_choice
-from effactor._typevars import A
-from effactor.errors import Livelock, NonDeterminism
+from effactor._internal.arguments import check_choice
+from effactor._internal.typevars import A
 from effactor.programs._names import shown
 from effactor.programs._program import Program
 from effactor_interpreters.simulation.choices.script import (
@@ -22,6 +21,7 @@ from effactor_interpreters.simulation.choices.script import (
 )
 from effactor_interpreters.simulation.choices.servers import RealServers, real_servers
 from effactor_interpreters.simulation.choices.token import Recording, decode
+from effactor_interpreters.simulation.errors import Livelock, NonDeterminism
 from effactor_interpreters.simulation.exploration.audit import difference
 from effactor_interpreters.simulation.sandbox.guard import guarded
 from effactor_interpreters.simulation.scenario.arguments import (

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Final
 
-from effactor.errors import ActorStopped
+from effactor.actors._errors import ActorStopped
 from effactor_interpreters.runtime.actors.spawning import revive
 from effactor_interpreters.runtime.lifecycle.crashes import EndObservers, crash
 from effactor_interpreters.runtime.lifecycle.start_and_stop import activation_of

@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from typing_extensions import override
 
-from effactor._quoting import quoted
+from effactor._internal.quoting import quoted
 from effactor.faults._fault import BOTH_WAYS, ONE_WAY, Kind, Recorded
 from effactor_interpreters.runtime.state.system_messages import START
 from effactor_interpreters.simulation.events.events import (

@@ -34,7 +34,7 @@ from dataclasses import dataclass
 from functools import partial
 from typing import TYPE_CHECKING, final
 
-from effactor._quoting import quoted
+from effactor._internal.quoting import quoted
 from effactor.programs._exits import Died
 from effactor_interpreters.fibers.synchronous import SECOND
 from effactor_interpreters.runtime.lifecycle.shutdown import shutdown_of

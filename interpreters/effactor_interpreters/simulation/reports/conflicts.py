@@ -12,8 +12,8 @@ from __future__ import annotations
 import re
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
-from effactor.errors import Violation
 from effactor_interpreters.simulation.choices.script import Chooser, FollowingChoices, UniformRandom
+from effactor_interpreters.simulation.errors import Violation
 from effactor_interpreters.simulation.reports.accesses import (
     Access,
     Accesses,

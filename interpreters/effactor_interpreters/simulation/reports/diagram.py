@@ -15,8 +15,8 @@ from dataclasses import dataclass, field, replace
 from textwrap import wrap
 from typing import TYPE_CHECKING, Final
 
-from effactor._fields import brief
-from effactor.errors import Deadlock
+from effactor._internal.fields import brief
+from effactor.actors._errors import Deadlock
 from effactor.traces._record import TraceRecord
 from effactor.traces._snapshot import snapshot_of
 from effactor.traces._trace import Trace

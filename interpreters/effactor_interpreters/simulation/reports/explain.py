@@ -10,13 +10,13 @@ from shutil import get_terminal_size
 from textwrap import wrap
 from typing import TYPE_CHECKING, Final
 
-from effactor._fields import brief
-from effactor._quoting import one_line, text_of
-from effactor.errors import NonDeterminism, NotComparable, Violation
+from effactor._internal.fields import brief
+from effactor._internal.quoting import one_line, text_of
 from effactor.traces._formats import to_mermaid
 from effactor.traces._record import TraceRecord, sentence
 from effactor.traces._trace import Trace
 from effactor_interpreters.simulation.choices.conditions import USUAL, plural
+from effactor_interpreters.simulation.errors import NonDeterminism, NotComparable, Violation
 from effactor_interpreters.simulation.events.events import (
     short,
 )

@@ -6,10 +6,10 @@ from dataclasses import replace
 from platform import python_version
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from effactor._quoting import one_line, text_of, without_addresses
-from effactor.errors import Violation
+from effactor._internal.quoting import one_line, text_of, without_addresses
 from effactor.traces._html import code, element, safe
 from effactor.traces._sequence import DrawnRun, badge, changes_of, compared, duration, runs_html
+from effactor_interpreters.simulation.errors import Violation
 from effactor_interpreters.simulation.reports import explain
 from effactor_interpreters.simulation.reports.diagram import with_clients
 from effactor_interpreters.simulation.reports.observed_steps import ObservedRun, steps_of_runs

@@ -9,7 +9,7 @@ from __future__ import annotations
 import re
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
-from effactor.errors import Deadlock
+from effactor.actors._errors import Deadlock
 from effactor.traces._snapshot import changes_between, snapshot_of, words
 from effactor.traces._steps import (
     DiagramStep,

@@ -25,8 +25,8 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 from typing_extensions import override
 
 from effactor import actors, programs
-from effactor._declared import declared_fields
-from effactor._quoting import class_of, repr_fields
+from effactor._internal.declared import declared_fields
+from effactor._internal.quoting import class_of, repr_fields
 from effactor.actors._actor import Actor
 from effactor.traces._snapshot import (
     ABSENT,

@@ -8,7 +8,7 @@ from inspect import CO_VARARGS, CO_VARKEYWORDS
 from itertools import takewhile
 from typing import TYPE_CHECKING, Final
 
-from effactor._quoting import one_line
+from effactor._internal.quoting import one_line
 from effactor.traces._steps import SourceLine
 from effactor_interpreters.fibers.source_lines import is_users, line_of
 

@@ -11,7 +11,7 @@ import re
 from itertools import chain, combinations
 from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias
 
-from effactor.errors import Deadlock
+from effactor.actors._errors import Deadlock
 from effactor.traces._sequence import duration
 from effactor_interpreters.simulation.reports.accesses import name_in
 from effactor_interpreters.simulation.reports.statement_order import (

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from effactor.errors import EscapedEffect
+from effactor_interpreters.simulation.errors import EscapedEffect
 from effactor_interpreters.simulation.sandbox.call_sites import call_site
 from effactor_interpreters.simulation.world.participants import current_participants
 from effactor_interpreters.simulation.world.record import current_record

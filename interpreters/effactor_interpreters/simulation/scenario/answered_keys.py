@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Final
 
-from effactor._quoting import class_of, quoted
+from effactor._internal.quoting import class_of, quoted
 from effactor.actors._actor import Actor
 from effactor.actors._message import Message
 from effactor.actors._ref import ActorRef

@@ -6,7 +6,7 @@ import inspect
 from functools import partial, update_wrapper
 from typing import TYPE_CHECKING, Any
 
-from effactor._quoting import quoted
+from effactor._internal.quoting import quoted
 from effactor.programs._names import name_of
 from effactor.programs._program import Program
 from effactor_interpreters.simulation.choices.token import SEED_BITS

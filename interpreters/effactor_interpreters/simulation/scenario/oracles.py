@@ -13,12 +13,12 @@ from functools import partial
 from types import FunctionType
 from typing import Any, Final, NamedTuple
 
-from effactor._arguments import Duration, check_type, seconds
-from effactor._quoting import quoted
+from effactor._internal.arguments import Duration, check_type, seconds
+from effactor._internal.quoting import quoted
 from effactor.actors._ref import ActorRef
-from effactor.errors import Violation
 from effactor_interpreters.fibers.synchronous import SECOND
 from effactor_interpreters.runtime.state.dead_letters import DeadLetter
+from effactor_interpreters.simulation.errors import Violation
 from effactor_interpreters.simulation.footprints.recorder import Footprints
 from effactor_interpreters.simulation.stepping.simulated_world import SimulatedWorld
 

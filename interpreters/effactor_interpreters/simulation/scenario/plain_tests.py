@@ -14,7 +14,7 @@ from dataclasses import dataclass
 from functools import partial
 from typing import TYPE_CHECKING, Final, Generic, TypeVar, cast
 
-from effactor._quoting import text_of
+from effactor._internal.quoting import text_of
 from effactor_interpreters.simulation.sandbox.threads.calls import SimulatedPool
 
 if TYPE_CHECKING:

@@ -13,10 +13,10 @@ from typing import Any, Generic, NamedTuple, Protocol, TypeAlias, overload
 
 from typing_extensions import override
 
-from effactor._arguments import Duration, to_seconds
-from effactor._canonical import canonical
-from effactor._quoting import error_text, quoted
-from effactor._typevars import A
+from effactor._internal.arguments import Duration, to_seconds
+from effactor._internal.canonical import canonical
+from effactor._internal.quoting import error_text, quoted
+from effactor._internal.typevars import A
 from effactor.faults._budget import Faults
 from effactor.programs._buggify import decides
 from effactor.programs._program import Program

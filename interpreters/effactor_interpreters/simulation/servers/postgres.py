@@ -38,7 +38,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, Final, NamedTuple, TypeVar
 
 from typing_extensions import override
 
-from effactor._arguments import imported
+from effactor._internal.arguments import imported
 from effactor_interpreters.fibers.synchronous import SECOND
 from effactor_interpreters.simulation.choices.servers import WITHOUT_TLS
 from effactor_interpreters.simulation.events.events import short

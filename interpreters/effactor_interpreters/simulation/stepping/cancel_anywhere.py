@@ -15,7 +15,7 @@ import asyncio
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
-from effactor._quoting import quoted
+from effactor._internal.quoting import quoted
 from effactor_interpreters.simulation.events.events import (
     CANCEL,
     SCENARIO,

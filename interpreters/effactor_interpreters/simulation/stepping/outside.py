@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Any, TypeAlias
 
 from typing_extensions import override
 
-from effactor._typevars import A
+from effactor._internal.typevars import A
 from effactor.faults._fault import OUTCOMES, called
 from effactor.programs._call import answer_keys, is_async
 from effactor_interpreters.runtime.lifecycle.crashes import crash

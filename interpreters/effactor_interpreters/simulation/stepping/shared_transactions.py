@@ -16,7 +16,7 @@ from functools import partial
 from itertools import count
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from effactor._typevars import A
+from effactor._internal.typevars import A
 from effactor_interpreters.simulation.servers.connections import current_connections
 from effactor_interpreters.simulation.servers.postgres import CHANNEL, PostgresWatchers
 from effactor_interpreters.simulation.stepping.outside import SimulatedDatabase

@@ -26,8 +26,8 @@ from typing import TYPE_CHECKING, Any, Final, cast
 
 from typing_extensions import override
 
-from effactor._fields import brief
-from effactor._quoting import quoted
+from effactor._internal.fields import brief
+from effactor._internal.quoting import quoted
 from effactor.faults._fault import Kind
 from effactor.traces._record import TraceRecord
 from effactor_interpreters.fibers.exception_notes import reported
@@ -117,8 +117,8 @@ if TYPE_CHECKING:
     from datetime import datetime
     from random import Random
 
+    from effactor.actors._errors import Deadlock
     from effactor.actors._ref import HowToStop
-    from effactor.errors import Deadlock
     from effactor_interpreters.runtime.state.hosts import Hosts, RunningHost
     from effactor_interpreters.runtime.state.parts import Part
     from effactor_interpreters.runtime.state.replicas import KillableReplica, ReplicaState

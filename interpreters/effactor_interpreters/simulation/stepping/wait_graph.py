@@ -12,9 +12,9 @@ from dataclasses import dataclass
 from graphlib import CycleError, TopologicalSorter
 from typing import TYPE_CHECKING, Any, Final
 
+from effactor.actors._errors import Deadlock
 from effactor.coordination._queue import QueueDone, QueueJoin
 from effactor.coordination._semaphore import SemaphoreAcquire, SemaphoreRelease
-from effactor.errors import Deadlock
 from effactor.programs._program import Always, FlatMap
 from effactor_interpreters.fibers.coordination import WaitInLine
 from effactor_interpreters.fibers.fork_and_join import ForkWait
@@ -363,7 +363,7 @@ def deadlock(
     holding = any(map(graph.holders, circle))
     full = any(getattr(waiter.waited, "message", None) is ROOM_OF for waiter in circle)
     awaiting = all(isinstance(waiter.waited, AsyncioWait) for waiter in circle)
-    return Deadlock(tuple(told), bool(circle), holding, full, awaiting)
+    return Deadlock(tuple(told), cycle=bool(circle), holding=holding, full=full, awaiting=awaiting)
 
 
 def cause_in(error: BaseException) -> Deadlock | None:

@@ -14,7 +14,7 @@ from __future__ import annotations
 import re
 from typing import TYPE_CHECKING, Any, Final
 
-from effactor._quoting import quoted
+from effactor._internal.quoting import quoted
 from effactor_interpreters.simulation.strategies.deviations import Deviations
 from effactor_interpreters.simulation.strategies.dpor import PartialOrderReduction
 from effactor_interpreters.simulation.strategies.exhaustive import Exhaustive

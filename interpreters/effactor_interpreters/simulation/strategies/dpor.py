@@ -32,7 +32,7 @@ from typing import TYPE_CHECKING, Final
 
 from typing_extensions import override
 
-from effactor.errors import NonDeterminism
+from effactor_interpreters.simulation.errors import NonDeterminism
 from effactor_interpreters.simulation.events.events import Firing, Key, SimulatedEvent
 from effactor_interpreters.simulation.footprints.footprint import SHARED, Footprint, Object
 from effactor_interpreters.simulation.footprints.recorder import Footprints

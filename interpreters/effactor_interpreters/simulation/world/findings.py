@@ -18,14 +18,16 @@ from types import FunctionType
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 from uuid import UUID
 
-from effactor._fields import brief, names_of
+from effactor._internal.fields import brief, names_of
+from effactor.actors._errors import Unhandled
 from effactor.actors._message import Message
 from effactor.actors._ref import ActorRef
-from effactor.errors import MessageChanged, Unhandled, is_one_of
+from effactor.programs._errors import is_one_of
 from effactor_interpreters.fibers.exception_notes import note
 from effactor_interpreters.runtime.lifecycle.supervision import strategy_covers_error
 from effactor_interpreters.runtime.state.system_messages import SystemMessage
 from effactor_interpreters.simulation.choices.conditions import MAX_DELAY
+from effactor_interpreters.simulation.errors import MessageChanged
 
 if TYPE_CHECKING:
     from collections.abc import Iterable

@@ -13,7 +13,7 @@ from effactor_interpreters.simulation.internals.current import Current
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from effactor.errors import Deadlock
+    from effactor.actors._errors import Deadlock
     from effactor_interpreters.simulation.footprints.footprint import Object
     from effactor_interpreters.simulation.footprints.recorder import Footprints
     from effactor_interpreters.simulation.world.clock import VirtualClock

@@ -17,9 +17,9 @@ from types import ModuleType
 from typing import Any, Final, final
 from weakref import WeakKeyDictionary
 
-from effactor._arguments import check_type
-from effactor._module_names import importable_module, module_of
-from effactor._quoting import class_of, quoted
+from effactor._internal.arguments import check_type
+from effactor._internal.module_names import importable_module, module_of
+from effactor._internal.quoting import class_of, quoted
 from effactor_interpreters.storage.values.refusal import MissingClass
 
 _FORMER_NAME: Final = re.compile(r"[\w.-]+[.:][\w.]+")

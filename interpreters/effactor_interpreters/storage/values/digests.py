@@ -19,10 +19,10 @@ from hashlib import blake2b
 from types import BuiltinMethodType, GenericAlias, MethodType, ModuleType
 from typing import TYPE_CHECKING, Any, NamedTuple, final
 
-from effactor._declared import NO_DEFAULT, declared_fields
-from effactor._exception_parts import take_apart
-from effactor._fields import fields
-from effactor._quoting import class_of
+from effactor._internal.declared import NO_DEFAULT, declared_fields
+from effactor._internal.exception_parts import take_apart
+from effactor._internal.fields import fields
+from effactor._internal.quoting import class_of
 from effactor.topics._topic import Topic
 from effactor_interpreters.storage.values import models
 from effactor_interpreters.storage.values.forms import form_of

@@ -6,7 +6,7 @@ import json
 from base64 import b64decode
 from typing import TYPE_CHECKING, Any, Final
 
-from effactor._quoting import class_of, printable
+from effactor._internal.quoting import class_of, printable
 
 if TYPE_CHECKING:
     from collections.abc import Iterable

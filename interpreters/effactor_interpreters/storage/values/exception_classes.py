@@ -13,9 +13,9 @@ from functools import lru_cache
 from typing import TYPE_CHECKING, Any, Final
 from weakref import WeakValueDictionary
 
-from effactor._attributes import Unannounced
-from effactor._exception_parts import StoredText
-from effactor._quoting import class_of
+from effactor._internal.attributes import Unannounced
+from effactor._internal.exception_parts import StoredText
+from effactor._internal.quoting import class_of
 from effactor_interpreters.storage.values.class_names import declared_name
 
 if TYPE_CHECKING:

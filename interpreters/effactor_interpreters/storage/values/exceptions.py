@@ -17,9 +17,15 @@ import re
 import traceback
 from typing import TYPE_CHECKING, Any, Final, cast, final
 
-from effactor._declared import NO_DEFAULT
-from effactor._exception_parts import ExceptionParts, StoredText, fill_in, put_together, take_apart
-from effactor._quoting import class_of, error_text, quoted, text_of, without_addresses
+from effactor._internal.declared import NO_DEFAULT
+from effactor._internal.exception_parts import (
+    ExceptionParts,
+    StoredText,
+    fill_in,
+    put_together,
+    take_apart,
+)
+from effactor._internal.quoting import class_of, error_text, quoted, text_of, without_addresses
 from effactor_interpreters.storage.values import exception_classes, models
 from effactor_interpreters.storage.values.class_names import declared_name
 from effactor_interpreters.storage.values.display import text_of_data

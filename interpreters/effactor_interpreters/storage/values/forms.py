@@ -26,7 +26,7 @@ from returns.maybe import Nothing, Some
 from returns.result import Failure, Success
 from returns.unsafe import unsafe_perform_io
 
-from effactor._quoting import class_of, quoted
+from effactor._internal.quoting import class_of, quoted
 from effactor.actors._ref import ActorRef
 from effactor.programs._exits import Died, FailedWith, Interrupted, Succeeded
 from effactor_interpreters.storage.values.omitted import Omission, Omitted, OmittedError

@@ -12,7 +12,7 @@ from functools import lru_cache
 from types import FunctionType, MemberDescriptorType
 from typing import Any, NamedTuple
 
-from effactor._attributes import (
+from effactor._internal.attributes import (
     ATTRS_HASH,
     Unannounced,
     members_of,
@@ -21,8 +21,8 @@ from effactor._attributes import (
     slots_of,
     undeclared_attributes,
 )
-from effactor._declared import NO_DEFAULT, DeclaredField, declared_fields
-from effactor._quoting import class_of, names_in_repr
+from effactor._internal.declared import NO_DEFAULT, DeclaredField, declared_fields
+from effactor._internal.quoting import class_of, names_in_repr
 from effactor_interpreters.storage.values.forms import FORMS
 from effactor_interpreters.storage.values.refusal import RefusedPart
 from effactor_interpreters.storage.values.subclasses import (

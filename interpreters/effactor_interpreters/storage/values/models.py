@@ -17,8 +17,8 @@ import sys
 from functools import lru_cache
 from typing import TYPE_CHECKING, Any, Final
 
-from effactor._declared import NO_DEFAULT
-from effactor._quoting import class_of
+from effactor._internal.declared import NO_DEFAULT
+from effactor._internal.quoting import class_of
 from effactor_interpreters.storage.values.class_names import origin_of
 from effactor_interpreters.storage.values.refusal import (
     RefusedPart,

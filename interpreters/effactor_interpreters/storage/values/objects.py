@@ -18,9 +18,9 @@ from __future__ import annotations
 from enum import Enum, Flag
 from typing import TYPE_CHECKING, Any, Final
 
-from effactor._attributes import can_be_attribute
-from effactor._declared import NO_DEFAULT
-from effactor._quoting import quoted
+from effactor._internal.attributes import can_be_attribute
+from effactor._internal.declared import NO_DEFAULT
+from effactor._internal.quoting import quoted
 from effactor_interpreters.storage.values import models
 from effactor_interpreters.storage.values.layouts import (
     Layout,
@@ -31,7 +31,7 @@ from effactor_interpreters.storage.values.layouts import (
 from effactor_interpreters.storage.values.refusal import RefusedPart, expect, expect_list
 
 if TYPE_CHECKING:
-    from effactor._declared import DeclaredField
+    from effactor._internal.declared import DeclaredField
     from effactor_interpreters.storage.values.reading import ValueReader
     from effactor_interpreters.storage.values.writing import ValueWriter
 

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple, NoReturn, final
 
 from typing_extensions import override
 
-from effactor.errors import NotStored
+from effactor_interpreters.storage.errors import NotStored
 
 
 class Omission(NamedTuple):

@@ -6,7 +6,7 @@ from enum import Enum, auto
 from functools import cached_property
 from typing import TYPE_CHECKING, Any, Final, final
 
-from effactor._quoting import class_of, quoted
+from effactor._internal.quoting import class_of, quoted
 from effactor_interpreters.storage.values import models
 from effactor_interpreters.storage.values.exceptions import read_exception, read_unnamed_exception
 from effactor_interpreters.storage.values.forms import FORMS_BY_KEY

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any, TypeVar
 
-from effactor._quoting import error_text, one_line, quoted
+from effactor._internal.quoting import error_text, one_line, quoted
 
 T = TypeVar("T")
 

@@ -16,7 +16,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 from uuid import UUID
 
-from effactor._attributes import native_base
+from effactor._internal.attributes import native_base
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -6,9 +6,10 @@ import json
 from contextlib import nullcontext
 from typing import TYPE_CHECKING, Any, Final, final
 
-from effactor._quoting import class_of, naming, quoted
-from effactor.errors import HandlerFailed, Undecodable, Unencodable
+from effactor._internal.quoting import class_of, naming, quoted
+from effactor.actors._errors import HandlerFailed
 from effactor.programs._exits import Died, Exit, FailedWith, Interrupted, Succeeded
+from effactor.topics._errors import Undecodable, Unencodable
 from effactor_interpreters.storage.values.class_names import ClassNames
 from effactor_interpreters.storage.values.digests import Digester, StrictDigest, hashed
 from effactor_interpreters.storage.values.display import shown

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Final, Protocol, final
 
-from effactor._quoting import SharedObjects
+from effactor._internal.quoting import SharedObjects
 
 if TYPE_CHECKING:
     from collections.abc import Mapping

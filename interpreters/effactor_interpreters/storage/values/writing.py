@@ -11,8 +11,8 @@ from functools import lru_cache
 from types import FunctionType, ModuleType
 from typing import TYPE_CHECKING, Any, Final, final
 
-from effactor._declared import NO_DEFAULT
-from effactor._quoting import class_of, quoted
+from effactor._internal.declared import NO_DEFAULT
+from effactor._internal.quoting import class_of, quoted
 from effactor.programs._program import Program
 from effactor_interpreters.storage.values import models
 from effactor_interpreters.storage.values.exceptions import ExceptionWriter

@@ -29,8 +29,8 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast, final
 
 import effactor_interpreters
-from effactor._quoting import class_of
-from effactor.errors import RunStuck
+from effactor._internal.quoting import class_of
+from effactor.programs._errors import RunStuck
 from effactor.programs._structure import is_program
 from effactor_interpreters.durable.state_machine import Machine
 from effactor_interpreters.fibers.source_lines import is_users, line_of

@@ -9,7 +9,7 @@ from itertools import groupby
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple, final
 
-from effactor._quoting import class_of
+from effactor._internal.quoting import class_of
 from effactor.programs._program import Block, Catch, FailWith, Lash
 from effactor_interpreters.durable.events import Reaction, TimeoutRank
 from effactor_interpreters.fibers.source_lines import is_users

@@ -5,9 +5,10 @@ from __future__ import annotations
 import asyncio
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, final
 
-from effactor._quoting import quoted
-from effactor.errors import RunStuck, Unencodable
+from effactor._internal.quoting import quoted
+from effactor.programs._errors import RunStuck
 from effactor.programs._exits import Succeeded
+from effactor.topics._errors import Unencodable
 from effactor_interpreters.durable.child_ids import default_id
 from effactor_interpreters.durable.events import Reaction
 from effactor_interpreters.durable.metrics import function_of

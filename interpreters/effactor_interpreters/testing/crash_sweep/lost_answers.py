@@ -4,11 +4,12 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Final, Literal
 
-from effactor._exception_parts import ExceptionParts, put_together
+from effactor._internal.exception_parts import ExceptionParts, put_together
+from effactor.actors._errors import AskTimeout
 from effactor.actors._ref import Ask
 from effactor.actors._sending import AskEphemeral
-from effactor.errors import AskTimeout, Timeout
 from effactor.programs._call import Call
+from effactor.programs._errors import Timeout
 from effactor.programs._exits import Died, FailedWith
 from effactor_interpreters.fibers import frames
 from effactor_interpreters.fibers.catching import frames_of, outwards

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, final
 
-from effactor._quoting import quoted
+from effactor._internal.quoting import quoted
 from effactor.programs._call import is_async
 from effactor.programs._program import Block
 from effactor.programs._structure import is_program

@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Any, Final, cast, final
 
 from typing_extensions import override
 
-from effactor._arguments import (
+from effactor._internal.arguments import (
     Duration,
     check_callable,
     check_type,
@@ -27,9 +27,10 @@ from effactor._arguments import (
     to_seconds,
     waiting_time,
 )
-from effactor.errors import BadToken, RunStuck, Unencodable
+from effactor.programs._errors import RunStuck
 from effactor.programs._program import Program
 from effactor.programs._structure import function_name, is_program
+from effactor.topics._errors import Unencodable
 from effactor.traces._steps import steps_of
 from effactor.traces._trace import Trace
 from effactor_interpreters.durable.client import DurableClient
@@ -42,6 +43,7 @@ from effactor_interpreters.fibers.synchronous import VirtualOwner
 from effactor_interpreters.runtime.system.actor_system import ActorSystem
 from effactor_interpreters.runtime.virtual.registry import Actors
 from effactor_interpreters.simulation.choices.servers import real_servers
+from effactor_interpreters.simulation.errors import BadToken
 from effactor_interpreters.simulation.exploration.explore import Failure, Verdict
 from effactor_interpreters.simulation.internals.current import is_simulated
 from effactor_interpreters.simulation.internals.patches import Patches

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from typing import Final, Literal, NamedTuple, Self
 
-from effactor.errors import BadToken
+from effactor_interpreters.simulation.errors import BadToken
 
 BEFORE: Final = 0
 AFTER: Final = 1

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, Final, Generic, NamedTuple, Protocol, Typ
 
 from typing_extensions import override
 
-from effactor._quoting import quoted
+from effactor._internal.quoting import quoted
 from effactor.programs._signals import is_reserved
 from effactor_interpreters.durable.run_steps import signal_text
 from effactor_interpreters.runtime.outbox.receivers import Need

@@ -34,7 +34,7 @@ from typing import Any, Final, NamedTuple, TypeAlias, TypeVar
 
 from typing_extensions import override
 
-from effactor._arguments import imported
+from effactor._internal.arguments import imported
 from effactor_interpreters.simulation.choices.servers import ServerUrl
 from effactor_interpreters.simulation.internals.patches import Patches
 from effactor_interpreters.simulation.sandbox.guard import outside_simulation

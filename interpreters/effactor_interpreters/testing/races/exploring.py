@@ -8,8 +8,8 @@ from dataclasses import replace
 from time import perf_counter
 from typing import Any, Final
 
-from effactor._arguments import Duration, in_seconds, to_seconds
-from effactor._quoting import quoted
+from effactor._internal.arguments import Duration, in_seconds, to_seconds
+from effactor._internal.quoting import quoted
 from effactor.programs._program import Program
 from effactor_interpreters.simulation.choices.conditions import Conditions
 from effactor_interpreters.simulation.choices.servers import real_servers

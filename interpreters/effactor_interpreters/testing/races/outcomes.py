@@ -16,7 +16,7 @@ from typing import Any, Final, NamedTuple, TypeAlias
 
 from typing_extensions import override
 
-from effactor._quoting import class_of, repr_fields, without_addresses
+from effactor._internal.quoting import class_of, repr_fields, without_addresses
 
 Place: TypeAlias = tuple[str, ...]
 """A table, a column, and the keys and indexes that lead to a value inside of that column."""

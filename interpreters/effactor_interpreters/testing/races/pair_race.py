@@ -31,12 +31,13 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeAlias, TypeVar
 
 from typing_extensions import override
 
-from effactor._quoting import error_text, text_of
-from effactor.errors import Deadlock, EscapedEffect, NotComparable, RaceFound
+from effactor._internal.quoting import error_text, text_of
+from effactor.actors._errors import Deadlock
 from effactor_interpreters.simulation.choices.conditions import Conditions
 from effactor_interpreters.simulation.choices.script import Chooser, default
 from effactor_interpreters.simulation.choices.servers import RealServers, ServerUrl
 from effactor_interpreters.simulation.drivers.installation import patch_drivers
+from effactor_interpreters.simulation.errors import EscapedEffect, NotComparable
 from effactor_interpreters.simulation.exploration.trials import without_gc
 from effactor_interpreters.simulation.reports.statement_order import statement_cause
 from effactor_interpreters.simulation.sandbox.escapes import LOOP_IN_THREAD, escape
@@ -54,6 +55,7 @@ from effactor_interpreters.testing.races.databases import (
     name_of,
     server_database_at,
 )
+from effactor_interpreters.testing.races.errors import RaceFound
 from effactor_interpreters.testing.races.findings import Finding, Known
 from effactor_interpreters.testing.races.named_databases import NOT_NAMED
 from effactor_interpreters.testing.races.operations import changes_between

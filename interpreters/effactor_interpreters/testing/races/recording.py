@@ -19,7 +19,7 @@ from http import HTTPStatus
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from effactor._quoting import error_text
+from effactor._internal.quoting import error_text
 from effactor_interpreters.simulation.choices.servers import ServerUrl
 from effactor_interpreters.testing.races.databases import (
     DatabaseTrouble,

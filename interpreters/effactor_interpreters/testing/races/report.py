@@ -14,14 +14,14 @@ from traceback import FrameSummary, extract_tb
 from typing import TYPE_CHECKING, Any, NamedTuple
 from zlib import crc32
 
-from effactor._quoting import text_of
-from effactor.errors import RaceFound
+from effactor._internal.quoting import text_of
 from effactor_interpreters.fibers.source_lines import is_users
 from effactor_interpreters.simulation.exploration.explore import Failure, failure_of
 from effactor_interpreters.simulation.exploration.watching import observe
 from effactor_interpreters.simulation.reports.failure_page import compare_runs
 from effactor_interpreters.simulation.scenario.run import MAX_STEPS, Run
 from effactor_interpreters.simulation.servers.requests import RequestOutcome
+from effactor_interpreters.testing.races.errors import RaceFound
 from effactor_interpreters.testing.races.fixes import usual_fix
 from effactor_interpreters.testing.races.serial_outcomes import NAMES
 from effactor_interpreters.testing.server_options import without_passwords

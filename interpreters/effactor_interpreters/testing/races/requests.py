@@ -23,7 +23,7 @@ from io import BytesIO
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol, TypeAlias
 from urllib.parse import parse_qsl, quote
 
-from effactor._quoting import one_line
+from effactor._internal.quoting import one_line
 from effactor_interpreters.simulation.internals.current import is_simulated
 from effactor_interpreters.simulation.internals.patches import Patches
 from effactor_interpreters.simulation.servers.sql_text import names_secret

@@ -15,8 +15,8 @@ from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
-from effactor._quoting import quoted
-from effactor._typevars import A
+from effactor._internal.quoting import quoted
+from effactor._internal.typevars import A
 from effactor.programs._program import Program
 from effactor_interpreters.simulation.sandbox.escapes import escape
 from effactor_interpreters.simulation.sandbox.guard import current_campaign

@@ -12,12 +12,13 @@ from dataclasses import replace
 from itertools import pairwise, permutations
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
-from effactor.errors import NotComparable, RaceFound
 from effactor_interpreters.simulation.choices.script import FollowingChoices, default
+from effactor_interpreters.simulation.errors import NotComparable
 from effactor_interpreters.simulation.exploration.search_loop import SearchOutcome, search
 from effactor_interpreters.simulation.exploration.trials import Trials, without_gc
 from effactor_interpreters.simulation.scenario.arguments import as_scenario
 from effactor_interpreters.simulation.scenario.run import MAX_STEPS, Run, Setup
+from effactor_interpreters.testing.races.errors import RaceFound
 from effactor_interpreters.testing.races.outcomes import Outcome
 from effactor_interpreters.testing.races.serial_outcomes import SerialOutcomes, check_restored
 from effactor_interpreters.testing.races.statement_orders import StatementOrders

@@ -20,10 +20,11 @@ from http import HTTPStatus
 from itertools import combinations, zip_longest
 from typing import Final, NamedTuple
 
-from effactor._quoting import quoted
-from effactor.errors import NotComparable, RaceFound
+from effactor._internal.quoting import quoted
 from effactor_interpreters.simulation.choices.conditions import plural
+from effactor_interpreters.simulation.errors import NotComparable
 from effactor_interpreters.simulation.servers.sql_text import names_secret
+from effactor_interpreters.testing.races.errors import RaceFound
 from effactor_interpreters.testing.races.generated import (
     ComparedOutcome,
     ComparedResult,

@@ -29,8 +29,8 @@ from typing import Final, TypeAlias
 
 from typing_extensions import override
 
-from effactor.errors import EscapedEffect
 from effactor_interpreters.fibers.source_lines import line_of
+from effactor_interpreters.simulation.errors import EscapedEffect
 from effactor_interpreters.simulation.internals.current import is_suspended, moved_to
 
 Job: TypeAlias = Callable[[], object]

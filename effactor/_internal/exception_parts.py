@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from typing_extensions import override
 
-from effactor._attributes import (
+from effactor._internal.attributes import (
     Unannounced,
     can_be_attribute,
     has_native_allocator,
@@ -26,8 +26,8 @@ from effactor._attributes import (
     slots_of,
     undeclared_attributes,
 )
-from effactor._declared import declared_fields
-from effactor._quoting import class_of
+from effactor._internal.declared import declared_fields
+from effactor._internal.quoting import class_of
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence

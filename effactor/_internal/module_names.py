@@ -73,7 +73,7 @@ def _exporting_module(module: str, name: str) -> str:
         public_package = "effactor.interpreters"
     else:
         public_package = module.partition("._")[0]
-    for candidate in ("effactor", public_package):
+    for candidate in ("effactor", "effactor.errors", public_package):
         exporter = import_module(candidate)
         if name not in getattr(exporter, "__all__", ()):
             continue

@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING, Any, Final
 
 from typing_extensions import override
 
-from effactor._declared import NO_DEFAULT
-from effactor._quoting import class_of
+from effactor._internal.declared import NO_DEFAULT
+from effactor._internal.quoting import class_of
 
 if TYPE_CHECKING:
     from collections.abc import Container, Mapping

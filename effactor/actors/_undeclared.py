@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from effactor.errors import HandlerFailed
+from effactor.actors._errors import HandlerFailed
 
 _MARK: Final = "__effactor_undeclared__"
 

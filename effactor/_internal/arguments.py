@@ -9,7 +9,7 @@ from datetime import timedelta
 from inspect import iscoroutinefunction
 from typing import Any, Final, TypeAlias
 
-from effactor._quoting import quoted
+from effactor._internal.quoting import quoted
 
 Duration: TypeAlias = float | timedelta
 """A length of time in a public signature: seconds, or a `timedelta`. Inside, it is seconds."""

@@ -23,9 +23,9 @@ from uuid import UUID
 
 from returns.primitives.container import BaseContainer
 
-from effactor._fields import fields, hidden_names_of, names_of
-from effactor._module_names import with_public_modules
-from effactor._quoting import class_of, without_addresses
+from effactor._internal.fields import fields, hidden_names_of, names_of
+from effactor._internal.module_names import with_public_modules
+from effactor._internal.quoting import class_of, without_addresses
 
 Ancestors = tuple[int, ...]  # identities of the containers that a value is inside of
 # A writer is chosen by the class of the value, so each one takes another type.

@@ -1,6 +1,6 @@
 """List the fields of a value, whatever library made its class: dataclasses, attrs, pydantic ...
 
-What a class declares about its fields is read by `effactor._declared.declared_fields`.
+What a class declares about its fields is read by `effactor._internal.declared.declared_fields`.
 """
 
 from __future__ import annotations
@@ -9,8 +9,8 @@ from functools import lru_cache
 from typing import Any
 
 import effactor.programs._structure as structure
-from effactor._declared import declared_fields, pydantic_extras
-from effactor._quoting import class_of, names_in_repr, one_line, repr_fields
+from effactor._internal.declared import declared_fields, pydantic_extras
+from effactor._internal.quoting import class_of, names_in_repr, one_line, repr_fields
 from effactor.actors._ref import ActorRef
 from effactor.actors._timers import Timer
 from effactor.programs._names import shown

@@ -9,7 +9,7 @@ from typing import Any, Final, TypeAlias
 
 from typing_extensions import is_typeddict
 
-from effactor._module_names import with_public_modules
+from effactor._internal.module_names import with_public_modules
 from effactor.programs._do import Do
 from effactor.programs._program import Program
 

@@ -19,8 +19,8 @@ from itertools import chain, islice
 from types import BuiltinMethodType, MethodType, NoneType
 from typing import Any, Final, TypeAlias, cast
 
-from effactor._declared import declared_fields, pydantic_extras
-from effactor._module_names import with_public_modules
+from effactor._internal.declared import declared_fields, pydantic_extras
+from effactor._internal.module_names import with_public_modules
 
 Redact: TypeAlias = str | re.Pattern[str] | Callable[[str], str]
 """A pattern of what to leave out, or a function that returns a text without it."""

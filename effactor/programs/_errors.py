@@ -1,0 +1,235 @@
+"""The errors of programs, and of their durable runs."""
+
+# ruff: noqa: A002 - `id` is the name of the option that starts a run
+
+from __future__ import annotations
+
+from typing import Any, Generic, Self
+
+from typing_extensions import TypeVar, override
+
+from effactor._internal.errors import EffactorError, listed
+from effactor._internal.quoting import error_text, quoted
+
+E_co = TypeVar("E_co", covariant=True)
+
+
+def is_one_of(error: object, classes: tuple[type[Any], ...]) -> bool:
+    """Return whether a failure is an instance of one of the classes.
+
+    Returns:
+        The result of `isinstance`, except that `AskTimeout` and `Timeout` do not count as
+        `OSError`.
+    """
+    if OSError in classes and isinstance(error, EffactorError) and isinstance(error, TimeoutError):
+        classes = tuple(cls for cls in classes if cls is not OSError)
+    return isinstance(error, classes)
+
+
+class Failed(EffactorError):
+    """Wraps a failure that is not an exception, so that Python can raise it.
+
+    `or_defect` also wraps a `Timeout` in it.
+
+    Attributes:
+        error: The failure, as given to `fail`.
+    """
+
+    def __init__(self, error: object) -> None:
+        super().__init__(error)
+        self.error = error
+
+    @override
+    def __str__(self) -> str:
+        return f"the program failed with {quoted(self.error)}"
+
+
+class Timeout(EffactorError, TimeoutError):
+    """A program did not end within its timeout.
+
+    `except TimeoutError` catches it.
+
+    Attributes:
+        seconds: The timeout, in seconds.
+        program: A description of the program.
+    """
+
+    def __init__(self, seconds: float, program: str) -> None:
+        # Not by `super().__init__`: an OSError would take them for an errno and a file name.
+        self.args = (seconds, program)
+        self.seconds = seconds
+        self.program = program
+
+    @override
+    def __str__(self) -> str:
+        return f"{self.program} did not end within {self.seconds:g} s"
+
+
+class BranchesFailed(EffactorError, ExceptionGroup[Exception], Generic[E_co]):
+    """Too many concurrent programs failed. It is an exception group of their failures.
+
+    In the group, a failure that is not an exception is wrapped in `Failed`, so that `except*`
+    works. `failures` has the original values.
+
+    Attributes:
+        needed: The number of programs that had to succeed.
+        of: The number of programs.
+        failures: The failures, in the order of the programs.
+    """
+
+    def __new__(cls, needed: int, of: int, failures: tuple[E_co, ...]) -> Self:
+        """Make the group."""
+        del needed, of  # `__init__` keeps them
+        exceptions = [
+            failure if isinstance(failure, Exception) else Failed(failure) for failure in failures
+        ]
+        return super().__new__(cls, "programs failed", exceptions)
+
+    def __init__(self, needed: int, of: int, failures: tuple[E_co, ...]) -> None:
+        """Store the arguments as attributes. `__new__` creates the group itself."""
+        self.needed = needed
+        self.of = of
+        self.failures: tuple[E_co, ...] = failures
+
+    @override
+    def derive(self, excs: Any, /) -> ExceptionGroup[Any]:
+        """Create a group of some of the exceptions; `split` and `subgroup` call it."""
+        if len(excs) == len(self.exceptions):
+            return self  # `except*` raises it again if no clause matches
+        return ExceptionGroup(str(self), excs)
+
+    @override
+    def __str__(self) -> str:
+        failures = listed(self.failures, "; ", error_text)
+        count = f"{len(self.failures)} of {self.of} programs failed"
+        return f"{count}, but {self.needed} must succeed: {failures}"
+
+    @override
+    def __reduce__(self) -> tuple[Any, ...]:
+        return type(self), (self.needed, self.of, self.failures)
+
+
+class FiberInterrupted(EffactorError):
+    """The joined fork was interrupted, so it has no result.
+
+    Attributes:
+        fiber: A description of the program that the fork ran.
+    """
+
+    def __init__(self, fiber: str) -> None:
+        super().__init__(fiber)
+        self.fiber = fiber
+
+    @override
+    def __str__(self) -> str:
+        return (
+            f"the fork {self.fiber} was interrupted, so it has no result; to get its exit, use "
+            "wait() instead of join()"
+        )
+
+
+class UnhandledEffect(EffactorError):
+    """A program performed an effect that has no handler.
+
+    Attributes:
+        effect: The effect.
+    """
+
+    def __init__(self, effect: object) -> None:
+        super().__init__(effect)
+        self.effect = effect
+
+    @override
+    def __str__(self) -> str:
+        # An effect may have a better text, as the request for a service has.
+        own_text = getattr(self.effect, "__unhandled__", None)
+        if own_text is not None:
+            return str(own_text())
+        return f"no handler for {quoted(self.effect)}"
+
+
+class NoInterpreter(EffactorError):
+    """This interpreter does not support the operation.
+
+    Attributes:
+        operation: The operation, as text.
+        interpreter: The interpreter, as text.
+        instead: The way out.
+    """
+
+    def __init__(
+        self,
+        operation: str,
+        interpreter: str,
+        instead: str = 'use "await system.run_free(program)" or simulate(program)',
+    ) -> None:
+        super().__init__(operation, interpreter, instead)
+        self.operation = operation
+        self.interpreter = interpreter
+        self.instead = instead
+
+    @override
+    def __str__(self) -> str:
+        return f"{self.interpreter} does not support {self.operation}: {self.instead}"
+
+
+class RunStuck(EffactorError):
+    """A durable run waits for a repair, and takes no step.
+
+    Either nothing in its program catches an exception, which is then the `__cause__`; or the code
+    does not fit the run.
+
+    Attributes:
+        id: The id of the run.
+        reason: What was raised or does not fit, and the way out.
+        position: Where in the program, as in the key of a step, such as `"2.1.0"`; empty if the
+            reason has no place. The *reason* has the number that `effactor runs show` lists.
+        stored: What the journal has there, if the code differs from it; otherwise empty.
+        found: What the code does there.
+    """
+
+    def __init__(
+        self, id: str, reason: str, position: str = "", stored: str = "", found: str = ""
+    ) -> None:
+        super().__init__(id, reason, position, stored, found)
+        self.id = id
+        self.reason = reason
+        self.position = position
+        self.stored = stored
+        self.found = found
+
+    @override
+    def __str__(self) -> str:
+        return f"the run {quoted(self.id)} is stuck: {self.reason}"
+
+
+class RunCancelled(EffactorError):
+    """A durable run was cancelled, so it has no result.
+
+    Attributes:
+        id: The id of the run.
+    """
+
+    def __init__(self, id: str) -> None:
+        super().__init__(id)
+        self.id = id
+
+    @override
+    def __str__(self) -> str:
+        return f"the run {quoted(self.id)} was cancelled"
+
+
+class RunSuspended(EffactorError):
+    """A durable run has not ended, and its `Durable` or its system has been closed.
+
+    Attributes:
+        id: The id of the run.
+    """
+
+    def __init__(self, id: str) -> None:
+        super().__init__(id)
+        self.id = id
+
+    @override
+    def __str__(self) -> str:
+        return f"the run {quoted(self.id)} is suspended; it continues at the next start"

@@ -1,0 +1,43 @@
+"""The error with which a race between operations is reported."""
+
+from __future__ import annotations
+
+from typing_extensions import override
+
+from effactor._internal.errors import EffactorError, listed
+
+
+class RaceFound(EffactorError, AssertionError):
+    """Operations that ran at once have ended as they do in no serial order.
+
+    Attributes:
+        kind: `data` if the state differs, `error` if an operation has failed. Those of the kinds
+            `response` and `refusal` are only listed.
+        results: How the operations have ended, as text.
+        serial_results: The same for the most similar serial order.
+        differences: How the state differs from that of this order, in words.
+        columns: Where it differs: `table.column`, or `table` if the number of rows does.
+    """
+
+    def __init__(
+        self,
+        kind: str,
+        results: str,
+        serial_results: str,
+        differences: tuple[str, ...] = (),
+        columns: tuple[str, ...] = (),
+    ) -> None:
+        super().__init__(kind, results, serial_results, differences, columns)
+        self.kind = kind
+        self.results = results
+        self.serial_results = serial_results
+        self.differences = differences
+        self.columns = columns
+
+    @override
+    def __str__(self) -> str:
+        results = f"the results are {self.results} at once, and {self.serial_results}"
+        lines = [listed(self.differences, "\n")]
+        if self.results != self.serial_results or not self.differences:
+            lines.append(f"{results} one after the other")
+        return f"{self.kind}: " + "\n".join(filter(None, lines))
