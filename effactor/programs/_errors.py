@@ -173,6 +173,27 @@ class NoInterpreter(EffactorError):
         return f"{self.interpreter} does not support {self.operation}: {self.instead}"
 
 
+class Livelock(EffactorError):
+    """The run reached its maximum number of steps, so it probably never ends.
+
+    Attributes:
+        steps: The number of steps after which the run was stopped.
+        busiest: The participants with the most steps, busiest first.
+        recursion: The programs that call each other without end, as text; empty if there are none.
+    """
+
+    def __init__(self, steps: int, busiest: tuple[str, ...], recursion: str = "") -> None:
+        super().__init__(steps, busiest, recursion)
+        self.steps = steps
+        self.busiest = busiest
+        self.recursion = recursion
+
+    @override
+    def __str__(self) -> str:
+        what = self.recursion or f"the run did not end after {self.steps} steps"
+        return f"{what}; busiest: {', '.join(self.busiest) or 'none'}"
+
+
 class RunStuck(EffactorError):
     """A durable run waits for a repair, and takes no step.
 

@@ -17,6 +17,7 @@ from effactor._internal.arguments import count
 from effactor.actors._errors import Deadlock
 from effactor.programs._again import in_rounds
 from effactor.programs._effects import Effect
+from effactor.programs._errors import Livelock
 from effactor.programs._names import name_of
 from effactor.programs._program import AnyProgram, Handle, Program
 from effactor.programs._structure import a_program
@@ -29,7 +30,6 @@ from effactor_interpreters.fibers.fiber import Fiber
 from effactor_interpreters.fibers.outcomes import FUEL, MAX_NAMES, Abandoned
 from effactor_interpreters.fibers.parallel import BranchGroup, group_of, number_of
 from effactor_interpreters.fibers.synchronous import VirtualOwner
-from effactor_interpreters.simulation.errors import Livelock
 
 
 def dry_run(

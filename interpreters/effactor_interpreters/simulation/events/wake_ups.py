@@ -31,8 +31,8 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from typing_extensions import override
 
+from effactor.programs._errors import Livelock
 from effactor_interpreters.fibers.source_lines import frames_of
-from effactor_interpreters.simulation.errors import Livelock
 from effactor_interpreters.simulation.events.events import SCENARIO, Firing, SimulatedEvent, short
 from effactor_interpreters.simulation.events.timers import MOST_OFFERED
 

@@ -15,6 +15,7 @@ from typing_extensions import override
 from effactor._internal.arguments import Duration, check_callable, to_seconds
 from effactor._internal.quoting import Redact, quoted, without
 from effactor.faults._budget import Faults
+from effactor.programs._errors import Livelock
 from effactor.programs._names import shown
 from effactor.programs._program import Program
 from effactor.traces._formats import for_notebooks
@@ -32,7 +33,7 @@ from effactor_interpreters.simulation.choices.conditions import (
 )
 from effactor_interpreters.simulation.choices.script import unnumbered
 from effactor_interpreters.simulation.choices.servers import real_servers
-from effactor_interpreters.simulation.errors import Livelock, NonDeterminism, Violation
+from effactor_interpreters.simulation.errors import NonDeterminism, Violation
 from effactor_interpreters.simulation.events.events import short
 from effactor_interpreters.simulation.events.in_flight import Delivery
 from effactor_interpreters.simulation.events.timers import TIMEOUT

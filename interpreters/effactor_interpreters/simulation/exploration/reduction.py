@@ -16,7 +16,7 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
-from effactor_interpreters.simulation.errors import Livelock
+from effactor.programs._errors import Livelock
 from effactor_interpreters.simulation.exploration.audit import contradiction
 from effactor_interpreters.simulation.exploration.interruption import SearchInterrupted
 from effactor_interpreters.simulation.exploration.search_loop import search

@@ -14,6 +14,7 @@ from typing import Any, Final, Literal, overload
 
 from effactor._internal.arguments import check_choice
 from effactor._internal.typevars import A
+from effactor.programs._errors import Livelock
 from effactor.programs._names import shown
 from effactor.programs._program import Program
 from effactor_interpreters.simulation.choices.script import (
@@ -21,7 +22,7 @@ from effactor_interpreters.simulation.choices.script import (
 )
 from effactor_interpreters.simulation.choices.servers import RealServers, real_servers
 from effactor_interpreters.simulation.choices.token import Recording, decode
-from effactor_interpreters.simulation.errors import Livelock, NonDeterminism
+from effactor_interpreters.simulation.errors import NonDeterminism
 from effactor_interpreters.simulation.exploration.audit import difference
 from effactor_interpreters.simulation.sandbox.guard import guarded
 from effactor_interpreters.simulation.scenario.arguments import (

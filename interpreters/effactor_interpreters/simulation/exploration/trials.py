@@ -8,9 +8,10 @@ from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
+from effactor.programs._errors import Livelock
 from effactor_interpreters.simulation.choices.conditions import CALM, Conditions
 from effactor_interpreters.simulation.choices.script import FollowingChoices, default
-from effactor_interpreters.simulation.errors import Livelock, NonDeterminism
+from effactor_interpreters.simulation.errors import NonDeterminism
 from effactor_interpreters.simulation.exploration.audit import difference
 from effactor_interpreters.simulation.reports.conflicts import conflict_of
 from effactor_interpreters.simulation.reports.statement_order import (

@@ -22,11 +22,12 @@ from effactor._internal.canonical import canonical
 from effactor._internal.fields import brief
 from effactor._internal.quoting import one_line
 from effactor.actors._errors import Deadlock
+from effactor.programs._errors import Livelock
 from effactor.programs._program import Program
 from effactor.traces._record import TraceRecord
 from effactor.traces._snapshot import snapshot_of
 from effactor_interpreters.simulation.choices.script import Chooser, FollowingChoices, Script
-from effactor_interpreters.simulation.errors import Livelock, Violation
+from effactor_interpreters.simulation.errors import Violation
 from effactor_interpreters.simulation.events.events import (
     SCENARIO,
     Beginning,

@@ -25,6 +25,7 @@ from itertools import pairwise, product
 from time import perf_counter
 from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple
 
+from effactor.programs._errors import Livelock
 from effactor_interpreters.simulation.choices.script import (
     Chooser,
     FollowingChoices,
@@ -33,7 +34,7 @@ from effactor_interpreters.simulation.choices.script import (
     Script,
     Watching,
 )
-from effactor_interpreters.simulation.errors import Livelock, Violation
+from effactor_interpreters.simulation.errors import Violation
 from effactor_interpreters.simulation.strategies.deviations import Deviations
 
 if TYPE_CHECKING:

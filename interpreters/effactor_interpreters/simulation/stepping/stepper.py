@@ -10,10 +10,10 @@ from contextvars import copy_context
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
+from effactor.programs._errors import Livelock
 from effactor_interpreters.fibers.parallel import group_of
 from effactor_interpreters.runtime.state.replies import Callback
 from effactor_interpreters.runtime.turns.current_task import current_tasks
-from effactor_interpreters.simulation.errors import Livelock
 from effactor_interpreters.simulation.events.events import (
     SCENARIO,
     Arrival,

@@ -22,7 +22,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, NoReturn, TypeVar, fin
 
 from effactor._internal.quoting import class_of, quoted
 from effactor.actors._errors import Deadlock
-from effactor.programs._errors import RunStuck
+from effactor.programs._errors import Livelock, RunStuck
 from effactor.programs._exits import Died, Interrupted
 from effactor.programs._signals import Signal
 from effactor_interpreters.durable.engine import RunFilter
@@ -32,7 +32,6 @@ from effactor_interpreters.durable.sql.engine import SqlEngine
 from effactor_interpreters.runtime.persistence.stores import stores_of
 from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
 from effactor_interpreters.runtime.system.current_system import enter_system
-from effactor_interpreters.simulation.errors import Livelock
 from effactor_interpreters.simulation.reports.explain import SWEEP
 from effactor_interpreters.simulation.scenario import server_setup
 from effactor_interpreters.simulation.scenario.run import run_in

@@ -31,8 +31,9 @@ from threading import get_ident
 from typing import TYPE_CHECKING, Final
 
 from effactor.actors._errors import Deadlock
+from effactor.programs._errors import Livelock
 from effactor_interpreters.fibers.synchronous import SECOND
-from effactor_interpreters.simulation.errors import EscapedEffect, Livelock
+from effactor_interpreters.simulation.errors import EscapedEffect
 from effactor_interpreters.simulation.events.events import SCENARIO, Firing, SimulatedEvent, short
 from effactor_interpreters.simulation.events.timers import SOON
 from effactor_interpreters.simulation.internals.current import Current
