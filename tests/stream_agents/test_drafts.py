@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import asyncio
 from copy import deepcopy
+from itertools import product
+from operator import setitem
 from typing import TYPE_CHECKING, Any, Final
 
 import pytest
@@ -15,7 +17,7 @@ from effactor.interpreters import MemoryBroker, simulate
 from effactor.stream_agents import App, Record, StreamT, tumbling
 
 if TYPE_CHECKING:
-    from collections.abc import MutableMapping
+    from collections.abc import Callable, MutableMapping
 
     from effactor.interpreters import Simulation
 
@@ -94,6 +96,57 @@ def test_a_failed_event_leaves_no_trace_between_good_ones(
     if run.error is not None:
         raise run.error
     assert {number: views[number] for number in expected_views} == expected_views
+
+
+class DictWithDefault(dict[int, list[int]]):
+    """What a table is to be: a dict to which the default of a key is added when it is changed."""
+
+    def __missing__(self, key: int) -> list[int]:
+        table = self
+
+        class Default(list[int]):
+            def append(self, item: int) -> None:
+                table[key] = [item]
+
+        return Default()
+
+
+USES: Final[dict[str, Callable[[Any, int], object]]] = {
+    "read": lambda table, key: list(table[key]),
+    "append": lambda table, key: table[key].append(1),
+    "assign": lambda table, key: setitem(table, key, [2]),
+    "remove": lambda table, key: table.pop(key, None),
+    "contains": lambda table, key: key in table,
+    "count": lambda table, _: len(table),
+    "list": lambda table, _: sorted(table),
+}
+
+
+@pytest.mark.parametrize("before", ["remove", "assign"])
+def test_any_three_uses_of_a_key_in_one_event_do_what_they_do_to_a_dict(before: str) -> None:
+    events = [each for uses in product(USES, repeat=3) for each in ([before], uses, ["remove"])]
+    # The last event of each three shows what the uses have left.
+    model = DictWithDefault()
+    expected = [repr(USES[name](model, 0)) for uses in events for name in uses]
+    seen: list[str] = []
+    app = App("shop", broker=MemoryBroker())
+    table = app.Table("lists", default=list[int])
+
+    @app.agent(name="uses", tables=[table], max_attempts=1)
+    async def agent(stream: StreamT[list[str]]) -> None:
+        async for uses in stream:
+            seen.extend(repr(USES[name](table, 0)) for name in uses)
+
+    async def scenario() -> None:
+        for uses in events:  # before the start, so that many are in one batch
+            await agent.cast(list(uses))
+        async with app:
+            await asyncio.sleep(10)
+
+    run = simulate(scenario)
+    if run.error is not None:
+        raise run.error
+    assert seen == expected
 
 
 def test_another_order_of_a_dict_is_a_change_and_a_change_that_is_undone_is_none() -> None:

@@ -43,6 +43,14 @@ def test_a_subclass_may_add_a_required_field_which_comes_before_the_optional_one
         untyped(5)
 
 
+def test_a_required_field_after_an_optional_one_of_the_same_class_is_refused() -> None:
+    with pytest.raises(TypeError, match="'receiver' follows the optional field 'sender'"):
+
+        class Payment(Record):
+            sender: str = "bank"
+            receiver: str
+
+
 def test_records_are_hashed_and_ordered_by_the_fields_that_are_compared() -> None:
     gifts: Any = [Gift(2, to="a"), Gift(1, to="b"), Gift(1, to="a"), Gift(1, to="a", seen=1)]  # type: ignore[call-arg]
     assert len(set(gifts)) == 3

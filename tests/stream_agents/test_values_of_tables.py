@@ -8,6 +8,8 @@ from copy import deepcopy
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from enum import StrEnum
+from functools import cached_property
+from operator import delitem
 from typing import TYPE_CHECKING, Any, Final
 
 import pytest
@@ -17,7 +19,7 @@ from worlds import in_one_world
 
 from effactor.errors import ActorStopped, Undecodable
 from effactor.interpreters import MemoryBroker
-from effactor.stream_agents import App, Record, StreamT, tumbling
+from effactor.stream_agents import App, Record, StreamT, hopping, tumbling
 from effactor.topics._changelog import Changelog
 
 if TYPE_CHECKING:
@@ -84,13 +86,13 @@ async def test_a_counter_may_be_negative_or_get_a_fraction(world: World) -> None
 
 
 def append_to_copy(table: Any) -> None:
-    for copy in table.windows("a").values():
-        copy.append(2)
+    copies = table.windows("a")
+    copies[min(copies)].append(2)
 
 
 def replace_a_copy(table: Any) -> None:
     copies = table.windows("a")
-    copies[min(copies)] = [1, 1]
+    copies[min(copies)] = list(copies[min(copies)])
 
 
 def assign_to_a_window(table: Any) -> None:
@@ -113,13 +115,15 @@ def assign_another_window(table: Any) -> None:
         (lambda table: table.windows("a").clear(), "windows.key. was changed"),
         (replace_a_copy, "windows.key. was changed"),
         (lambda table: table["a"].popitem(), "would not be stored"),
+        (lambda table: setattr(table["a"], "cents", 5), "attribute 'cents' would not be stored"),
+        (lambda table: delitem(table, "a"), "cannot be deleted"),
     ],
 )
 async def test_a_write_that_would_have_no_effect_fails_its_event(
     world: World, write: Any, words: str
 ) -> None:
     app = App("shop")
-    table = app.Table("windowed", default=list[int], windows=tumbling(1e9))
+    table = app.Table("windowed", default=list[int], windows=hopping(2e9, 1e9))
 
     @app.agent(name="writes", tables=[table])
     async def writes(stream: StreamT[bool]) -> AsyncIterator[None]:
@@ -130,13 +134,31 @@ async def test_a_write_that_would_have_no_effect_fails_its_event(
                 write(table)
             yield
 
+    async def values_of_windows() -> list[object]:
+        snapshot = await table.snapshot()
+        return list(snapshot.get("a", {}).values())
+
     async with app:
         await writes.ask(value=False)
         with pytest.raises((RuntimeError, TypeError, ValueError), match=words):
             await writes.ask(value=True)
-        await until(table.snapshot)
-        snapshot = await table.snapshot()
-    assert list(snapshot["a"].values()) == [[1]]
+        await writes.ask(value=False)
+        await eventually(values_of_windows, [[1, 1], [1, 1]])
+
+
+@in_one_world
+async def test_a_table_without_a_default_has_no_value_for_a_new_key(world: World) -> None:
+    app = App("shop")
+    names = app.Table("names", type=str)
+
+    @app.agent(name="reads", tables=[names])
+    async def reads(stream: StreamT[str]) -> AsyncIterator[str]:
+        async for key in stream:
+            yield names[key]
+
+    async with app:
+        with pytest.raises(KeyError, match="a"):
+            await reads.ask("a")
 
 
 @in_one_world
@@ -172,13 +194,15 @@ async def test_a_default_need_not_be_valid_before_it_is_filled_in(world: World) 
     visits = app.Table("visits", default=Visit)
 
     @app.agent(name="notes")
-    async def notes(stream: StreamT[str]) -> AsyncIterator[None]:
+    async def notes(stream: StreamT[str | int]) -> AsyncIterator[None]:
         async for who in stream:
             assert visits["only read"].who is None
             visits["a"].who = who
             yield
 
     async with app:
+        with pytest.raises(RuntimeError, match="cannot be encoded"):
+            await notes.ask(5)  # it is as invalid as the default, but it is a change
         await notes.ask("Ada")
         await eventually(visits.snapshot, {"a": Visit("Ada")})
 
@@ -189,6 +213,38 @@ class Line(Record):
 
 class Cart(Record):
     lines: list[Line]
+
+
+@dataclass
+class Basket:
+    items: int = 0
+
+    def __post_init__(self) -> None:
+        self.derived = self.items * 2
+
+    @cached_property
+    def cached(self) -> int:
+        return self.items
+
+
+@in_one_world
+async def test_an_attribute_that_is_no_field_fails_its_event(world: World) -> None:
+    app = App("shop")
+    baskets = app.Table("baskets", default=Basket)
+
+    @app.agent(name="sets")
+    async def sets(stream: StreamT[str]) -> AsyncIterator[int]:
+        async for name in stream:
+            before = baskets["a"].cached
+            setattr(baskets["a"], name, 5)
+            yield before
+
+    async with app:
+        for _ in ("a default", "a stored value"):
+            with pytest.raises(RuntimeError, match="Basket has no field 'itmes'"):
+                await sets.ask("itmes")
+            await sets.ask("items")
+        assert await sets.ask("_private") == 5
 
 
 async def shop_with(data: bytes, value_type: Any, new: Any) -> tuple[App, MemoryBroker]:

@@ -11,6 +11,7 @@ from typing_extensions import dataclass_transform, override
 
 from effactor._internal.quoting import quoted
 
+_FIELDS: Final = "__dataclass_fields__"
 _POSITIONS: Final = "__match_args__"  # type checkers allow no assignment to it
 
 
@@ -21,7 +22,11 @@ class Record:
     As an attribute of the class, a field is its name: `Transfer.account_id == "account_id"`.
 
     A field whose default is None may be None. The constructor takes the required fields first, so a
-    subclass may add one. Records of one class are hashed and ordered by their fields.
+    subclass may add one. Records of one class are hashed and ordered as tuples of their fields are,
+    so a list cannot be hashed, and None cannot be ordered.
+
+    Raises:
+        TypeError: At the definition of a class that has a required field after an optional one.
     """
 
     @override
@@ -36,6 +41,7 @@ class Record:
                 setattr(cls, name, field())  # otherwise the `_Name` of a base would be its default
         model: Any = dataclass(cls, init=False)
         if "__init__" not in written:
+            _check_order(model)
             ordered = _with_required_first(model)
             model.__init__ = ordered.__init__
             setattr(cls, _POSITIONS, written.get(_POSITIONS, ordered.__match_args__))
@@ -60,6 +66,22 @@ class Record:
 
 def _compared(record: Any) -> tuple[Any, ...]:
     return tuple(getattr(record, each.name) for each in fields(record) if each.compare)
+
+
+def _check_order(model: Any) -> None:
+    """Refuse a class whose constructor would take its new fields in another order than written."""
+    inherited = {name for base in model.__bases__ for name in getattr(base, _FIELDS, ())}
+    optional = None
+    for each in fields(model):
+        if each.name in inherited or each.kw_only or not each.init:
+            continue
+        if _is_optional(each):
+            optional = each
+        elif optional is not None:
+            raise TypeError(
+                f"{model.__name__}: the required field {each.name!r} follows the optional field "
+                f"{optional.name!r}; write the required fields first"
+            )
 
 
 def _with_required_first(model: Any) -> Any:

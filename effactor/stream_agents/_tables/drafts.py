@@ -16,7 +16,7 @@ from __future__ import annotations
 from copy import deepcopy
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar, final
 
-from effactor.stream_agents._tables.values import SCALARS, can_change
+from effactor.stream_agents._tables.values import SCALARS, attributes_of, can_change
 from effactor.topics._errors import Undecodable, Unencodable
 
 if TYPE_CHECKING:
@@ -35,11 +35,13 @@ class _Lent(NamedTuple):
 
     Attributes:
         json: None if it has none yet, as a default may that is still to be filled in.
-        copy: Only then, a copy of it.
+        attributes: The names of the attributes that it had, if it is a dataclass.
+        copy: Only without JSON, a copy of it.
     """
 
     value: Any
     json: bytes | None
+    attributes: tuple[str, ...]
     copy: Any = None
 
     def differs_from(self, json: bytes | None) -> bool:
@@ -169,7 +171,7 @@ class Draft:
 
     def _lend(self, value: Any) -> _Lent:
         json = self._json_of(value)
-        return _Lent(value, json, deepcopy(value) if json is None else None)
+        return _Lent(value, json, attributes_of(value), deepcopy(value) if json is None else None)
 
     def _is_changed(self, lent: _Lent) -> bool:
         return lent.differs_from(self._json_of(lent.value))
@@ -237,6 +239,7 @@ class Draft:
             self._check_replaceable(key)
             entries[key] = None if value is NO_VALUE else self.store.entry_for(values.encode(value))
         for key, lent in self._lent.items():
+            values.check_attributes(lent.value, lent.attributes)
             json = self._json_of(lent.value)
             if lent.differs_from(json):
                 self._check_replaceable(key)

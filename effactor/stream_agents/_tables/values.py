@@ -6,6 +6,7 @@ import json
 from dataclasses import fields
 from datetime import date, datetime, timedelta
 from decimal import Decimal
+from functools import cached_property
 from typing import Any, Final, final, get_origin
 
 from effactor._internal.quoting import class_of
@@ -28,6 +29,13 @@ def can_change(value: Any) -> bool:
     if settings is None or not settings.frozen:
         return True
     return any(can_change(getattr(value, each.name)) for each in fields(value))
+
+
+def attributes_of(value: Any) -> tuple[str, ...]:
+    """List the attributes of a dataclass that could get new ones; none for any other value."""
+    if not hasattr(value, "__dataclass_fields__"):
+        return ()
+    return tuple(getattr(value, "__dict__", ()))
 
 
 @final
@@ -73,6 +81,18 @@ class ValueCodec:
             hint = "store that, or declare the type with app.Table(type=...)"
             raise Unencodable(value, f"{self._where}: {what}; {hint}")
         return data
+
+    def check_attributes(self, value: Any, earlier: tuple[str, ...]) -> None:
+        """Raise `Unencodable` if a dataclass has got an attribute that is no field."""
+        names = attributes_of(value)
+        if names == earlier:
+            return
+        cls = class_of(value)
+        for name in names:
+            is_cache = name.startswith("_") or isinstance(getattr(cls, name, None), cached_property)
+            if name not in earlier and name not in value.__dataclass_fields__ and not is_cache:
+                what = f"{cls.__name__} has no field {name!r}, so that would not be stored"
+                raise Unencodable(value, f"{self._where}: {what}; declare the field")
 
     def decode(self, data: bytes) -> Any:
         """Return a new object for the JSON of a value.

@@ -23,6 +23,7 @@ class WindowValues(dict[datetime, V]):
     """The values of a key in the windows of an event, by the starts of the windows.
 
     Its values may be changed in place. To replace them, assign the result of `map` to the table.
+    `+=`, `-=` and `*=` make new values, as for a number, so write them on `table[key]` itself.
     """
 
     def _refuse(self, *_args: object, **_kwargs: object) -> NoReturn:
@@ -31,7 +32,14 @@ class WindowValues(dict[datetime, V]):
             "table[key] += ..., or table[key] = table[key].map(...)"
         )
 
+    def _refuse_attribute(self, name: str, _value: object) -> NoReturn:
+        raise TypeError(
+            f"table[key] has a value for each window, and its attribute {name!r} would not be "
+            f"stored; write: for value in table[key].values(): value.{name} = ..."
+        )
+
     if not TYPE_CHECKING:
+        __setattr__ = _refuse_attribute
         __setitem__ = __delitem__ = __ior__ = _refuse
         clear = pop = popitem = setdefault = update = _refuse
 
@@ -101,6 +109,14 @@ class WindowedTable(BaseTable, Collection[Any], Generic[V]):
             draft.assign(windows[start], value)
         if not windows:
             self._owners_changes().late_for = self._table
+
+    if not TYPE_CHECKING:
+
+        def __delitem__(self, key: object) -> NoReturn:
+            raise TypeError(
+                f"{self._table.where}: a key ends when its windows close, and cannot be deleted; "
+                "to reset its values, write table[key] = table[key].map(...)"
+            )
 
     def _windows_of_event(self, draft: Draft, text: str) -> dict[datetime, str]:
         """Return the changelog's keys for the event's windows of a key, by their starts."""
