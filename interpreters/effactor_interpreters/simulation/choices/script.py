@@ -368,6 +368,8 @@ class Watching(Retracing):
 
     @override
     def __call__(self, position: int, options: Sequence[SimulatedEvent]) -> int:
+        # A step without a choice has the position of the next choice, and must not use up the
+        # deviation of that one.
         index = super().__call__(position, options) if len(options) > 1 else 0
         self._tell(Moment(position, tuple(options), index))
         return index

@@ -75,6 +75,7 @@ class Reordering:
 
     def _cause_of(self, number: int) -> int:
         """Return the number of the event that has brought one about; below 0 if there is none."""
+        # `order` begins with the negated step of the cause.
         return -self._events[number].order[0] - 1  # steps are counted from 1
 
     def __call__(self, _position: int, options: Sequence[SimulatedEvent]) -> int:
@@ -173,6 +174,7 @@ def shrink(
     if deadline is None:
         deadline = perf_counter() + SECONDS
     shrinking = _Shrinking(failing, repeat, run, steer, deadline)
+    # If the default order fails in the same way, there is nothing to remove.
     if not shrinking.attempt(Script()):
         if shrinking.script.faults:
             shrinking.attempt(replace(shrinking.script, faults=()))
@@ -182,7 +184,9 @@ def shrink(
         shrinking.hold_back_each()
         shrinking.search()
         shrinking.lower_indices()
+        # The three passes above may have found another run, from which more can be removed.
         shrinking.minimize()
+        # `minimize` has run out of time.
         if shrinking.minimal is not shrinking.best:
             shrinking.cut_tail()
     script = shrinking.script
@@ -272,6 +276,7 @@ class _Shrinking:
         moments: list[Moment] = []
         self._count(self.steer(Watching(Script(), "places", moments.append), Script()))
         choices = [each for each in moments if len(each.options) > 1]
+        # Where option 1 is only a variant of the default, it holds nothing back.
         positions = [each.position for each in choices if not each.options[1].is_another_way]
         for position in positions[:SEARCHED]:
             if not self.has_time or perf_counter() >= until:
@@ -317,6 +322,7 @@ class _Shrinking:
         """Try all tapes with one deviation or fault, then two, as far as that would be less."""
         tapes = Deviations(0)
         while self.has_time and self.taken < SEARCHED and not tapes.done:
+            # All tapes of the length `bound` have been tried, so the next have `bound` + 1.
             if (tapes.bound or 0) + 2 > len(self.script.faults) + len(self.script.deviations):
                 return  # the tapes that come now are no shorter than the best run
             run = self.run(tapes.propose().chooser)
@@ -341,6 +347,7 @@ class _Shrinking:
             run = self.repeat(Retracing(shorter, "places"))
             self._count(run)
             if same_finding(run.error, self.best.error):
+                # Not through `_accept`: whatever its size, the last deviation must be a needed one.
                 self.best = run
                 enough = middle
             else:
@@ -351,8 +358,10 @@ class _Shrinking:
         for number, deviation in enumerate(self.script.deviations):
             for smaller in range(1, deviation.index):
                 deviations = list(self.script.deviations)
+                # A run that was accepted meanwhile may have fewer deviations.
                 if number >= len(deviations):
                     return
+                # With its identity, `Retracing` would take the same event, whatever the index.
                 deviations[number] = replace(deviation, index=smaller, event=0)
                 if self.attempt(replace(self.script, deviations=tuple(deviations))):
                     break

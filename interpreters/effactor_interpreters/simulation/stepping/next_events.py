@@ -170,6 +170,7 @@ class Options:
         self._has_late_arrival = False
         self._released_at: dict[Key, int] = {}  # the step of each event that was held back
         self._exact = conditions.order == "asyncio"
+        # `max_delay` may be `math.inf`, which `round` refuses.
         self._max_delay = round(min(conditions.max_delay * SECOND, sys.float_info.max))
         self._turn_ends = 0  # with the event of this number
         self._has_polled = False  # whether the next turn has looked for packets already
@@ -180,6 +181,7 @@ class Options:
         for departure in self.deviations:
             event = departure.event
             default = departure.default
+            # Only timers let time pass, so a deviation without a timer makes nothing late.
             delayed = [
                 each for each in departure.passed_over if Firing in {type(each), type(event)}
             ]
@@ -217,6 +219,8 @@ class Options:
 
     def _besides_turns(self, *, timers: bool, has_turns: bool) -> list[SimulatedEvent]:
         is_fair = self._rounds.is_fair
+        # A fair run offers no delays. If what is left of `max_delay` would have allowed one, the
+        # verdict must say so.
         if is_fair and self._max_delay and _SETTLING not in self.left_out:
             reach = self._clock.nanoseconds + self._max_delay - self.delayed
             due = self._timers.due()
@@ -232,6 +236,7 @@ class Options:
         late: list[SimulatedEvent] = []
         if faults is not None:
             ready, late = faults.sift(ready)
+            # In a fair run, timers also wait for what a fault has made slow.
             timers = timers and not (is_fair and (ready or late or has_turns))
         if not (self._exact or self._arrivals):  # the usual case
             if timers and self._timers.queue:
@@ -259,6 +264,8 @@ class Options:
     ) -> list[SimulatedEvent]:
         """Add packets, threads and timers, where a live loop would notice them."""
         now = self._clock.nanoseconds
+        # A turn looks for packets before timers. So after a timer, packets wait for the next turn,
+        # which begins at once if nothing is ready.
         has_polled = self._has_polled and bool(ready)
         arrivals = [each for each in self._arrivals if not (has_polled and each.is_prompt)]
         first: list[SimulatedEvent] = [
@@ -318,6 +325,7 @@ class Options:
             has_turns: Whether a turn is due, before which no time passes.
         """
         now = self._clock.nanoseconds
+        # Whether a timer may overtake what is due before it, and so make that late.
         beats = self._max_delay > 0 and not self._rounds.is_fair
         until, left = self.until, self._max_delay - self.delayed if beats else 0
         if has_turns:
@@ -325,6 +333,7 @@ class Options:
         elif early and self._wake_ups.ready:
             until = min(until, max(now, self._wake_ups.ready[0].since + SOON))
         if busy:
+            # A shortcut: if the earliest timer is out of reach, all are.
             first = self._timers.queue[0]
             is_far = (first.when > until or first.when > now + left) and not first.cancelled
             if is_far or (self._rounds.is_fair and not self._exact):
@@ -334,13 +343,18 @@ class Options:
         )
         if not due:
             return []
+        # A delay counts from here. If nothing else is due, the first deadline costs none.
         start = now if busy else max(now, due[0].when)
         jitter = min(map(attrgetter("latest"), due)) if len(due) > 1 else due[0].latest
         found: list[Firing] = []
         for timer in due:
+            # A timer with jitter is on time as long as no other must have fired. One without is on
+            # time only if it has the earliest deadline.
             limit = jitter if timer.latest > timer.when else due[0].when
             on_time = not busy and timer.when <= limit
             delay = 0 if on_time else max(0, timer.when - start)
+            # A pause of the test waits for work, so it overtakes none. But in asyncio's order, it
+            # fires like any timer once it is due.
             waits = timer.is_pause and busy and (delay or not self._exact)
             if timer.when > until or delay > left or waits:
                 break
@@ -390,12 +404,14 @@ class Options:
         event = options[index]
         if index:
             passed = [] if event in self.cancellable else options[:index]
+            # The tape has counted this choice already.
             place = tape.position - 1, index, self._counters.steps
             self.deviations.append(
                 Departure(self._record.next_number, event, options[0], passed, *place)
             )
             if type(event) is Arrival and event in self.cancellable:  # it overtakes nothing
                 event.subject += f" {waits_at(self.cancellable.pop(event))}"
+                # The stepper removes each arrival that happens from this list.
                 self._arrivals.append(event)
                 return event
             self._hold_back(passed, event)
@@ -408,6 +424,7 @@ class Options:
         elif type(event) is Firing:
             self._fires(event, options)
         elif self._timers.queue and type(event) is not Turn:
+            # This event could have been late, which a turn cannot: see `TimerReach`.
             self.reach.note(self._clock.nanoseconds - self.delayed)
         return event
 
@@ -436,6 +453,7 @@ class Options:
                 if timer.is_work and not timer.late_until:
                     timer.late_until = steps + LATE
                     self._has_late = True
+            # An arrival that happens in another of its ways is not overtaken.
             elif type(event) is Arrival and chosen not in event.ways:
                 is_on_time = event.is_prompt and self._exact and not self._max_delay
                 if not is_on_time:

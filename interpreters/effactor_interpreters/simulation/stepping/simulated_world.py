@@ -501,6 +501,7 @@ class SimulatedWorld:
 
     def identity(self) -> str:
         """Draw 32 hexadecimal digits, from the seed."""
+        # A generator of its own, so that a new id does not shift the numbers that programs draw.
         return f"{self.chance.generator('identities').getrandbits(128):032x}"
 
     # ------------------------------------------------------------ World: the event loop and threads
@@ -522,6 +523,7 @@ class SimulatedWorld:
         self.participants.systems.append(system)
         first = self.participants.system
         if first is not None and system is not first:
+            # Only the first system has got the simulator's logger and operations.
             system.log = first.log
             system.table = first.table
             self.participants.has_systems = True
@@ -639,6 +641,7 @@ class SimulatedWorld:
         if driver is None or not self._may_be_on_stack(cell, driver.waiting):
             cell.cancel()
             return
+        # Count it now. Otherwise the runtime would cancel the handler itself, as soon as it waits.
         driver.cancellations += 1
 
         def interrupt() -> None:
@@ -659,6 +662,7 @@ class SimulatedWorld:
 
     def _has_just_begun(self, reply: object) -> bool:
         """Tell whether the ask of a reply object may be handled on its asker's stack, live."""
+        # The answer depends on whether time has passed since the ask.
         if self.footprints is not None:
             self.footprints.read(CLOCK)
         begun = self.crashes.begun(asked_at=self.virtual_clock.nanoseconds)
@@ -669,6 +673,7 @@ class SimulatedWorld:
         search = VictimSearch(self.delivery.is_just_sent, self._outlasted_circles)
         victims = search.victims(asker, target, deadlock)
         if len(victims) == 1:
+            # That one is the asker, which the runtime fails at once.
             return False
         for each in victims:
             paths = each.asked.ref.path, each.cell.ref.path
@@ -781,6 +786,7 @@ class SimulatedWorld:
 
     def end(self) -> None:
         """Close whatever still waits; it performs no effects any more."""
+        # First, while the events that never happened are still pending.
         if self.footprints is not None:
             self.footprints.finish()
         self.record.has_ended = True
@@ -789,6 +795,7 @@ class SimulatedWorld:
         self.threads.end()  # First, because the `finally` of a task may need a lock of theirs.
         if self.participants.system is not None:
             abandon(self.participants.system, self.crashes.parked)
+        # The first is that of the scenario, above. Killed systems are no longer in that list.
         for system in (*self.participants.systems[1:], *self.replicas.killed()):
             abandon(system)
         self._loop.shut()

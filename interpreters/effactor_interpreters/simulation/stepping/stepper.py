@@ -119,6 +119,7 @@ class Stepper:
         Returns:
             False if there was none.
         """
+        # These four may add events or hold some back, so they come before the options are listed.
         for look in self._connections.before_step:
             look()
         if self._threads.calls:
@@ -164,14 +165,14 @@ class Stepper:
 
         A task is in the middle of its step, so no callback runs and no fault happens.
         """
+        # The blocked task may have swallowed the error, and be waiting again.
         if self._record.escaped is not None:
             raise self._record.escaped
         try:
             event = self._options.choose(options, within_step=True)
         except BaseException as error:
-            self._record.escaped = (
-                error  # A strategy ends a run so, and the task must not swallow that.
-            )
+            # A strategy ends a run so, and the task must not swallow that.
+            self._record.escaped = error
             raise
         if event is None:
             return
@@ -228,6 +229,8 @@ class Stepper:
             if event.reply is not None:
                 self._crashes.handles(event)
         elif type(event) is Turn:
+            # A free turn raises the limit by the step that it takes. How many are free depends on
+            # the limit as it was given.
             max_steps = self._counters.max_steps - self._free_turns
             if self._free_turns < _FREE_TURNS_PER_STEP * max_steps:
                 self._free_turns += 1
@@ -237,6 +240,7 @@ class Stepper:
             self._wake_ups.loop_runs()
             self._clock.advance_to(event.timer.when)
             if event.subject == TIMEOUT:
+                # It may be on time itself, while an earlier delay has made its work late.
                 self._unheard.is_timeout_early = event.is_early or self._options.delayed > 0
             self._rounds.fires(event.timer, early=event.is_early)
         elif type(event) is WakeUp:
@@ -246,6 +250,7 @@ class Stepper:
                 self._footprints.called(event.callback)
         elif type(event) is Arrival:
             self._wake_ups.loop_runs()
+            # The list has only the default way, whichever way happens.
             self._arrivals.remove(event.ways[0])
         else:
             self._under_way.over(event)
@@ -311,6 +316,7 @@ class Stepper:
         try:
             if action is not None:
                 action()
+            # The callbacks may be anybody's, so they must not act as the target of the event.
             self._participants.affected = SCENARIO
             self._participants.acting_system = None
             loop.run_ready()

@@ -84,6 +84,8 @@ class SearchNode:
             names, wakeup = next(iter(self.waiting.items()))
             event = None if self._is_asleep(wakeup) else self._first(wakeup, awake)
             if event is not None:
+                # Each sequence that may begin with this event continues at the next node. The
+                # others stay here, for later runs.
                 left = {name: self._after(event, each) for name, each in self.waiting.items()}
                 self.ahead = [each for each in left.values() if each]
                 self.waiting = {
@@ -197,9 +199,11 @@ class _Guided:
             return 0
         keys = [option.key for option in options]
         if depth >= len(nodes):
+            # The new node's sleep set depends on all that the previous step has touched.
             footprints.complete()
             while depth > len(nodes):  # the scenario continued without a choice
                 node = self._node()
+                # Nothing is chosen here, so all that is to be tried passes on to the next node.
                 node.ahead, node.waiting = [*node.waiting.values()], {}
                 nodes.append(node)
             beyond = self._beyond(options)
@@ -209,6 +213,7 @@ class _Guided:
                 node.chosen = next((key for key in enabled if key not in node.asleep), ())
             if not node.chosen:
                 self.is_redundant = True
+                # A timer beyond the bound might have shown something new, unless it is asleep too.
                 self.is_cut = not beyond <= node.asleep.keys()
                 raise Redundant
             nodes.append(node)
@@ -251,9 +256,9 @@ class PartialOrderReduction(Strategy):
         super().__init__(seed)
         self._is_over = False
         self._is_partial = False
-        self._defers_early_timers = (
-            False  # whether it tries first what happens without early timers
-        )
+        # Whether it tries first what happens without early timers.
+        self._defers_early_timers = False
+        # Reversed, because `_begin` takes the last. The bound 0 is left out at first: see `FEW`.
         self._bounds: list[int] = list(AHEAD[:0:-1])
         self._surveyed: frozenset[Object] = frozenset()
         self._begin()
@@ -296,6 +301,7 @@ class PartialOrderReduction(Strategy):
             self._bounds = list(AHEAD[::-1])
             self._begin()
             return
+        # The earlier steps have repeated the previous run, so their races are known.
         new = footprints.steps[len(order) :]
         for step, following in zip_longest(new, new[1:]):
             if following is not None and not following.is_chosen:
@@ -309,6 +315,7 @@ class PartialOrderReduction(Strategy):
                     step.footprint = step.footprint.joined(node.asleep[step.key])
             if not step.is_another_worker:  # the default worker has the same races
                 self._want(order.races(step, before))
+            # The last step before it was missed may have prevented it, unless that is its cause.
             if step.cause < before - 1:
                 self._want(order.races_with(step, before - 1, len(order)))
         if self._is_cut and self._fruitless >= FRUITLESS:
@@ -326,6 +333,7 @@ class PartialOrderReduction(Strategy):
         while nodes:
             node = nodes[-1]
             index = len(nodes) - 1
+            # Where nothing was enabled, the scenario has continued, and no event was chosen.
             if index < len(order) and node.enabled:
                 node.asleep[node.chosen] = order.footprint(index)
             if node.choose():

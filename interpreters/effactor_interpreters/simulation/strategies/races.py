@@ -53,6 +53,7 @@ class HappensBefore:
         self._writers = {each: kept for each, n in self._writers.items() if (kept := n & mask)}
         self._readers = {each: kept for each, n in self._readers.items() if (kept := n & mask)}
         self._settings &= mask
+        # `_afterwards` is kept: `leaves_asleep` needs what the scenario has done in all runs.
         self._following = {n: kept for n, kept in self._following.items() if n < length}
 
     def __len__(self) -> int:
@@ -126,6 +127,7 @@ class HappensBefore:
         while steps:
             latest = steps.bit_length() - 1
             closed |= self._before[latest] | 1 << latest
+            # `_before` is transitive, so the steps that were just added need no look of their own.
             steps &= ~closed
         return closed
 
@@ -176,6 +178,7 @@ class HappensBefore:
         found: list[StepRace] = []
         cause = self._cause(later)
         for program in step.obstacles:
+            # The last step that wrote a program counts as its end.
             end = (self._writers.get(program, 0) & _up_to(index)).bit_length() - 1
             if end < 0 or cause >> end & 1 or not self._could_come_first(later, end, length):
                 continue
@@ -188,6 +191,8 @@ class HappensBefore:
         if later.key in earlier.enabled:
             return True
         is_behind = bool(later.line) and later.line == earlier.line
+        # No event passes a wait of the scenario for quiet, or another event of its own line. And no
+        # time passes while a turn is due.
         if later.since > earlier.segment or is_behind or (later.passes_time and earlier.is_turn):
             return False
         if later.cause >= index:
@@ -203,6 +208,7 @@ class HappensBefore:
         for obstacle in obstacles:
             removers |= self._writers.get(obstacle, 0)
         removers &= _up_to(length) & ~_up_to(index)
+        # For an event that never happened, `enabled` is empty.
         if later.enabled:  # the last of them let it happen, with all that this one depends on
             return bool(removers) and not self._closed(removers) >> index & 1
         # It never happened, so any of them may do.
@@ -213,8 +219,10 @@ class HappensBefore:
     def _wakeup(self, later: RunStep, without: int, length: int) -> Wakeup:
         """List all that can come before *later* without some steps, and that one."""
         steps, before = self._steps, self._before
+        # `n & -n` keeps only the lowest bit of `n`.
         first = (without & -without).bit_length()  # after the earliest of those
         without |= self._writers.get(("event", later.key), 0) & ~_up_to(first)  # took it back
+        # A later segment begins only when all is quiet, so none of its steps can come earlier.
         segment = steps[first - 1].segment
         chosen = (n for n in range(first, length) if steps[n].is_chosen)
         free = [
@@ -234,6 +242,7 @@ class HappensBefore:
             end = (self._writers.get(program, 0) & _up_to(index)).bit_length() - 1
             if end >= 0 and (self._before[end] | 1 << end) & without:
                 return footprint  # that program has yet to end
+        # With the scenario's reads of the programs, their ends would conflict with each other.
         return footprint.joined(following.footprint.without(following.obstacles))
 
 

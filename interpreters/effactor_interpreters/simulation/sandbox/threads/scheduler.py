@@ -368,9 +368,8 @@ class SimulatedThreads:
         if self.running is not None:
             self.locks.record(lock, self.running)
         elif self._participants.system is None:
-            self.locks.record(
-                lock, SCENARIO
-            )  # The garbage collector runs finalizers at any moment.
+            # The garbage collector runs finalizers at any moment.
+            self.locks.record(lock, SCENARIO)
         else:
             self.locks.record(lock, self._participants.sender())
 
@@ -480,6 +479,8 @@ class SimulatedThreads:
             self._record.left_out[_WHILE_LOOP_WAITS] = None
             self._waits_of_loop += 1
         while not wait.is_over():
+            # A wait that times out need not make a step, so an endless series of such waits shows
+            # only in their own count.
             if (
                 self.calls
                 and max(self._counters.steps, self._waits_of_loop) >= self._counters.max_steps
@@ -500,6 +501,7 @@ class SimulatedThreads:
         requests = self._database_requests()
         self.offer_events()
         events = {*requests, *(call.event for call in self.calls)}
+        # In the order of `arrivals`: that of the set differs from run to run.
         return [event for event in self._scheduler.arrivals if event in events]
 
     def _next_timers(self, wait: ThreadWait, deadline: int | None) -> list[SimulatedEvent]:
@@ -515,6 +517,7 @@ class SimulatedThreads:
 
     def _refuse_waits_for_network(self, wait: ThreadWait) -> None:
         """Raise if a thread waits for a server, which live may well be in another process."""
+        # A sleep waits for no thread, so it does not depend on the network.
         if wait.is_sleep:
             return
         for call in self.calls:
@@ -543,6 +546,7 @@ class SimulatedThreads:
             f"{call.name} waits for {call.wait.describe()}" for call in self.calls if call.wait
         ]
         error = Deadlock(tuple(sentences), cycle=False)
+        # It is raised into the user's code, which could swallow it.
         self._record.escaped = self._record.escaped or error
         return error
 
