@@ -127,6 +127,7 @@ class ReactionRecorder:
         self._event = event
         self.stored = _NO_REACTION if event.reaction == "{}" else Reaction.loads(event.reaction)
         stored = self.stored
+        # These tell how the run was stuck here and got past that. No replay could find them anew.
         self.found = Reaction(
             raises=stored.raises,
             interrupts=stored.interrupts,
@@ -140,6 +141,7 @@ class ReactionRecorder:
 
     def forget_journal(self) -> None:
         """Free the memory of the journal after the replay: a run may wait for weeks."""
+        # If this code asks for a stored patch only later, that must not be stored again.
         for name in self._stored_patches:
             self._patches.setdefault(name, True)
         self._journal = ()
@@ -224,6 +226,7 @@ class ReactionRecorder:
         if self._swapped is not None:
             swapped = "has exchanged it with another branch that begins in the same way"
             return Difference(self._swapped.position, f"`{self._swapped.text}`", swapped)
+        # A new event has nothing to be compared with.
         is_new = stored is _NO_REACTION and not self._event.is_settled
         if is_new or stored == found:
             return None

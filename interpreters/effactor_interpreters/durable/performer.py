@@ -129,6 +129,7 @@ class Performer:
             with KeyScope(work).entered(), using(trace):
                 outcome = await self._run(step)
             if not isinstance(outcome, Succeeded):
+                # The next attempt must repeat the calls that led to this, not replay their errors.
                 await work.end_attempt(error_of(outcome))
         except asyncio.CancelledError:
             if checkpoints.error is None:
@@ -215,6 +216,7 @@ class Performer:
         operation = step.operation
         if isinstance(operation, Perform):
             name = f"perform {class_of(operation.effect).__name__}"
+            # Within the program, an exception of the handler becomes the outcome of the step.
             return pure(operation.effect).bind(self._handled).named(name)
         if isinstance(operation, AskEphemeral):
             options = with_default_id(operation.options, step.key)
@@ -247,6 +249,7 @@ def _brings_its_class(ref: ActorRef[Any]) -> bool:
     if not isinstance(binding, Address):
         return False
     try:
+        # The system would call the class without arguments.
         signature(binding.cls).bind()
     except TypeError:
         return False
@@ -257,6 +260,7 @@ def _outcome_of_tell(step: DurableStep, error: object) -> Exit[None, Any]:
     """Return the outcome of a tell. The machine holds the exception of its handler back."""
     if isinstance(error, MailboxFull | HandlerFailed):
         return Died(error)
+    # As under `run_free`, the sender does not learn of this, so only the log tells it.
     if error is not None:
         text = "the message of the step %s, `%s`, was not handled: %s"
         LOG.error(text, step.key, step.text, error_text(error))

@@ -198,6 +198,7 @@ class Requests:
 
     def take_cancelled(self) -> list[str]:
         """Return the positions of the steps that are newly cancelled, and have not ended."""
+        # A replay also cancels the steps whose ends are in the journal, and then feeds those.
         cancelled = [position for position in self._cancelled_steps if position in self._stopping]
         self._cancelled_steps = []
         return cancelled
@@ -275,6 +276,7 @@ class Requests:
         """Return the text of what is open, or was cancelled in this reaction."""
         if position in self._open:
             return self._open[position].entry.text
+        # Sleeps are only in `timers`, so an unknown position is taken for one.
         return self._closed_texts.get(position, "sleep")
 
     def text_of_end(self, position: str) -> str:
@@ -289,6 +291,7 @@ class Requests:
 
     def settle(self, position: str, outcome: Exit[Any, Any]) -> None:
         """Let the program continue with the outcome of an open step."""
+        # In a replay, nobody has taken the step. It must not be handed out after its outcome.
         self._new_steps.pop(position, None)
         request, entry, step, shared_key = self._open.pop(position)
         assert step is not None
@@ -326,6 +329,7 @@ class Requests:
             shared_key.attempts = step.attempt
 
     def _key_of(self, position: str) -> str:
+        # Positions begin anew after an `Again`. The seed keeps the keys of the calls apart.
         return f"{self._run.run}/{self.seed[:_SEED_LENGTH_IN_KEY]}/{position}"
 
     def _report_changed_arguments(self, operation: Any, entry: JournalEntry) -> None:
@@ -442,6 +446,7 @@ class Requests:
             request.die(Unencodable(request.describe(), f"{way_out}: {error.reason}"))
             return
 
+        # Taking and returning a permit must not count as the one step of an attempt.
         shared_key = None if class_of(operation) in RUN_STEPS else _count_in_retry(request)
 
         def described(entry: JournalEntry) -> JournalEntry:
@@ -470,6 +475,7 @@ class Requests:
         """Cancel a step; return whether its branch has to wait for its end."""
         waiting = self._open.get(position)
         if waiting is None:
+            # After an earlier interrupt, the step may be cancelled already, but not have ended.
             return position in self._stopping
         if class_of(waiting.request.operation) is Tell:
             return True
@@ -477,6 +483,7 @@ class Requests:
         # This must follow from the journal alone: a replay does not know which steps have started.
         may_have_started = not self._recorder.is_new(position)
         self._note_cancelled(waiting.entry)
+        # A step that no engine has taken yet is not in flight.
         if self._new_steps.pop(position, None) is None:
             self._run.cancels_step(waiting.request.operation)
         if may_have_started:
@@ -539,6 +546,7 @@ class Requests:
         except (TypeError, ImportError) as error:
             request.die(error)
         else:
+            # A wait counts as the one step of an attempt, although it needs no key.
             _count_in_retry(request)
             self._begin_wait(request, branch)
 

@@ -104,6 +104,7 @@ if TYPE_CHECKING:
 
 DAMAGED: Final = "its journal is damaged; restore the file, or terminate the run"
 TERMINATED: Final = "it was terminated, without its cleanup"
+# None makes `free_progress` a request, which `Requests` answers.
 _TABLE: Final = requesting_table({**RUN_PROGRAMS, ReportProgress: None})
 _SIGNS_OF_DAMAGE: Final = (ValueError, TypeError, LookupError, AttributeError, RecursionError)
 # A replay pauses after this many events or bytes, which take about 10 ms.
@@ -389,6 +390,7 @@ class Machine:
         signals = [each for each in self._requests.unread_signals() if not is_reserved(each.key)]
         if self._cancellation is None:
             return signals
+        # It is listed so that an `Again` carries it over, and the next call is cancelled too.
         return [*signals, self._cancellation]
 
     def count_unread(self, name: str) -> int:
@@ -480,6 +482,7 @@ class Machine:
         self._judge.begin_reaction(self.event)
         self._requests.forget_cancelled()
         self._outer_error = sys.exception()
+        # Events can follow the end, such as signals that `Again` has carried over.
         had_ended = self.outcome is not None
         no_key = current_scope.set(PROGRAM_BODY)
         watching = on_build.set(self._built)
@@ -524,6 +527,7 @@ class Machine:
         difference = self._recorder.difference(self._requests.text_at, self._describe_behavior)
         if difference is not None:
             error = self._handled_error or self._judge.first_raised
+            # The error of a step is in the journal, so it says nothing about a change of the code.
             is_of_step = self._failed_step is not None and error is self._failed_step.error
             if error is not None and not is_of_step and self.outcome is None:
                 raised = f"raises {error_text(error)}, and {difference.found}"
@@ -551,6 +555,7 @@ class Machine:
         outcome = self.outcome
         assert outcome is not None
         if isinstance(outcome, Succeeded) and isinstance(outcome.value, operations.Again):
+            # Positions begin anew. With the old seed, the next call would repeat keys and draws.
             seed = derived(self._requests.seed, "again").hex()
             trace = None if self.trace is None else self.trace.of_again()
             try:
@@ -745,6 +750,7 @@ class Machine:
         copy = self._first_context.run(
             Machine, self.run, self._environment, journal, is_silent=True, question=question
         )
+        # The copy stops in the middle of a reaction, and may be stuck. Only its answer counts.
         with suppress(RunStuck):
             for _ in copy.replay():
                 pass
@@ -822,6 +828,7 @@ class Machine:
             held = held._replace(cause=f"its retry has ended with {shown}", way_out=_FIX_AND_RESUME)
         elif self._judge.was_caught_earlier(error):
             held = held._replace(way_out=_RAISED_AGAIN, is_resumable=False)
+        # The exception is held before it reaches these retries, so they have made no note yet.
         for fiber in outwards(uncaught.fiber):
             note_retries_ahead(fiber, error)
         mismatch = noted_mismatch(error)
@@ -840,4 +847,5 @@ def _detail_of(outcome: Exit[Any, Any]) -> str:
 def _is_well_formed(event: JournalEvent) -> bool:
     """Notice a damaged row. Its other columns are noticed when they are decoded."""
     has_texts = type(event.key) is str and type(event.body) is str and type(event.reaction) is str
+    # Not `type(...) is bool`: SQLite returns 0 and 1.
     return has_texts and is_time(event.at) and event.is_settled in {False, True}

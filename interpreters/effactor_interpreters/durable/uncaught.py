@@ -164,6 +164,7 @@ class Judge:
 
     def _set_standing(self, error: BaseException, standing: _Standing) -> None:
         mark = self._mark_of(error) or _Mark(self._number, standing, self._event)
+        # Not `setattr`, which an exception that is a frozen dataclass refuses.
         vars(error)[_MARK] = mark._replace(standing=standing)
 
     def is_known(self, error: BaseException) -> bool:
@@ -244,6 +245,7 @@ class Judge:
         if self._is_holding:
             return "hold"
         reaction = self._recorder.found
+        # A stored point without an exception is that of a cancellation.
         if self._comes_to_unwinding(fiber) and not reaction.unwound_by:
             return self._replace_by_interrupt(fiber)
         if not is_undeclared(kind, error):
@@ -277,6 +279,7 @@ class Judge:
             if self._run.hold(uncaught):
                 self._is_holding = True
                 return "hold"
+            # An observer has answered `fail`. A replay must find that as it finds an operator's.
             reaction.raises += 1
         self._store_point(fiber, self._run.dumps_exception(error))
         self._is_unwinding = True
@@ -300,14 +303,18 @@ class Judge:
         answer = is_caught(fiber, kind, error, may_spoil=False)
         if answer is not None:
             return answer
+        # An exception may pass many finalizers on its way, and each question costs a replay.
         if self._standing_of(error) == "foreseen":
             return True
         question = self._question
         if question is None or question.event != self._event:
+            # Only a throw into the do-block can tell, and that would spoil this machine.
             answer = self._run.ask_copy(Question(self._event, list(self._answers)))
         elif len(self._answers) < len(question.answers):
+            # This is the copy, at a question that an earlier copy has answered.
             answer = question.answers[len(self._answers)]
         else:
+            # This is the copy, at its own question. It is closed afterwards, so it may be spoiled.
             answer = bool(is_caught(fiber, kind, error, may_spoil=True))
             self.answer = answer
         self._answers.append(answer)

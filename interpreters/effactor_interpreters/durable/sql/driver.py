@@ -234,6 +234,7 @@ class SqlDriver:
             RunStuck: If this code cannot continue it. `take_update` has what is not stored yet.
             RunSuspended: After `leave`.
         """
+        # The row keeps the refusal until a commit updates it, which the usual one does not.
         self._is_row_outdated = is_resumed and self.claim.was_refused
         self._may_repeat_steps = is_resumed
         if self.claim.is_takeover:
@@ -291,6 +292,7 @@ class SqlDriver:
             if is_resumed:
                 # Many runs may resume together, so their replays share the turns of the loop.
                 await take_turns(slices, self._host.replaying)
+            # After `take_turns`, no slice is left for this loop.
             for _ in slices:
                 await asyncio.sleep(0)
         except BaseException:
@@ -329,6 +331,7 @@ class SqlDriver:
                     await self._commit(machine)
                     must_commit = False
                 if not self._tasks:
+                    # It is going to wait without a step, so no thread needs to be kept for it.
                     self._host.thread_turns.remove_newcomer(self)
                 await self._wait(machine)
                 if not self._is_leaving:
@@ -403,6 +406,7 @@ class SqlDriver:
             or update.progress is not None
             or update.inbox_read != self._stored_inbox_read
         )
+        # The usual case is the outcome of one step, and needs only one statement.
         if len(update.events) == 1 and not changes_row and not update.inbox_fed:
             inbox_count = await self._write(partial(journal.append_one, update), is_one=True)
         else:
@@ -416,6 +420,7 @@ class SqlDriver:
             await self._feed_inbox_and_timers(machine, may_fire=False)
         self._raise_if_stopped()
         if not self._is_leaving:
+            # An event during the commit, or one just fed, may have cancelled some of them.
             self._start_steps(machine, [step for step in steps if machine.is_open(step.position)])
 
     def _with_repetitions(
@@ -509,6 +514,8 @@ class SqlDriver:
 
     async def _feed_inbox_and_timers(self, machine: Machine, *, may_fire: bool) -> None:
         """Feed the items of the inbox, each after the timers that were due before it."""
+        # A timer that becomes due after this has to wait for the next look: the read below may
+        # miss a signal that was stored in time for it.
         looked_at = self._host.now()
         has_due_timer = may_fire and self._seconds_to_timer(machine) <= CLOCK_ERROR
         if machine.outcome is not None or not (has_due_timer or self._has_items(machine)):
@@ -532,6 +539,7 @@ class SqlDriver:
         self._cancel_steps(machine.take_cancelled())
 
     async def _read_inbox(self) -> None:
+        # The count may grow during the read, by an item that the read does not see.
         known_count = self.inbox_count
         read = partial(inbox.read_items, self.run, self.inbox_read)
         items = await self._host.retrying(self.run, partial(self._host.database.read, read))
@@ -580,6 +588,7 @@ class SqlDriver:
             else:
                 await self._perform_in_turn(machine, step)
         except StepStuck as stuck:
+            # A cancelled step has left `_tasks`, and must not make the run stuck.
             if step.position in self._tasks:
                 self._stop_with(RunStuck(self.run, str(stuck), step.position))
         except asyncio.CancelledError:
@@ -605,6 +614,7 @@ class SqlDriver:
         for observer in self._environment.observers:
             await observer.before_step(self.run, step)
         if self._is_leaving:
+            # The journal has the entry of the step, so the next owner performs it.
             return
         self._host.thread_turns.remove_newcomer(self)
         if machine.timers.are_postponed(step.position):
@@ -656,6 +666,7 @@ class SqlDriver:
             self._unstarted.discard(position)
             task = self._tasks.pop(position, None)
             if task is None:
+                # It has no task to wait for, but the program still needs the event of its end.
                 self._stopped.append(position)
             # A step that stops the run calls this too, and then ends by itself.
             elif task is not asyncio.current_task():

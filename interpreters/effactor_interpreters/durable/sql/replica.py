@@ -177,6 +177,7 @@ class Replica:
         self._is_leaving = True
         for driver, task in self._runs.values():
             if driver.machine is None:
+                # It has not finished its replay, so it has no step to wait for.
                 task.cancel()
             driver.leave()
         if self._tasks and seconds > 0:
@@ -186,6 +187,7 @@ class Replica:
         """Start no more steps, and cancel those in flight now."""
         self._is_leaving = True
         for task in self._tasks:
+            # Further cancellations could end the wait of a driver for its cancelled steps.
             if not task.cancelling():
                 task.cancel()
 
@@ -236,6 +238,7 @@ class Replica:
 
     async def _poll(self) -> float:
         """Deliver news and claim runs; return the seconds until the next run is due."""
+        # The read may miss a run that is released meanwhile. So `_release` must poll again.
         self._next_wake = math.inf
         news = await self.database.read(partial(run_ownership.news, self.lease.name))
         for run, count in news.inbox_counts.items():
@@ -245,6 +248,7 @@ class Replica:
         has_no_runs = min(news.begun_wake, news.new_wake) == math.inf
         if has_no_runs or self._is_leaving or not self.lease.is_valid():
             return math.inf
+        # A poll that was timed for a run may come too early by a rounding error.
         now = self.now() + CLOCK_ERROR
         new_wake = news.new_wake + (_LEFT_TO_OTHERS if self.thread_turns.is_line_waiting else 0)
         later_wakes = [wake for wake in (news.begun_wake, new_wake) if wake > now]
@@ -344,6 +348,7 @@ class Replica:
         if self._room_for_new_runs <= 0 or self._is_leaving or not self.lease.is_valid():
             return None
         if self.thread_turns.is_line_waiting:
+            # In the database, its timeouts do not begin, and another replica can take it.
             return None
         name = self.lease.name
         self._arriving += 1
@@ -360,6 +365,7 @@ class Replica:
         if creation.start is not None:
             self._drive(Claim(Ownership(run, name, 0)), creation.start, context, is_new=True)
         elif run not in self._runs:
+            # The id had a run already, which may have been woken, and then needs a claim.
             self.database.hints.send(DUE)
         return creation.run
 
@@ -407,6 +413,7 @@ class Replica:
             self._results.fail(run, RunSuspended(run))
         self._results.watch(run)
         if self._is_full:
+            # It stays full until a whole claim fits, or each claim would log that again.
             self._is_full = self._room_for_new_runs < _CLAIMED_AT_ONCE
             self._poller.poll_now()
 
@@ -429,6 +436,7 @@ class Replica:
         except Evicted as evicted:
             await self._release(driver, evicted.wake)
         except LostRun:
+            # If only the answer to a commit was lost, this replica still owns the run.
             await self._release(driver, self.now())
         except RunStuck as error:
             await self._refuse(driver, error)
@@ -483,6 +491,7 @@ class Replica:
         self, driver: SqlDriver, error: RunStuck, *, is_suspect: bool = False
     ) -> None:
         """Store what the run has done, and leave it to replicas with other code."""
+        # Not inside of the transaction: that may be retried, and events can be taken only once.
         update = driver.take_update()
 
         def refuse() -> Transaction[run_ownership.Refusal | None]:
@@ -520,6 +529,7 @@ class Replica:
         if refusal.is_last:
             self._results.fail(driver.run, error)
         self._forget(driver)
+        # Other replicas may now try the run, and callers may find it stuck.
         self.database.hints.send(DUE)
         self.database.hints.send(ENDED)
 

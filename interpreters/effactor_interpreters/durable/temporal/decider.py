@@ -226,6 +226,7 @@ class Decider:
             self._sources[0] = START
             self._fed.append(START)
         environment = self._worker.environment
+        # It is kept before the replay, because `_hold` needs it if that raises.
         self.machine = Machine(self.run, environment, journal, is_silent=self._is_silent)
         await take_turns(self.machine.replay(), self._worker.replaying)
         self._update_steps(self.machine)
@@ -362,6 +363,7 @@ class Decider:
             held = state.held  # which has the frames of the step
         else:
             self.raised = raised
+        # The machine's own copy of the unsettled event may lack the mark that it is held.
         events = [event for event in machine.take_events() if event.is_settled]
         events.append(live.event)
         fed = set(self._fed)
@@ -385,6 +387,7 @@ class Decider:
             started=[],
             children=[],
             cancelled_children=self._cancelled_children,
+            # News that is left wakes nobody, so a cancellation needs an alarm to be decided.
             alarm=now if is_cancelled and held.is_interruptible else None,
             timer_delays=0,
             waits=[],
@@ -421,6 +424,7 @@ class Decider:
         """Complete each `CancelRun`, whose command is stored with the decision."""
         outcome = succeeded(self._worker.environment.programs.values, None)
         for step in self._steps.values():
+            # The program reacts to each outcome at once, and may cancel a later step of this loop.
             if isinstance(step.operation, CancelRun) and machine.is_open(step.position):
                 self._cancelled_children.append(step.operation.child)
                 machine.complete(step.position, outcome, now)

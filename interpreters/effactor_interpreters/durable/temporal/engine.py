@@ -330,6 +330,7 @@ class TemporalEngine:
         connection: UserConnection | None = None,
     ) -> bool:
         """Store a signal, once for each *key*; return False if the run has ended without it."""
+        # `describe` raises for an unknown id. After it, `LookupError` says that the run has ended.
         if _state_of(await self._connection.describe(run)) == "running":
             with suppress(LookupError):
                 async with self._connection.workflow(run) as handle:
@@ -365,6 +366,7 @@ class TemporalEngine:
         with suppress(LookupError):  # it has ended meanwhile
             async with self._connection.workflow(run, reader.description.run_id) as handle:
                 await handle.signal(REPAIR, news.payload())
+            # Only the answers to an exception compete with each other.
             counts = held is None or await self._counts(reader, news)
         if not counts:
             raise ValueError(
@@ -440,6 +442,7 @@ class TemporalEngine:
         except WorkflowFailureError as error:
             cause = error.cause
             if isinstance(cause, ApplicationError) and cause.details:
+                # With a codec, the message does not have the reason. The last detail always has it.
                 return str(cause.details[-1])
             return cause.message if isinstance(cause, TerminatedError) else str(cause)
         return ""
@@ -470,6 +473,7 @@ class TemporalEngine:
             counts[_STATES.get(status, "failed")] += group.count
         counts["stuck"] = 0 if self._worker is None else await self._worker.count_stuck()
         counts["stuck"] += len(await self._stuck_at_exceptions())
+        # The two numbers are from different sources, and Temporal's count may lag behind.
         counts["running"] = max(counts["running"] - counts["stuck"], 0)
         return counts
 
@@ -487,6 +491,7 @@ class TemporalEngine:
             with suppress(LookupError):  # it was deleted
                 status = await self.status(run)
             stuck.pop(run, None)
+            # Only a run that is stuck at an exception has a traceback.
             if status is not None and status.traceback:
                 stuck[run] = len(status.limits)  # at the end, so that others are read next
         return stuck
@@ -541,6 +546,7 @@ class TemporalEngine:
                 until = min(until, workflow.start_time.timestamp())
         if store is not None:
             await prune_checkpoints(self._connection, store.database, before, old)
+        # Each call deletes only one batch.
         while store is not None and await store.prune(until):
             pass
         return len(old)
@@ -618,6 +624,7 @@ async def _checked_state(reader: WorkflowReader) -> WorkflowState:
     try:
         workflow_state = await reader.workflow_state()
     except StoreFailed:
+        # A server that cannot be used says nothing about the history.
         raise
     except Exception as error:  # a codec may raise anything
         # `LookupError` itself says that the run is gone. A `KeyError` is a sign of damage.

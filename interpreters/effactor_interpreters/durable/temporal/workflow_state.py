@@ -85,6 +85,7 @@ def digest_of_key(key: str) -> str:
 class CancelNews(NamedTuple):
     """The cancellation of the run."""
 
+    # It is always empty. `apply` reads the body of any news.
     body: str = ""
 
 
@@ -330,6 +331,7 @@ class WorkflowState:
         """Add a signal. One from Temporal's own tools may have no payload, which means None."""
         label = label_of(values[0]) if values else {}
         if "only_wakes" in label:
+            # It is no news. The workflow decides after any signal, and that is all it is for.
             return
         if name == REPAIR and label.get("repair") in get_args(Repair):
             self.signals += 1
@@ -339,6 +341,7 @@ class WorkflowState:
         body = text_in(values[0]) if values else "null"
         if name == PERMIT and "signal" in label:
             name = str(label["signal"])
+        # Temporal's own tools send no label, so a missing one means foreign.
         news = SignalNews(name, body, is_foreign=label.get("is_foreign") is not False)
         link = label.get("link")
         if isinstance(link, str) and len(link) <= _LONGEST_LINK:
@@ -412,6 +415,7 @@ class WorkflowState:
         for news_id in decision.taken:
             news = self.inbox.pop(news_id)
             step = self.in_flight.pop(news_id, None)
+            # A return that was lost or interrupted may not have had its effect.
             if step is not None and isinstance(news, StepNews) and news.fate == "outcome":
                 self.tickets.discard(step.returned_ticket)
         for position in decision.cancelled:
