@@ -259,6 +259,7 @@ class ItemSearch:
             finding.notes.append(f"{where} {outdated}")
             finding.fixed.append(entry)
             return None
+        # `NonDeterminism` says that the token could not be followed, and not that the test fails.
         if run.error is not None and not isinstance(run.error, NonDeterminism):
             return failure_of(run, self._scenario)
         finding.fixed.append(entry)
@@ -404,6 +405,7 @@ def _story(item: pytest.Function, failure: Failure, page: Path | None) -> str:
         command = f"  page:    {shown}\n{command}"
     writer = item.config.get_terminal_writer()
     told = failure.explain(writer.fullwidth if writer.hasmarkup else None)
+    # A function, because `re` would take the backslashes of a text as escapes.
     text, count = re.subn(r"^  replay:.*$", lambda _: command, told, count=1, flags=re.MULTILINE)
     found, gap, story = (text if count else f"{text}\n{command}").partition("\n\n")
     return writer.markup(found, red=True) + gap + story
@@ -431,6 +433,7 @@ def _quiet(item: pytest.Function) -> Generator[None]:
     reported = item.config.pluginmanager.get_plugin("logging-plugin")
     caplog = reported.caplog_handler if reported and "caplog" in item.fixturenames else None
     root = logging.root
+    # Such a handler keeps its own stream, which the redirection below does not reach.
     writers = [h for h in root.handlers if hasattr(h, "stream") and h is not caplog]
     nowhere = logging.NullHandler()  # without any handler, logging writes to stderr
     root.handlers = [nowhere, *(each for each in root.handlers if each not in writers)]

@@ -207,11 +207,13 @@ def _call_here(function: Callable[[], Any]) -> Any:
 def fixtures(item: Internals, sim: Simulation, call: _Caller) -> Generator[None]:
     """Make the fixtures for one schedule, and end them; *call* chooses their thread."""
     state = item.session._setupstate
+    # With an entry of its own, the teardown of a schedule ends only what that schedule has made.
     shared = state.stack.pop(item)
     state.stack[item] = ([], None)
     _renew(item)
     item.stash[SIM] = sim
     if "sim" not in item.fixturenames:
+        # A test that knows nothing of the simulator may run the loop itself.
         cast("SimulatedLoop", asyncio.get_running_loop()).lend(sim.run_coroutine)
     failed: BaseException | None = None
     try:

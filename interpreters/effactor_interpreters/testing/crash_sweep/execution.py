@@ -179,6 +179,7 @@ class Execution:
 
     def _live(self) -> NoReturn:
         """Run a process, and those that follow it, to the end of the trial."""
+        # The world counts the steps of all processes, but each process gets the whole limit.
         self._world.counters.max_steps = self._world.counters.steps + self._subject.max_steps
         try:
             perform_anew(self._sim, self._main(), self._context.copy())
@@ -187,6 +188,7 @@ class Execution:
         except BaseException as error:  # as in `run_in`
             self.error = self._explained(error)
         self._world.record.has_ended = True  # so no `finally` on the stack reaches a database
+        # Also without a crash: the processes that have died are still on the stack below.
         raise ProcessDied
 
     async def _main(self) -> None:
@@ -196,6 +198,7 @@ class Execution:
         process = system_of(system)
         enter_system(process, is_default=True)
         stores_of(process).default_path = FILE
+        # The first call registers the process, so that it can be killed.
         world.replicas.process_of(process)
         if not self.crashes:
             await subject.set_up(system)
@@ -213,6 +216,7 @@ class Execution:
             with world.observed_by(self), self.counter.counting():
                 await self._perform(release)
             await self._let_threads_end()
+            # If the check itself hangs, `_explained` must not blame runs that have ended since.
             self._unfinished = []
             await self._verify(system)
 
@@ -227,6 +231,7 @@ class Execution:
         self._world.durable = durable
         self.history.begin_process(self._world, environment)
         if self._subject.client is None:
+            # Only for its errors: a wrong program is the caller's mistake, and not a finding.
             environment.programs.call_of(SWEEP, release.program, "")
         moments = [self._next_crash(), *(() if self.crashes else (trial.cancel, self._arrival))]
         planned = [each for each in moments if isinstance(each, RunMoment)]
@@ -366,12 +371,14 @@ class Execution:
         self.counter.after_step()
         counters = self._world.counters
         if is_idle or counters.steps >= counters.max_steps:
+            # The simulator may be about to give up, and `_explained` then needs these.
             statuses = self._world.disk.at_once(self._latest.engine.statuses(RunFilter()))
             self._unfinished = [each for each in statuses if each.state in {"running", "stuck"}]
         if self._sender.withheld and self._is_stored():
             if is_idle or self._needs_signal():
                 self._sender.send_withheld("only when the run had nothing else to wait for")
                 return True
+            # The other half of the steps is left for what the run does after the signal.
             is_half_used = counters.max_steps - counters.steps < self._subject.max_steps // 2
             if is_half_used or self.history.fired_timers >= MAX_TIMERS_WITHOUT_SIGNAL:
                 self._sender.send_withheld(f"after {self.history.fired_timers} timers had fired")
@@ -450,6 +457,7 @@ class Execution:
 
     def _explained(self, error: BaseException) -> BaseException:
         """Replace the simulator's finding by the runs or the outbox that are its cause, if any."""
+        # A deadlock with a cycle names its own cause.
         is_waiting = isinstance(error, Deadlock) and not error.cycle
         if not is_waiting and not isinstance(error, Livelock):
             return error

@@ -124,6 +124,7 @@ class TrialHistory:
         assert self._environment is not None
         run = machine.run
         journal = self.generations[self._latest[run]].journal if run in self._latest else []
+        # After a crash, the same start may come again. That of an `Again` has another seed.
         if event.kind == "start" and not (journal and journal[0].body == event.body):
             self._begin_generation(run)
         generation = self.generations[self._latest[run]]._replace(environment=self._environment)
@@ -151,6 +152,7 @@ class TrialHistory:
         self._started[run].append(step)
         if self.lost is not None and self._retried is None and _is_attempt_of(self.lost, step):
             self._retried = step
+        # By the text and not by the key: the story is to tell whether the key has changed.
         earlier = [each for each in self._unanswered.get(run, ()) if each.text == step.text]
         if earlier:
             same = [each for each in earlier if each.key == step.key]
@@ -237,5 +239,6 @@ def _is_attempt_of(lost: DurableStep, step: DurableStep) -> bool:
     """Tell whether a later step of its run calls the same function, with whatever arguments."""
     if _are_concurrent(lost.position, step.position):
         return False
+    # A key is `run/seed/position`.
     has_same_run = lost.key.rpartition("/")[0] == step.key.rpartition("/")[0]
     return has_same_run and function_of(lost.operation) == function_of(step.operation)

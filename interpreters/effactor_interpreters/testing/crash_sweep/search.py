@@ -79,7 +79,9 @@ class ProgramSearch:
 
     def with_cancellation(self) -> Iterator[Trial]:
         """Yield the other trials, after those."""
+        # One queue from now on, so that the crashes which `learn` adds are yielded too.
         self._trials = self._cancellations
+        # Each kind of point gets the fixed downtimes once more, after a cancellation.
         self._kinds.clear()
         return self.without_cancellation()
 
@@ -90,6 +92,7 @@ class ProgramSearch:
             return
         if trial.crashes:
             is_at_once = not trial.crashes[0].downtime
+            # The other trials come from `_add_downtimes`, and would suggest themselves for ever.
             is_first_restart = is_at_once and _arrival_of(trial) not in {"down", "restart"}
             if is_first_restart and execution.resumption is not None:
                 self._add_downtimes(trial, execution.resumption)
@@ -148,6 +151,7 @@ class ProgramSearch:
             downtimes.update(int(min(each, self._max_downtime)) for each in fixed)
         elif is_in_step or trial.cancel is not None:
             return
+        # `max_downtime` may make one 0, and that is the trial which has just run.
         self._trials += [_down_for(trial, each) for each in sorted(downtimes) if each]
         if trial.late is not None and resumption.lacks_signal:
             down = _down_for(trial, max(downtimes, default=0))

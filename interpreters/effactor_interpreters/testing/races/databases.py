@@ -256,6 +256,8 @@ class _Relation(NamedTuple):
         if self.is_sequence:
             return f"SELECT json_build_array(last_value, is_called)::text FROM {self.quoted}"
         values = ", ".join(f"{each.quoted}::text" for each in self.attributes)
+        # Without ONLY, the rows of a table that inherits from this one would be read twice.
+        # One row beyond the limit lets `_check_size` notice that there are too many.
         rows = f"SELECT ARRAY[{values}] AS row FROM ONLY {self.quoted} LIMIT {MAX_ROWS + 1}"
         return f"SELECT json_agg(limited.row)::text FROM ({rows}) AS limited"
 
@@ -297,6 +299,7 @@ class PostgresDatabase(ServerDatabase):
     def _run(self, call: Callable[[Any], Awaitable[T]]) -> T:
         async def connected() -> T:
             if self._connection is None:
+                # With row security off, a policy causes an error, and does not silently hide rows.
                 settings = {"lock_timeout": f"{_LOCK_TIMEOUT}s", "row_security": "off"}
                 self._connection = await connect_to_postgres(self._asyncpg, self._url, settings)
             return await call(self._connection)
@@ -319,6 +322,7 @@ class PostgresDatabase(ServerDatabase):
             relations: dict[str, _Relation] = {}
             for name, quoted, is_sequence, largest, columns in fetch(_CATALOG):
                 attributes = [_Attribute(*each) for each in json.loads(columns or "[]")]
+                # Postgres permits a table without columns.
                 if attributes:
                     relations[name] = _Relation(name, quoted, is_sequence, largest or 0, attributes)
             self._relations = relations
@@ -328,6 +332,7 @@ class PostgresDatabase(ServerDatabase):
     def read(self, through: Fetch | None = None) -> Snapshot:
         fetch = through or self.fetch
         relations = list(self._catalog(fetch).values())
+        # One statement, so that all tables are read at the same moment.
         parts = [f"SELECT {n}, ({each.query()})" for n, each in enumerate(relations)]
         tables: dict[str, Table] = {}
         sequences: dict[str, _Counter] = {}
@@ -380,6 +385,7 @@ class PostgresDatabase(ServerDatabase):
         moved = dict(snapshot.sequences)
         for number, (name, counter) in enumerate(snapshot.sequences.items(), 1):
             value = counter.value + number * SMALL + variant * SMALL // 10
+            # A sequence that would come near its limit stays, so that inserts still work.
             if variant and value + SMALL < limits[name]:
                 moved[name] = _Counter(value, is_called=True)
         self._set_sequences(moved)
@@ -467,12 +473,14 @@ class SqliteDatabase(Database):
         for (name,) in through(_SQLITE_TABLES):
             table = self._without_rows(through, name)
             names = ", ".join(_quoted(column.name) for column in table.columns)
+            # Through an index, the rows could come in another order.
             rows = through(f"SELECT {names} FROM {_quoted(name)} NOT INDEXED LIMIT {MAX_ROWS + 1}")
             tables[name] = replace(table, rows=tuple(map(tuple, rows)))
         self._check_size(sum(len(table.rows) for table in tables.values()))
         return Snapshot(tables)
 
     def _read_file(self) -> Snapshot:
+        # With this mode, SQLite does not create a file that is missing.
         uri = f"{self._path.as_uri()}?mode=rw"
         try:
             with closing(Reader(uri, _LOCK_TIMEOUT, uri=True)) as connection:
@@ -489,6 +497,7 @@ class SqliteDatabase(Database):
         if len(keys) != 1:
             return Table(name, columns, ())
         key, kind = keys.popitem()
+        # SQLite numbers a key by itself only if its type is exactly INTEGER.
         return Table(name, columns, (), key, is_numbered=kind.upper() == "INTEGER")
 
 
@@ -554,6 +563,7 @@ _RESTORE_KEYS: Final = b"""
 for _, key in ipairs(redis.call('KEYS', '*')) do redis.call('DEL', key) end
 for n = 1, #ARGV, 3 do redis.call('RESTORE', ARGV[n], ARGV[n + 1], ARGV[n + 2]) end
 """
+# As Redis writes a counter: without a leading zero, and with at most the 19 digits of 64 bits.
 _WHOLE_NUMBER: Final = re.compile(r"0|-?[1-9]\d{0,18}")
 _BYTES: Final = "latin-1"
 """Has one character for each byte."""
@@ -600,6 +610,7 @@ class RedisDatabase(ServerDatabase):
     @override
     def read(self, through: Fetch | None = None) -> Snapshot:
         reply = self._call(b"EVAL", _READ_KEYS, b"0", b"%d" % MAX_ROWS)
+        # The reply is as Redis has sent it, so its first line is the length.
         text = reply.partition(b"\r\n")[2].decode(_BYTES)
         found: list[list[Any]] | None = json.loads(text)  # None if there are too many keys
         self._check_size(MAX_ROWS + 1 if found is None else 0)
@@ -608,6 +619,7 @@ class RedisDatabase(ServerDatabase):
         for key, kind, value, milliseconds, dump in sorted(found or [], key=itemgetter(0)):
             row = key, _redis_value(kind, value), milliseconds >= 0
             rows.setdefault(f"redis:{pattern_of(key)}", []).append(row)
+            # PTTL is negative for a key that never expires, but RESTORE says that with 0.
             lives = max(int(milliseconds), 1) if milliseconds >= 0 else 0
             keys.append(_RedisKey(key.encode(_BYTES), lives, dump.encode(_BYTES)))
         columns = Column("key"), Column("value"), Column("expires")
@@ -622,6 +634,7 @@ class RedisDatabase(ServerDatabase):
     @override
     def check_rights(self) -> None:
         try:
+            # Redis checks the rights before the dump. So an error about the payload is a yes.
             self._call(b"RESTORE", b"effactor", b"0", b"no valid dump", b"REPLACE")
         except DatabaseTrouble as error:
             if "payload" not in str(error):

@@ -147,6 +147,7 @@ class RewrittenDatabases:
     def __init__(self, pairs: Iterable[Pair]) -> None:
         states = (start.state for pair in pairs for start in pair.starts)
         self.urls: list[ServerUrl] = list({url: None for each in states for url in each.servers})
+        # One byte more, because a map cannot be empty.
         self._flags = mmap(-1, len(self.urls) + 1)
 
     def add(self, url: ServerUrl) -> None:
@@ -181,6 +182,7 @@ class PairRacer:
             send(PairResult(pair.name, missing))
             return
         self._begin()
+        # A request that is sent twice cannot lack the work of another, so its problem is real.
         has_no_start = len(pair.name.operations) > 1
         problem = ""
         for start in pair.starts:
@@ -189,6 +191,7 @@ class PairRacer:
                 return
             except _OtherBehavior as other:
                 problem = other.difference
+                # If the accepted request fails from its own state, bad input is not the reason.
                 has_no_start &= not (pair.name.refusal and other.is_of_own)
             except (_NotRaced, ChildFailed, ConnectionError) as error:
                 send(PairResult(pair.name, without_passwords(str(error))))
@@ -331,6 +334,7 @@ class _Runs:
         databases = _RestoringDatabases(self._state, rewritten)
         databases.read_schemas()
         own, other = (_sender(each) for each in start)
+        # The scenario takes two operations as alike only if they are one object.
         operations = [own, own if start.own is start.other else other]
         self.scenario = RaceScenario(operations, databases, setup=_use_real_runs)
 
@@ -480,6 +484,7 @@ class _PairSearch:
         """Race them in one process. None says that its runs may have changed its memory."""
         try:
             result = self.result()
+            # A last serial run shows whether the runs at once have left something in memory.
             self._learn(1, list(self._serial_runs)[:1])
         except (_OtherBehavior, _RunsDiffer):
             if not any(self._serial_runs.values()):
@@ -494,6 +499,7 @@ class _PairSearch:
             _OtherBehavior: If they do not work from this state.
             _NotRaced: If they cannot be raced for another reason.
         """
+        # Twice, because what differs between two runs of one order counts as generated.
         self._learn(2, self._serial_runs)
         for order, runs in self._serial_runs.items():
             self._check_effects(order[0], runs)
@@ -555,6 +561,7 @@ class _PairSearch:
         return [*own, self._start.own] if is_on_same_route else own
 
     def _check_status(self, index: int, run: _RunReport) -> None:
+        # An outcome precedes the first request, so this is the one after that request alone.
         result = run.value[1].results[index]
         statuses = [each.sent.response.status_code for each in self._models_for(index)]
         if result.error or result.status not in statuses:
@@ -598,6 +605,7 @@ class _PairSearch:
         def races(sim: Simulation) -> Finding | None:
             outcome = self._runs.scenario.run(sim, [(0, 1)], 0)[-1]
             race = self._serial.race_in(outcome)
+            # A service may refuse one of two requests that meet, if that one changes nothing.
             if race is None or race.kind == "refusal":
                 return None
             if race.kind == "error" and race.__cause__ is None and _logged_errors:
@@ -610,6 +618,7 @@ class _PairSearch:
         return races
 
     def _finding(self, race: RaceFound, outcome: Outcome) -> Finding:
+        # It does no harm if two requests that delete one row both succeed.
         deletes = all(each.sent.content.method == "DELETE" for each in self._start)
         has_two_successes = not deletes and self._serial.has_two_successes(outcome)
         detail = ", ".join(race.columns) or f"{race.results}; in turn {race.serial_results}"
@@ -640,6 +649,7 @@ class _PairSearch:
                 new_columns = tuple(self._known.new_columns(finding.columns))
                 finding = finding._replace(new_columns=new_columns)
                 if finding.columns and not new_columns:
+                    # All its columns are known, so it is new only by its two successes.
                     finding = finding._replace(kind="response", detail=_TWO_SUCCESSES)
                 finding = finding._replace(report=self._report(finding, schedule))
                 self._known = self._known.with_finding(finding)
@@ -653,6 +663,7 @@ class _PairSearch:
     def _report(self, finding: Finding, schedule: Schedule) -> str:
         failing = self._at_once(FollowingSchedule(schedule), finding)
         cause = None
+        # If a further run is of no use, the finding is still reported, without its cause.
         with suppress(_NotRaced):
             cause = statement_cause(failing, partial(self._at_once, wanted=finding))
         found = FoundRun(self._scenario(finding), self._runs.servers, failing.token, cause)

@@ -120,8 +120,10 @@ class SerialOutcomes:
         for present, serial in with_same_state(refused):
             if self._have_same_results(present, compared, serial.compared):
                 return None if present == everyone else self._finding("refusal", outcome, compared)
+        # A second loop, because any order with the same results must win over this finding.
         for present, serial in with_same_state(refused):
             failing = [index for index, each in serial.outcome.results.items() if each.is_failure]
+            # A failure that the serial order has too is not caused by the race.
             fails_as_often = len(present.intersection(failed)) <= len(failing)
             if fails_as_often:
                 return self._finding("response", outcome, compared)
@@ -197,6 +199,7 @@ def _check_some_success(outcomes: Sequence[Outcome]) -> None:
     """Refuse an operation that always fails: it could be part of no race, and so be green."""
     for index in sorted({index for outcome in outcomes for index in outcome.results}):
         results = [outcome.results[index] for outcome in outcomes if index in outcome.results]
+        # Of operations that are alike, a later one never runs alone, and may rightly always fail.
         is_ever_first = any(next(iter(each.results), None) == index for each in outcomes)
         if is_ever_first and all(result.is_failure for result in results):
             error = NotComparable(
@@ -258,6 +261,7 @@ def _differences(
             ):
                 name = ".".join(filter(None, place)).replace(".[", "[")
                 name = "the observed value" if name == OBSERVED else name
+                # Two values that differ can be shown alike, for example as "a text".
                 text = f"{name} is {a} {in_one}, and {'another' if a == b else b} {in_other}"
                 yield _Difference(".".join(place[:2]), text)
     more.subtract(map(_table_of, only_in_other))

@@ -180,6 +180,7 @@ class RaceSession:
                 pytest.fail(self._failures[item.nodeid], pytrace=False)
             return result
         test = _Test(item, () if mark is None else tuple(sorted(mark.args)))
+        # A fixture or an earlier test may have imported SQLAlchemy by now.
         self._shared.watch()
 
         def fork(request: RecordedRequest, context: Context) -> None:
@@ -187,6 +188,7 @@ class RaceSession:
 
         recorder = Recorder(self._named, self._shared, fork)
         with ExitStack() as unless_passed:
+            # Pairs can be raced before the test ends. If it then fails, they must not count.
             unless_passed.callback(setattr, self, "_ledger", self._ledger.copy())
             unless_passed.callback(test.close)
             with recorder.recording(), self._while_running(test):
@@ -227,6 +229,7 @@ class RaceSession:
         def prepare() -> list[Any]:
             recorder.stop()
             connections = self._shared.of_sqlalchemy()
+            # In the child, a DROP must not start the races of this session.
             self._shared.before_statement.clear()
             return connections
 
@@ -235,6 +238,7 @@ class RaceSession:
         def race(assignment: Assignment, send: Callable[[RaceMessage], None]) -> None:
             context.run(racer.race, assignment, send)
 
+        # The child waits `RUN_SECONDS` for a run, and must have the time to report that.
         test.jobs.append(_Job(racer, ChildProcess(race, 2 * RUN_SECONDS)))
 
     def _is_wanted(self, pair: Pair, test: _Test) -> bool:
@@ -311,6 +315,7 @@ class RaceSession:
 
     def pytest_fixture_post_finalizer(self, request: pytest.FixtureRequest) -> None:
         """Race the requests of the tests whose transaction a fixture has just rolled back."""
+        # Not `request.node`, which is no test if the fixture has a wider scope.
         self._race_waiting(getattr(request, "_pyfuncitem", None))
 
     def _race_waiting(self, current: pytest.Item | None) -> None:
@@ -352,6 +357,7 @@ class RaceSession:
             known = Known() if test.marked else self._ledger.known_for(pair.name)
             result = PairResult(pair.name, failure)
             try:
+                # A child that has failed is not asked again. Its other pairs get the same reason.
                 for message in () if failure else job.child.run(Assignment(index, known)):
                     result = message or result
             except ChildFailed as error:
@@ -399,6 +405,7 @@ class RaceSession:
         session.exitstatus = session.exitstatus or pytest.ExitCode.TESTS_FAILED
         report = pytest.TestReport("--races", ("", None, title), {}, "failed", text, "teardown")
         if reporter is not None:
+            # No test is left to fail. pytest prints and counts what is in this list.
             reporter.stats.setdefault("error", []).append(report)
 
     def pytest_terminal_summary(self, terminalreporter: pytest.TerminalReporter) -> None:
@@ -473,6 +480,7 @@ def _restoring(test: _Test) -> Generator[None]:
         yield
     finally:
         with uninterrupted(), ExitStack() as each_of_them:  # also after one has failed
+            # First, because a child can send statements until it is closed.
             test.close()
             for url, snapshot in left.items():
                 users = [r for r in racers if url in r.rewritten]

@@ -49,8 +49,10 @@ _FILE: Final = "/sqlite"
 that has read and then writes."""
 
 _WORD: Final = re.compile(r"\w+")
+# "share" and "update" also find SELECT ... FOR SHARE and FOR UPDATE.
 _LOCKING: Final = frozenset(("insert", "update", "delete", "merge", "truncate", "lock", "share"))
 _BEGIN: Final = re.compile(r"(?i)(?:begin|start transaction)\b[^;]*$")
+# "(close" and "(fetch" begin the simulator's own texts for requests without SQL.
 _END: Final = re.compile(r"(?i)commit\b|rollback\b(?! to)|end\b|\(close")
 _NO_EFFECT: Final = re.compile(r"(?i)savepoint|release|rollback to|set |pragma|\(fetch")
 
@@ -127,6 +129,7 @@ class FollowingSchedule:
             operation = _operation_of(event.subject)
             if operation is not None:
                 statements.setdefault(operation, index)
+            # A timer must not fire only because a statement is held back.
             elif not (isinstance(event, Firing) or event.is_another_way):
                 others.append(index)
         self._other_steps += 1
@@ -144,6 +147,7 @@ class FollowingSchedule:
         is_scheduled = len(self.turns) < len(self._schedule)
         wanted = self._schedule[len(self.turns)] if is_scheduled else latest
         if wanted not in ready or self._own_turns > _BUSY_WAITING:
+            # Another one comes before the latest, which may be polling for it.
             wanted = min(ready, key=lambda each: (each == latest, each))
         self._own_turns = self._own_turns + 1 if wanted == latest else 0
         return wanted
@@ -217,6 +221,7 @@ class StatementOrders(Strategy):
         self.has_overlapped |= any(turn.waiting for turn in turns)
         schedule = tuple(turn.operation for turn in turns)
         for index, turn in enumerate(turns):
+            # This includes the one that has had the turn: that schedule has just run.
             impossible = self._known.keys() - set(turn.waiting)
             self._covered.update((*schedule[:index], each) for each in impossible)
         self._remember(turns)
@@ -228,6 +233,7 @@ class StatementOrders(Strategy):
         for operation in operations:
             own = Counter(effect for turn, effect in effects if turn.operation == operation)
             for each in operations if self._are_alike else [operation]:
+                # The largest count of any one run, and not the sum of all runs.
                 self._known[each] = self._known.get(each, Counter[_Effect]()) | own
 
     def _suggest(self, turns: Sequence[Turn]) -> None:
@@ -249,12 +255,14 @@ class StatementOrders(Strategy):
                     self._add((*schedule[:index], other), switches)  # a third one could take over
                 elif (
                     turn.operation == latest
+                    # A switch back before any conflict would make the previous switch needless.
                     and interrupted is None
                     and any(map(effect.conflicts_with, left[other]))
                     and any(a.conflicts_with(b) for a in left[latest] for b in left[other])
                 ):
                     self._add((*schedule[:index], other), switches + 1)
             if turn.operation != latest:
+                # A switch is not counted if the operation could not have continued.
                 was_free = latest in turn.waiting
                 switches += was_free
                 interrupted = effect if was_free else None
@@ -281,6 +289,7 @@ class StatementOrders(Strategy):
                 just_begun.discard(connection)
                 locked = uncommitted.pop(connection, frozenset[str]())
                 effects.append(_Effect(locked=locked, published=locked))
+            # In Redis, SET is a write.
             elif _NO_EFFECT.match(text) and turn.database != "/redis":
                 effects.append(_Effect())
             else:
