@@ -94,6 +94,7 @@ def begin_step(fiber: Fiber, text: str = "") -> SharedKey | None:
     without_key: list[Attempts] = []
     attempts = fiber.retry
     # A loop, because a program may recurse inside of its `retry`.
+    # It ends at a `retry` that has a key: the outer ones have counted its first step.
     while attempts is not None and key is None:
         if attempts.has_step or not attempts.is_one_step:
             _stop_sharing(fiber, attempts, f"a second step, `{text}`")
@@ -107,7 +108,7 @@ def begin_step(fiber: Fiber, text: str = "") -> SharedKey | None:
     key = key or SharedKey()
     for attempts in without_key:
         attempts.key = key
-    key.is_kept = False
+    key.is_kept = False  # until `keep_key` learns that this step has no result
     return key
 
 

@@ -82,6 +82,7 @@ def is_caught(fiber: Fiber, kind: int, exception: BaseException, *, may_spoil: b
     error = _Error(kind, exception)
     for each in outwards(fiber):
         for frame_kind, payload in _frames_reached(each):
+            # A block without a `gi_frame` has ended by raising this error.
             if frame_kind == kinds.BLOCK and payload.gi_frame is not None:
                 if not may_spoil:
                     return None
@@ -110,7 +111,7 @@ def _frames_reached(fiber: Fiber) -> Iterator[tuple[int, Any]]:
         if fiber.interrupted and not masked:
             return
         if kind == kinds.AFTER and payload[0] == INTERRUPT:
-            return
+            return  # this finalizer runs for an interrupt, which replaces what it raises
         is_mask = kind == kinds.ACQUIRE and not payload.interruptible
         if is_mask or kind in {kinds.AFTER, kinds.MASK}:
             masked -= 1
@@ -129,6 +130,7 @@ def _thrown_into(fiber: Fiber, block: GeneratorType[Any, Any, Any], error: _Erro
         if raised is error.exception:
             return error
         kind, other = fiber.raised(raised)
+        # A block that raises a declared failure in place of the error has caught it.
         return _Error(kind, raised) if is_undeclared(kind, other) else None
     return None
 
@@ -153,7 +155,7 @@ def _takes(frame_kind: int, payload: Any, error: _Error) -> bool:
 def _is_collected(branch: Fiber, error: _Error) -> bool:
     group = group_of(branch)
     if group is None or group.decided is not None:
-        return False
+        return False  # a group that has decided puts no more errors into its result
     if isinstance(group, EnoughSuccesses):
-        return error.kind == FAILURE
+        return error.kind == FAILURE  # a defect ends this group, and reaches the parent
     return isinstance(group, AllExits)

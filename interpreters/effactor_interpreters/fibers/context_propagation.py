@@ -270,6 +270,7 @@ class CarryingFiber(Fiber):
     variables: _FiberVariables
 
     # A durable run makes no spans while it replays.
+    # Without `staticmethod`, the default would be called as a method, with the fiber.
     is_replayed: Callable[[], bool] = staticmethod(_is_never_replayed)
     _has_variables_set: bool = False
     span: CurrentSpan | None = None  # of the operation that it waits for
@@ -298,6 +299,7 @@ class CarryingFiber(Fiber):
 
     def _first_turn(self, program: AnyProgram) -> Exit[Any, Any] | None:
         name = name_of(program)
+        # A durable run wraps the program of each step in `exit()`. The program inside decides.
         inner = program.source if type(program) is ExitOf else program
         has_own_span = isinstance(inner, Named | Operation)
         is_in_span_of_message = getattr(self.owner, "is_replying", False)

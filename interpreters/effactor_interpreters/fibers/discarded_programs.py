@@ -88,7 +88,7 @@ def _variables_read(instruction: dis.Instruction) -> tuple[str, ...]:
     if instruction.opname.startswith("LOAD_FAST"):
         return _variables(instruction)
     if instruction.opname == "STORE_FAST_LOAD_FAST":
-        return _variables(instruction)[1:]
+        return _variables(instruction)[1:]  # it stores the first, and reads the second
     return ()
 
 
@@ -97,6 +97,7 @@ def _fate_at(instruction: dis.Instruction, read: set[str]) -> _Fate:
         return "returned"
     if instruction.opname == "POP_TOP":
         return "popped"
+    # If the instruction has two variables, the first gets the value on top of the stack.
     if instruction.opname.startswith("STORE_FAST") and _variables(instruction)[0] not in read:
         return "never read"
     return "used"

@@ -164,6 +164,7 @@ def _fork_to_wait_for(handle: ForkHandle[Any, Any], fiber: Fiber) -> Forked:
 def _resume_after_join(fiber: Fiber, forked: Forked) -> None:
     outcome = forked.outcome_seen()
     if isinstance(outcome, Interrupted):
+        # Passed on as it is, the interrupt would unwind a program that nobody has interrupted.
         outcome = Died(FiberInterrupted(forked.name))
     fiber.resume_as(outcome, forked.not_seen)
 
@@ -173,6 +174,7 @@ def _resume_with_exit(fiber: Fiber, forked: Forked) -> None:
 
 
 def _interrupt(node: InterruptFiber[Any], fiber: Fiber) -> Any:
+    # The wait is made first: if it raises `Deadlock`, the fork is not interrupted.
     wait = ForkWait(fiber, node.fiber, _resume_with_exit)
     wait.forked.fiber.interrupt()
     return wait.begin()
@@ -210,6 +212,8 @@ class ForksEnding:
         self.scope.members = {}
         self.scope.is_over = True
         unseen = [member.unseen() for member in members]
+        # The type of the scope's program does not declare the failures of its forks, so these are
+        # only logged. A defect needs no declaration.
         for outcome in unseen:
             if isinstance(outcome, FailedWith):
                 lost(self.fiber, "a fork failed, and no program joined it", outcome.error)

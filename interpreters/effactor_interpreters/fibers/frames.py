@@ -186,6 +186,7 @@ def _acquire_release(fiber: Fiber, node: AcquireRelease[Any], frames: Frame) -> 
 
 
 def _bracket(fiber: Fiber, node: Bracket[Any], frames: Frame) -> tuple[Any, Frame]:
+    # A permit undoes nothing that its program has done, so an attempt of a `retry` may have one.
     if not node.is_permit:
         begin_part(fiber, FINALIZER)
     elif fiber.branch is not None:
@@ -291,6 +292,7 @@ def leave(
             fiber.masked -= 1
             if fiber.interrupted and not fiber.masked:
                 return INTERRUPT, None, frames
+        # The fiber's loop calls `use`. If it raised here, the frame of the release would be lost.
         return EVALUATE, FlatMap(Pure(value), payload.use), frames
     elif kind == SCOPE:
         _restore_outer_scopes(fiber, payload)
@@ -469,6 +471,7 @@ def _after_attempt(
     if kind == DEFECT:
         error = DefectOfAttempt(error, attempt)
     elif fiber.branch is not None and is_undeclared_failure(error):
+        # If it ends the retry, a durable run holds it back like a defect: see `_last_defect`.
         error = DefectOfAttempt(error, attempt, is_failure=True)
     return FlatMap(Pure(error), attempt.function)
 
@@ -487,7 +490,7 @@ def _is_beyond_return(fiber: Fiber, frames: Frame) -> bool:
     if kind == SCOPE:
         return bool(payload.members or payload.finalizers)
     if kind in {MASK, ACQUIRE}:
-        return fiber.interrupted
+        return fiber.interrupted  # at the end of the mask, the interrupt replaces the error
     return kind in _FINALIZING or kind == AFTER
 
 

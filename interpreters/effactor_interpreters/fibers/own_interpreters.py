@@ -145,6 +145,7 @@ class _RequestingTable(dict[type[Any], Any]):
 
     @override
     def get(self, key: type[Any], default: Any = None) -> Any:
+        # The engine looks functions up with `get`, which would not call a `__missing__`.
         if key in self:
             return self[key]
         if issubclass(key, Operation):
@@ -184,6 +185,7 @@ def _perform(operation: Perform[Any, Any], fiber: Fiber) -> Any:
     except UnhandledEffect as error:
         if error.effect is not operation.effect:
             raise  # it is about another effect, which a handler has performed
+    # Outside the `except`, so that what the request raises does not get that error as its context.
     return _request(operation, fiber)
 
 
@@ -226,6 +228,7 @@ class _AskTimeouts:
 
     def _ask_ephemeral(self, ask: AskEphemeral[Any, Any], fiber: Fiber) -> Any:
         suspended = _request(ask, fiber)
+        # No actor is made here, so the path in the error is made from the name of its class.
         name = ask.name or function_name(ask.actor).rpartition(".")[2]
         _limit_wait(fiber, f"/{name}", ask.message, ask.time_limit)
         return suspended
@@ -266,7 +269,7 @@ def _limit_wait(fiber: Fiber, target: str, message: object, seconds: float | Non
         return
 
     def expire() -> None:
-        if request.is_open:
+        if request.is_open:  # this call is queued, so the request may have ended meanwhile
             request.cancel_wait()
             fiber.resume_failed(AskTimeout(target, message, seconds))
 
