@@ -147,6 +147,7 @@ def start_ephemeral(fiber: Fiber, cell: Cell, about: object, limit: float | None
     world = cell.system.world
     wait = _StartWait(fiber, cell, about)
     fiber.wait(wait)
+    # The wait is done already if the fiber was interrupted before it began.
     if limit is not None and limit != math.inf and not wait.done():
         what = f"timeout of the start of {cell.ref.path}"
         wait.timer = world.call_later(limit, expire(wait, cell, replies.START_OF, limit), what)
@@ -186,7 +187,7 @@ class EphemeralAsk(Fiber):
         self.parent: Fiber | None = parent
         if asker is not None:
             self.within: tuple[str, ...] = asker.within
-            if not asker.masked:
+            if not asker.masked:  # no deadline applies within an uninterruptible program
                 self.deadline: FiberDeadline | None = asker.deadline
         self.performer: Fiber | None = None  # is resumed with the outcome; None for a branch
         # When `on_started` began, if that counts against a timeout.
@@ -218,6 +219,7 @@ class EphemeralAsk(Fiber):
             return self.send(limit)
         if limit is not None and limit != math.inf:
             self._start_began = self.owner.clock()
+        # The ask is sent in a later turn, and must still carry the sender's context variables.
         self._next_step = cell.system.carrier.bound(self._started)
         start_ephemeral(self, cell, message, limit)
         return None
@@ -288,6 +290,7 @@ class EphemeralAsk(Fiber):
         self._next_step = self._stopped
         stop_cell(cell, mode)
         if cell.state == STOPPED:
+            # Whether this waits depends on the order of events, which the simulator must know.
             cell.system.world.record_found_closed(cell)
             return self._end(ending)
         if self.on_end is None:
@@ -337,7 +340,7 @@ def ask_ephemeral(node: AskEphemeral[Any, Any], fiber: Fiber) -> object:
     if type(answer) is not NoReplyYet:
         return answer
     ask = cast("EphemeralAsk | None", answer.fiber)
-    if ask is None:
+    if ask is None:  # also for `LATER`: without time left, the ask waits in the mailbox
         ask = EphemeralAsk(node, fiber.owner, fiber, fiber.parent)
         ask.create_and_ask()
     outcome = ask.outcome
@@ -349,7 +352,7 @@ def ask_ephemeral(node: AskEphemeral[Any, Any], fiber: Fiber) -> object:
         return outcome.value
     if isinstance(outcome, FailedWith):
         raise OperationFailed(outcome.error)
-    assert isinstance(outcome, Died)
+    assert isinstance(outcome, Died)  # it has had no turn, so no interrupt has ended it
     raise outcome.defect
 
 
@@ -413,5 +416,5 @@ def _wait_for_reply(ask: EphemeralAsk, cell: Cell, reply: replies.FiberWait) -> 
     try:
         begin_waiting(cell, PendingAsk(reply), ask.node.message, cell.system.ask_timeout, asker)
     except Deadlock as deadlock:
-        ask.pending = None
+        ask.pending = None  # `begin_waiting` has canceled the reply, but not ended this wait
         ask.replied(DEFECT, deadlock)

@@ -96,7 +96,7 @@ class Activation:
         activations = self._activations
         if self.name not in activations.active:
             self.begin()
-            activations.active[self.name] = self
+            activations.active[self.name] = self  # only now, because the constructor may raise
         return self.cell
 
     def begin(self) -> None:
@@ -178,7 +178,7 @@ class Activation:
         if isinstance(message, SystemMessage) or cell.state == STOPPED or cell.system.closing:
             return False  # there will be no next one
         if reply is not None and reply.done():
-            return True
+            return True  # its sender has left, so it is dropped
         if type(message) is MessageEnvelope:
             envelope = cast("MessageEnvelope", item)
         else:
@@ -247,6 +247,7 @@ class Activation:
 
     def failed(self, error: BaseException) -> None:
         """Keep the exception of its `on_started`, for the callers that wait for the actor."""
+        # A start that a stop has canceled is no failure: the next incarnation gets the messages.
         if self.cell.killed is None:
             self._failure = error
 
@@ -430,14 +431,14 @@ class Activations(Part):
         if self.idle is not None and configuration.policy is None:
             configuration.policy = policy_of(cell, self.idle)
             if not cell.starting:
-                cell.mark_started()
+                cell.mark_started()  # `create` has called it before there was a policy to begin
         if self.store is not None:
-            cell.extras.starting = True
+            cell.extras.starting = True  # so that `arriving` runs, also without an `on_started`
         return cell
 
     def ended(self, activation: Activation) -> None:
         """Call the callbacks, because an incarnation has ended."""
-        for callback in list(self.callbacks.values()):
+        for callback in list(self.callbacks.values()):  # a callback may remove itself
             try:
                 callback(activation.name)
             except Exception:

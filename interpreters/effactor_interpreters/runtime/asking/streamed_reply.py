@@ -69,6 +69,7 @@ async def produce(stream: ItemOutlet, generator: AsyncGenerator[object, None]) -
     try:
         async for item in generator:
             if stream.closed:
+                # It ends as if `close` had canceled it, which does not count as a failure.
                 raise CancelledError
             stream.push(item)
             if stream.credits <= 0:
@@ -111,6 +112,7 @@ class _RoomForItemWait(Wait):
     def deadlock(self) -> Deadlock | None:
         """Find the circular wait of the consumer, if there is one."""
         consumer = self._stream.consumer
+        # A guarded handler may end by itself, as under `asyncio.timeout`, and so open the circle.
         if self.finished or self.link() is None or self._sender.guarded or consumer is None:
             return None
         return find_cycle(self._sender, consumer, TAKING)
@@ -174,7 +176,7 @@ class StreamedReply:
         token = envelope.cancellation
         if token is not None:
             self.at_end.append(token.on_cancel(self._token_canceled))
-            if self.closed:
+            if self.closed:  # the token was canceled already, so the callback has run
                 return
         sender = envelope.sender_cell
         if isinstance(sender, Cell):
@@ -234,7 +236,7 @@ class StreamedReply:
             return
         self._ended = True
         self.error = error
-        self.cell.system.settled += 1
+        self.cell.system.settled += 1  # so that the search for deadlocks drops what it has cached
         self._wake_consumers()
 
     def push(self, item: object) -> None:
@@ -275,6 +277,7 @@ class StreamedReply:
                 await outcome(wait)
             finally:
                 # If this sender has nothing more to send, the next one may use the room.
+                # The loop is closed if the handler is closed because its system is abandoned.
                 if self.producers and not system.loop.is_closed():
                     system.loop.call_soon(self.offer_room)
 
@@ -426,6 +429,7 @@ class StreamedReply:
         while self.producers:  # producers in other tasks continue without a consumer
             self._resume_producer()
         self.cell.system.settled += 1
+        # Its handler has not begun, so the ask may still take room in a mailbox.
         if not self._ended and not self.envelope.is_handled:
             self.cell.system.world.asker_left(self.cell)
         self.end()

@@ -153,6 +153,7 @@ def _raised_inline(
     if is_declared(message, failure) or is_unhandled(cell, message, failure):
         return Raised(failure)
     note_handling(cell, message, failure)
+    # Supervision may wait. It gets a turn of its own, so that the answer need not wait for it.
     cell.front.fail_soon(FailureNotice(failure, message, instance_of(cell.front)))
     if reply is not None and reply.done():  # its sender has left
         report_failure(cell, item, message, failure)
@@ -195,6 +196,7 @@ def batch(cell: Cell, inbox: Any) -> Steps[None]:
         handler = cell.behavior.every.get(type(item))
         if handler is None or type(item) is MessageEnvelope:
             item, reply = unpack_item(item)
+            # A system message, such as `START`, takes effect even if nobody waits for it.
             if reply is not None and reply.done() and not isinstance(item, SystemMessage):
                 continue  # its sender has stopped waiting before the handler began
             # An actor that was once sent an envelope as a message has a handler for that class.
@@ -267,7 +269,7 @@ def _failed(
     is_expected = is_declared(message, failure)
     if not is_expected:
         note_handling(cell, message, failure)
-    is_heard = reply is not None and not reply.done()
+    is_heard = reply is not None and not reply.done()  # read before the reply is settled below
     if reply is not None:
         handler_failed(reply, failure)
     elif is_expected:

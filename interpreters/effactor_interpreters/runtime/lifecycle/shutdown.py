@@ -155,7 +155,7 @@ class Shutdown(Part):
         """Shut down and wait for the end; `ActorSystem.shutdown` explains it."""
         check_shutdown_mode(mode)
         system = self._system
-        if system.loop is None:
+        if system.loop is None:  # it was never used, so there is nothing to stop
             system.start_nothing_more()
             self._finish_closing()
         if self.phase is ShutdownPhase.CLOSED:
@@ -249,6 +249,7 @@ class Shutdown(Part):
             return
         deadline = math.inf if timeout is None else self._system.loop.time() + timeout
         self._waiting_calls.append(_ShutdownCall(mode, deadline))
+        # The parts have their time limit from the first call, so it may be too long for this one.
         if mode == "now" or deadline < self._waiting_calls[0].deadline:
             self._end_suspending()
 
@@ -297,7 +298,7 @@ class Shutdown(Part):
         system.world = cast("World", ShutdownGate(system))
         system.time_slice.disable()  # no ask is handled without passing the gate
         for cell in list(system.cells.values()):
-            end_back_off(cell)
+            end_back_off(cell)  # an actor in a back-off does not read its mailbox
         for run in list(system.runs):
             run.fiber.interrupt()
         for part in system.parts:
@@ -323,7 +324,7 @@ class Shutdown(Part):
         system = self._system
         if self.phase is ShutdownPhase.CLOSING and not system.runs:
             self.phase = ShutdownPhase.DRAINING
-            system.timers.end(None)
+            system.timers.end(None)  # those that runs have set
             system.world.when_quiet(system, self._on_quiescence)
         stops = self.phase in {ShutdownPhase.STOPPING, ShutdownPhase.KILLING}
         if stops and not system.runs and not system.cells:
@@ -343,6 +344,7 @@ class Shutdown(Part):
     async def _drain_parts(self, work: list[Awaitable[object]]) -> None:
         await _await_all(work)
         if self.phase is ShutdownPhase.DRAINING:
+            # That work may have sent messages, so the actors may be busy again.
             self._system.world.when_quiet(self._system, self._on_quiescence)
 
     def _stop(self, stop_mode: HowToStop, phase: ShutdownPhase = ShutdownPhase.STOPPING) -> None:
@@ -376,7 +378,7 @@ class Shutdown(Part):
         together = self._system.stops_together
         first = [cell for cell in roots if together or activation_of(cell) is not None]
         yield _StopGroup(first, request)
-        while roots:
+        while roots:  # those of `first` come again, and `_stop_next` finds them stopped
             yield _StopGroup([roots.pop()], request)
 
     def _stop_next(self) -> None:

@@ -99,12 +99,14 @@ def start(cell: Cell, _start: object) -> Steps[None]:
             raise
         if cell.system.observed:
             cell.system.events.emit(SpawnFailed(cell.ref.path, cell.clock(), error))
+        # It is read now, because `terminate` clears it.
         killed = cell.killed if isinstance(error, CancelledError) else None
         reason = f"failed to start: {quoted(error)}" if killed is None else cell.ended
         if activation is not None:
             activation.failed(error)
         yield from terminate(cell, reason, "now", cleanup=False)
         cell.extras.killed = killed  # so that the spawner gets an ActorStopped
+        # The cell has stopped by now, so the driver would take this for its own closing.
         if isinstance(error, GeneratorExit):
             raise as_raised(cell, replies.START_OF, error) from error
         raise
@@ -203,7 +205,7 @@ def new_instance(factory: Callable[[], object]) -> Actor[Any]:
     actor = factory()
     if not isinstance(actor, Actor):
         if inspect.iscoroutine(actor):
-            actor.close()
+            actor.close()  # else Python warns that it was never awaited
         raise TypeError(f"spawn: {quoted(factory)} must return an Actor, got {quoted(actor)}")
     instance: Actor[Any] = actor  # pyright: ignore[reportUnknownVariableType]
     kind = type(instance)
@@ -303,7 +305,7 @@ def request_stop(cell: Cell, request: StopRequest) -> None:
     for item in refused:
         cell.refuse(item)
     if stays_alive:
-        extras.ended = ""
+        extras.ended = ""  # it was set only for the refusals above, which name the reason
     if cell.state == IDLE:
         cell.enqueue()
     elif extras.backoff is not None:
@@ -416,6 +418,7 @@ def stop_cell(cell: Cell, mode: HowToStop) -> None:
         # An actor in a back-off does not read its mailbox, and no later restart is delayed.
         cell.extras.stops_gracefully = True
         end_back_off(cell)
+    # Only the mode "now" changes a stop that is under way.
     if not cell.closed or mode == "now":
         request = StopRequest(mode, who_stops(cell))
         cell.system.world.deliver(cell, request, urgent=mode != "graceful")

@@ -187,6 +187,7 @@ def _escalate(cell: Cell, error: BaseException, unread: tuple[str, ...]) -> Step
         cell.system.log.error("%s failed", cell.full_path, exc_info=error)
         yield from _stop_for_good(cell, reason, unread)
         return
+    # It is made first: after the stop, the children and what they consumed are gone.
     failure = FailureNotice(error, None, instance_of(parent), unread=unread + _consumed_by(cell))
     yield from start_and_stop.terminate(cell, reason, "now")
     parent.fail_soon(failure)
@@ -244,6 +245,7 @@ def _if_it_fails(cell: Cell, strategy: SupervisorStrategy) -> IfRestartFails:
     # A virtual actor starts again by itself, and a pool that failed cannot handle a message.
     if start_and_stop.activation_of(cell) is not None or isinstance(cell.actor, PoolFront):
         return "stop"
+    # The attempts that follow "wait" are not counted, so no limit could end them.
     return "wait" if strategy.max_restarts is None else "stop"
 
 
@@ -276,6 +278,7 @@ def strategy_covers_error(cell: Cell, message: object, error: BaseException) -> 
     decider: object = strategy.decider
     if isinstance(decider, Mapping):
         return is_one_of(error, tuple(cast("Mapping[type[Any], Directive]", decider)))
+    # These two are the library's own, so the user has not chosen them.
     return decider not in (restart_or_escalate, _always_stop)
 
 

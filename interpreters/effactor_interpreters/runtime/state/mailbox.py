@@ -188,6 +188,7 @@ class Barriers(list[Barrier]):
     def message_arrived(self, message: object) -> None:
         """Record a message that is later than all present barriers."""
         for barrier in self:
+            # The message is kept, so that no other object gets its `id`.
             barrier.later[id(message)] = message
 
     def message_left(self, message: object) -> None:
@@ -351,6 +352,7 @@ class MessageQueue:
             cell.enqueue()
         else:
             router = self.configuration.router
+            # The actor waits for its handlers before a restart, and they may wait for this message.
             if router is not None and router.is_resting:
                 system.world.wake(cell)
         return True
@@ -421,6 +423,7 @@ class MessageQueue:
     def _put_or_sweep(self, inbox: Inbox, envelope: MessageEnvelope) -> _PutResult:
         """Put an envelope in. If the inbox is full, sweep it and try once more."""
         with self._lock:
+            # Before the `put`, which may drop this very message: it must not count as earlier.
             if self._barriers:
                 self._barriers.message_arrived(envelope)
             result = Full.WAIT if self.blocked else self._put_locked(inbox, envelope)
@@ -515,6 +518,7 @@ class MessageQueue:
         while self.inbox is not None and self.blocked:
             sender = self.blocked[0]
             envelope = sender.envelope
+            # A shortcut: a simple message in a FIFO has neither a token nor a time to live.
             may_be_skipped = not (self.is_fifo and envelope.is_simple)
             if sender.has_left():
                 self._barriers.message_left(envelope)
@@ -700,11 +704,13 @@ class MessageQueue:
         if envelope is not None:
             self._admit_blocked()
             return envelope
+        # The inbox has given nothing, so barriers may be due. They come before a graceful stop.
         if not self.items and not self._awaits_retry:
             self._release_barriers()
         if self.items:
             return self.items.popleft()
         stop = self._graceful_stop
+        # An inbox whose `take` has raised may still hold messages, which come before the stop.
         if stop is not None and not self._awaits_retry:
             self._graceful_stop = None
             return stop
@@ -790,6 +796,7 @@ class MessageQueue:
         self._graceful_stop = None
         inbox = self.inbox
         if inbox is not None:
+            # Under the lock, so that a tell of another thread is either among the items or refused.
             with self._lock:
                 self.inbox = None
                 self._fifo = None

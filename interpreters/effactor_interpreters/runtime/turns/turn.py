@@ -149,7 +149,7 @@ class Driver:
         """Forget a cancellation that has not reached the handler; return whether that worked."""
         self.must_cancel = False
         self.cancellations = 0
-        return True
+        return True  # it fails only in the driver of a real task
 
     def end_grace(self) -> None:
         """Learn that a canceled handler has ended."""
@@ -254,6 +254,8 @@ class TurnTaker(Generic[S]):
 
     def run_turn(self) -> None:
         """Do what the cell was made ready for. The run queue calls it."""
+        # There may be nothing to do: since it was made ready, the cell may have stopped, or have
+        # taken its turn on a sender's stack.
         if self.state == QUEUED:
             self.handle_mailbox()
         elif self.state == RESUMING:
@@ -280,6 +282,7 @@ class TurnTaker(Generic[S]):
         if waited is DONE:
             answer = driver.answer
             driver.answer = None
+            # A handler that has not waited leaves nothing to reset unless one of these is set.
             if driver.guarded or driver.must_cancel:
                 driver.reset()
             pool.append(driver)
@@ -337,7 +340,7 @@ class TurnTaker(Generic[S]):
     def _suspend(self, driver: Driver, waited: Any) -> None:
         """Do with what the handler yields what asyncio's Task does."""
         if self.driver is not driver or self.state == STOPPED:  # it was cut off during this step
-            driver.waiting = waited
+            driver.waiting = waited  # so that whoever closes the driver can end this wait
             return
         self.state = SUSPENDED
         system = self.system
@@ -463,7 +466,7 @@ class TurnTaker(Generic[S]):
 
     def cancelled(self) -> bool:
         """Tell whether the task was cancelled."""
-        return False
+        return False  # a cancellation ends only a handler, and never the actor
 
     def set_name(self, _value: object) -> None:
         """Keep the actor's path: it is the name."""
@@ -478,7 +481,7 @@ class TurnTaker(Generic[S]):
 
     def get_coro(self) -> object:
         """Return a started coroutine."""
-        return _BEGUN
+        return _BEGUN  # anyio asks whether a task has started before it cancels it
 
     _loop = property(get_loop)
 
