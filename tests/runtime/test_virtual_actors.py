@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any, Never, cast
 
 import pytest
 from returns.maybe import Some
+from waiting import until
 from worlds import World, in_one_world
 
 from effactor import (
@@ -54,6 +55,7 @@ from effactor.errors import (
     HandlerFailed,
     MailboxFull,
 )
+from effactor.events import Started
 from effactor_interpreters.runtime.actors.finding import ref_at
 from effactor_interpreters.runtime.system.actor_system import system_of
 
@@ -1240,3 +1242,16 @@ def test_wrong_input_is_refused_at_once(world: World) -> None:
         assert not registry.active_count
 
     world.run(body)
+
+
+async def test_an_actor_that_gets_the_idle_time_of_its_registry_has_started_once(
+    system: ActorSystem,
+) -> None:
+    class Plain(Actor):
+        def on_receive(self, message: object) -> None: ...
+
+    started: list[Started] = []
+    system.events.subscribe(started.append, Started)
+    await VirtualActorRegistry(system, idle_seconds=60).ask(Plain, "1", "hello")
+    await until(lambda: started)
+    assert len(started) == 1

@@ -22,6 +22,7 @@ from effactor import (
     Succeeded,
     Timeout,
     VirtualActorRegistry,
+    fail,
     free_ask,
     free_call,
     free_signal,
@@ -341,3 +342,13 @@ def test_the_body_of_a_durable_program_has_no_key() -> None:
             step_key()
     finally:
         current_scope.reset(token)
+
+
+@pytest.mark.parametrize("seconds", [0, 1])
+async def test_a_rejected_result_that_came_in_time_is_not_asked_for_with_the_same_key(
+    system: ActorSystem, seconds: float
+) -> None:
+    keys: list[str] = []
+    poll = free_call(lambda: keys.append(step_key())).timeout(seconds)
+    await system.run_free(poll.then(fail("not yet")).retry(3).attempt())
+    assert len(set(keys)) == 4

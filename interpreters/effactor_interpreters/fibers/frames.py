@@ -345,115 +345,114 @@ def unwind(fiber: Fiber, kind: int, error: Any) -> Any:
     if fiber.retry is not None and isinstance(error, AskFailed):  # the ask has had no reply
         keep_key(fiber)
     while True:
-        while True:
-            if judge is not None and kind != INTERRUPT and _is_beyond_return(fiber, frames):
-                fiber.frames = frames
-                ruling = judge.rule(fiber, kind, error)
-                if ruling == "hold":
-                    return None
-                if ruling == "interrupt":
+        if judge is not None and kind != INTERRUPT and _is_beyond_return(fiber, frames):
+            fiber.frames = frames
+            ruling = judge.rule(fiber, kind, error)
+            if ruling == "hold":
+                return None
+            if ruling == "interrupt":
+                kind = INTERRUPT
+                error = None
+        if frames is None:
+            break
+        frame_kind, payload, frames = frames
+        if frame_kind == BLOCK:
+            if payload.gi_frame is None:
+                continue  # the block has ended by raising this error
+            raised = as_exception(kind, error)
+            try:
+                node = payload.throw(raised)
+            except StopIteration as stop:
+                # The block has caught the error, and returned. That does not stop an interrupt.
+                if kind != INTERRUPT:
+                    _note_caught(judge, raised)
+                    fiber.frames = frames
+                    return Pure(stop.value)
+            except BaseException as other:
+                if other is raised:
+                    continue  # the block let it through
+                if isinstance(other, Interruption):
                     kind = INTERRUPT
                     error = None
-            if frames is None:
-                break
-            frame_kind, payload, frames = frames
-            if frame_kind == BLOCK:
-                if payload.gi_frame is None:
-                    continue  # the block has ended by raising this error
-                raised = as_exception(kind, error)
-                try:
-                    node = payload.throw(raised)
-                except StopIteration as stop:
-                    # The block has caught the error, and returned. That does not stop an interrupt.
-                    if kind != INTERRUPT:
-                        _note_caught(judge, raised)
-                        fiber.frames = frames
-                        return Pure(stop.value)
-                except BaseException as other:
-                    if other is raised:
-                        continue  # the block let it through
-                    if isinstance(other, Interruption):
-                        kind = INTERRUPT
-                        error = None
-                    elif isinstance(other, FATAL):
-                        fiber.frames = frames
-                        fiber.die(other)
-                        raise
-                    elif kind != INTERRUPT:
-                        kind, error = fiber.raised(explain(other))
-                    else:
-                        what = "a program raised an exception while it was interrupted"
-                        fiber.keep_replaced(*fiber.raised(explain(other)), what)
+                elif isinstance(other, FATAL):
+                    fiber.frames = frames
+                    fiber.die(other)
+                    raise
+                elif kind != INTERRUPT:
+                    kind, error = fiber.raised(explain(other))
                 else:
-                    if kind == INTERRUPT:
-                        # The block performs operations in a `finally`. It continues masked, and
-                        # the interrupt continues after its end.
-                        frames = _finalizing(fiber, INTERRUPT, None, frames)
-                    elif kind == FAILURE:
-                        fiber.mark_as_failure(raised)
-                    _note_caught(judge, raised)
-                    fiber.frames = (BLOCK, payload, frames)
-                    return _checked(payload, node)
-            elif frame_kind in _FINALIZING and (frame_kind != ON_INTERRUPT or kind == INTERRUPT):
-                fiber.frames = _finalizing(fiber, kind, error, frames)
-                return payload
-            elif frame_kind == AFTER:
-                fiber.masked -= 1
-                kind, error = _after_finalizer(fiber, payload, kind, error)
-            elif frame_kind == MASK or (frame_kind == ACQUIRE and not payload.interruptible):
-                fiber.masked -= 1
-                kind, error = _unmasked(fiber, kind, error)
-            elif frame_kind == SCOPE:
-                _restore_outer_scopes(fiber, payload)
-                kind, error, frames = close(fiber, payload, kind, error, frames)
-                if kind == EVALUATE:
-                    fiber.frames = frames
-                    # `close` has returned the program that ends the scope, and has kept the error
-                    # in a frame.
-                    return error
-            elif frame_kind == EFFECTS:
-                fiber.effects = payload
-            elif frame_kind == NAMED:
-                name, fiber.within = payload
-                if kind == DEFECT:  # failures are the user's values, and get no notes
-                    note(error, f"in {quoted(name)}")
-            elif frame_kind == SPAN:
-                payload.end(kind, error)
-            elif frame_kind == RETRY:
-                following = _after_attempt(fiber, payload, kind, error)
-                if following is not None:
-                    fiber.frames = frames
-                    return following
-            elif frame_kind == REFINE and kind == INTERRUPT:
-                fiber.forget_replaced(payload)
-            elif frame_kind == REFINE and is_one_of(error, payload):
-                _note_caught(judge, error)
-                kind = FAILURE
-            elif frame_kind == OR_DEFECT and kind == FAILURE:
-                if type(payload) is Retry and _is_granted_an_attempt(fiber):
-                    fiber.frames = (OR_DEFECT, payload, frames)
-                    return _granted_attempt(payload)
-                kind = DEFECT
-                error = _as_defect(fiber, payload, error)
-            elif kind == FAILURE:
-                recovery = _recover(frame_kind, payload, error)
-                if recovery is not None:
-                    _note_caught(judge, error)
-                    fiber.frames = frames
-                    return recovery
-            elif kind == DEFECT and frame_kind == EXIT:
+                    what = "a program raised an exception while it was interrupted"
+                    fiber.keep_replaced(*fiber.raised(explain(other)), what)
+            else:
+                if kind == INTERRUPT:
+                    # The block performs operations in a `finally`. It continues masked, and
+                    # the interrupt continues after its end.
+                    frames = _finalizing(fiber, INTERRUPT, None, frames)
+                elif kind == FAILURE:
+                    fiber.mark_as_failure(raised)
+                _note_caught(judge, raised)
+                fiber.frames = (BLOCK, payload, frames)
+                return _checked(payload, node)
+        elif frame_kind in _FINALIZING and (frame_kind != ON_INTERRUPT or kind == INTERRUPT):
+            fiber.frames = _finalizing(fiber, kind, error, frames)
+            return payload
+        elif frame_kind == AFTER:
+            fiber.masked -= 1
+            kind, error = _after_finalizer(fiber, payload, kind, error)
+        elif frame_kind == MASK or (frame_kind == ACQUIRE and not payload.interruptible):
+            fiber.masked -= 1
+            kind, error = _unmasked(fiber, kind, error)
+        elif frame_kind == SCOPE:
+            _restore_outer_scopes(fiber, payload)
+            kind, error, frames = close(fiber, payload, kind, error, frames)
+            if kind == EVALUATE:
+                fiber.frames = frames
+                # `close` has returned the program that ends the scope, and has kept the error
+                # in a frame.
+                return error
+        elif frame_kind == EFFECTS:
+            fiber.effects = payload
+        elif frame_kind == NAMED:
+            name, fiber.within = payload
+            if kind == DEFECT:  # failures are the user's values, and get no notes
+                note(error, f"in {quoted(name)}")
+        elif frame_kind == SPAN:
+            payload.end(kind, error)
+        elif frame_kind == RETRY:
+            following = _after_attempt(fiber, payload, kind, error)
+            if following is not None:
+                fiber.frames = frames
+                return following
+        elif frame_kind == REFINE and kind == INTERRUPT:
+            fiber.forget_replaced(payload)
+        elif frame_kind == REFINE and is_one_of(error, payload):
+            _note_caught(judge, error)
+            kind = FAILURE
+        elif frame_kind == OR_DEFECT and kind == FAILURE:
+            if type(payload) is Retry and _is_granted_an_attempt(fiber):
+                fiber.frames = (OR_DEFECT, payload, frames)
+                return _granted_attempt(payload)
+            kind = DEFECT
+            error = _as_defect(fiber, payload, error)
+        elif kind == FAILURE:
+            recovery = _recover(frame_kind, payload, error)
+            if recovery is not None:
                 _note_caught(judge, error)
                 fiber.frames = frames
-                return Pure(Died(error))
-        # No frame has stopped it. The forks and resources of the fiber end before the fiber does.
-        scope = fiber.scope
-        fiber.scope = None
-        kind, error, frames = close(fiber, scope, kind, error, None)
-        if kind == EVALUATE:
+                return recovery
+        elif kind == DEFECT and frame_kind == EXIT:
+            _note_caught(judge, error)
             fiber.frames = frames
-            return error
-        fiber.end_with(kind, error)
-        return None
+            return Pure(Died(error))
+    # No frame has stopped it. The forks and resources of the fiber end before the fiber does.
+    scope = fiber.scope
+    fiber.scope = None
+    kind, error, frames = close(fiber, scope, kind, error, None)
+    if kind == EVALUATE:
+        fiber.frames = frames
+        return error
+    fiber.end_with(kind, error)
+    return None
 
 
 def _after_attempt(

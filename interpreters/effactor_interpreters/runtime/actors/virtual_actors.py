@@ -430,8 +430,8 @@ class Activations(Part):
             cell.configure(configuration)
         if self.idle is not None and configuration.policy is None:
             configuration.policy = policy_of(cell, self.idle)
-            if not cell.starting:
-                cell.mark_started()  # `create` has called it before there was a policy to begin
+            if configuration.policy is not None and not cell.starting:
+                configuration.policy.begin(cell)  # it has started before there was a policy
         if self.store is not None:
             cell.extras.starting = True  # so that `arriving` runs, also without an `on_started`
         return cell
