@@ -6,6 +6,7 @@
 * `declared`, `fields`, `attributes`: the fields of dataclasses, pydantic models and other objects
 * `canonical`: the text of a value that is the same in each process, for digests
 * `exception_parts`: takes an exception apart, for stores and other processes
+* `standard_types`, `subclasses`: how stores and topics take apart paths, results and the like
 * `type_hints`, `typevars`: reading annotations; the type variables of signatures
 * `module_names`: the public name under which a class or function is stored and shown
 * `lazy`, `defaults`: names that load at their first use; the interpreters that nobody has named

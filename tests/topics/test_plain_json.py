@@ -18,7 +18,7 @@ import pydantic
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
-from typing_extensions import TypeAliasType
+from typing_extensions import TypeAliasType, override
 
 from effactor import ActorSystem
 from effactor.errors import Undecodable, Unencodable
@@ -219,6 +219,16 @@ def test_a_union_with_its_own_discriminator_keeps_the_json_of_pydantic() -> None
 def test_a_time_in_the_hour_that_its_zone_repeats_arrives_with_its_offset() -> None:
     repeated = datetime(2026, 10, 25, 2, 30, fold=1, tzinfo=ZoneInfo("Europe/Berlin"))
     assert written(datetime, repeated) == "2026-10-25T02:30:00+01:00"
+
+
+class Masked(bytes):
+    @override
+    def __bytes__(self) -> bytes:
+        return b"***"
+
+
+def test_a_subclass_is_written_as_its_builtin_value_whatever_it_overrides() -> None:
+    assert written(bytes, Masked(b"a")) == written(bytes, b"a")
 
 
 def test_functions_replace_the_fields_of_a_class_also_inside_a_message() -> None:

@@ -10,6 +10,22 @@ Invariants:
 * The order of a union's members means nothing. Data that fits two members equally is refused.
 * Shapes accept nothing that msgspec refuses for a constraint, a tag or an unknown field.
 
-Rejected: the tagged JSON of stores, which other programs could not read; and shapes alone, because
-msgspec is many times faster for the types that it supports.
+Rejected:
+
+* msgspec alone. It refuses the types `Card | Cash` and `str | UUID`, a dict with tuples as keys,
+  and an enum of tuples. It writes an infinite float as `null`, so `float | None` arrives as None.
+* The hooks of msgspec. It does not call them for a type that it knows, so it would ignore the
+  functions that are registered for a dataclass. It also refuses `Path | str`.
+* Shapes only for what msgspec lacks, and msgspec for the lists and classes around that.
+  `msgspec.convert` and `msgspec.inspect` refuse a whole class if one field is a `Card | Cash`. So
+  `records` and `containers` repeat its rules for defaults, tags and keys.
+* pydantic alone, also for its own models. It writes a secret as `**********` and an infinite float
+  as `null`. It reads a `Cash` as a `Card` if both have the same fields.
+* Shapes alone. msgspec is many times faster for the types that it supports.
+* The tagged JSON of stores, which other programs could not read.
+* Making objects as stores do. A store restores its own object, so it skips `__post_init__` and the
+  validators. A message or a signal may come from another program, so they must run.
+
+What does not depend on the JSON is shared with stores: see `standard_types`, `subclasses`,
+`declared` and `exception_parts` in `effactor._internal`.
 """

@@ -25,11 +25,11 @@ import msgspec
 from returns.io import IO, IOFailure, IOResult, IOSuccess
 from returns.maybe import Maybe, Nothing, Some
 from returns.result import Failure, Result, Success
-from returns.unsafe import unsafe_perform_io
 from typing_extensions import ReadOnly, is_typeddict, override
 
 from effactor._internal.declared import declared_fields
 from effactor._internal.module_names import module_of
+from effactor._internal.standard_types import UNWRAP
 from effactor._internal.type_hints import arguments_of, unaliased
 from effactor.topics._json import containers, pydantic_types, records, scalars
 from effactor.topics._json.containers import Variant
@@ -206,13 +206,13 @@ class Formats:
         content = self.shape_of(first)
         error = content if cls in (Failure, IOFailure) else self.shape_of(second)
         variants = {
-            "success": Variant(Success, content, Success[Any].unwrap, Success),
-            "failure": Variant(Failure, error, Failure[Any].failure, Failure),
-            "some": Variant(Some, content, Some[Any].unwrap, Some),
+            "success": _variant(Success, content),
+            "failure": _variant(Failure, error),
+            "some": _variant(Some, content),
             "nothing": Variant(type(Nothing), self.shape_of(None), _no_content, _nothing),
-            "io": Variant(IO, content, unsafe_perform_io, IO),
-            "io_success": Variant(IOSuccess, content, _io_value, IOSuccess),
-            "io_failure": Variant(IOFailure, error, _io_error, IOFailure),
+            "io": _variant(IO, content),
+            "io_success": _variant(IOSuccess, content),
+            "io_failure": _variant(IOFailure, error),
         }
         return containers.Variants(cls, variants)
 
@@ -280,12 +280,8 @@ def _two_arguments(annotation: Any) -> tuple[Any, ...]:
     return (*get_args(annotation), Any, Any)[:2]
 
 
-def _io_value(result: IOResult[object, object]) -> object:
-    return unsafe_perform_io(result.unwrap())
-
-
-def _io_error(result: IOResult[object, object]) -> object:
-    return unsafe_perform_io(result.failure())
+def _variant(cls: type[Any], content: Shape) -> Variant:
+    return Variant(cls, content, unwrap=UNWRAP[cls], wrap=cls)
 
 
 def _no_content(_value: object) -> None:

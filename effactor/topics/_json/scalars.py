@@ -2,14 +2,12 @@
 
 from __future__ import annotations
 
-import ipaddress
 import math
-import re
 from datetime import date, datetime, time, timedelta, timezone
 from decimal import Decimal
 from fractions import Fraction
 from operator import attrgetter, methodcaller
-from pathlib import Path, PurePath, PurePosixPath, PureWindowsPath
+from pathlib import Path, PurePath
 from types import NoneType
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, get_args
 from uuid import UUID
@@ -19,6 +17,8 @@ import msgspec
 from typing_extensions import override
 
 from effactor._internal.quoting import class_of, quoted
+from effactor._internal.standard_types import WRITTEN_AS_TEXT, is_zone_name
+from effactor._internal.subclasses import BASES
 from effactor._internal.type_hints import named
 from effactor.actors._ref import ActorRef
 from effactor.actors._virtual import ROOT
@@ -44,15 +44,8 @@ SCALARS: Final = (
     UUID,
     Decimal,
 )
-# msgspec refuses most subclasses. These functions return an equal instance of the class itself.
-_EXACT: Final[dict[type, Callable[[Any], object]]] = {
-    int: int.__int__,
-    str: str.__str__,
-    bytes: bytes,
-    Decimal: Decimal,
-    UUID: lambda value: UUID(int=value.int),
-    datetime: lambda value: datetime.combine(value.date(), value.timetz()),
-}
+# msgspec refuses most subclasses. An instance of a subclass of these is written as its base.
+_WRITTEN_AS_BASE: Final = (int, str, bytes, Decimal, UUID, datetime)
 _NOT_FINITE: Final = {"NaN": math.nan, "Infinity": math.inf, "-Infinity": -math.inf}
 
 
@@ -68,8 +61,8 @@ class Scalar(Shape):
         if self.cls is float and isinstance(value, int | float):
             return _float_data(value)
         self.check_class(value)
-        if type(value) is not self.cls and self.cls in _EXACT:
-            value = _EXACT[self.cls](value)
+        if type(value) is not self.cls and self.cls in _WRITTEN_AS_BASE:
+            value = BASES[self.cls].plain(value)
         return msgspec.to_builtins(value)
 
     @override
@@ -272,8 +265,7 @@ def _fixed_zone(offset: str) -> timezone:
 
 
 def _zone(key: str) -> ZoneInfo:
-    # With a dot in the key, `ZoneInfo` would import another module than its data.
-    if not re.fullmatch(r"[A-Za-z][\w+/-]*", key):
+    if not is_zone_name(key):
         raise ValueError(f"{quoted(key)} is not the name of a time zone")
     return ZoneInfo(key)
 
@@ -288,22 +280,9 @@ def _address(ref: ActorRef[Any]) -> str:
     return ref.path
 
 
-_WRITTEN_AS_TEXT: Final = (
-    complex,
-    Path,
-    type(Path()),
-    PurePath,
-    PurePosixPath,
-    PureWindowsPath,
-    ipaddress.IPv4Address,
-    ipaddress.IPv4Network,
-    ipaddress.IPv4Interface,
-    ipaddress.IPv6Address,
-    ipaddress.IPv6Network,
-    ipaddress.IPv6Interface,
-)
+_TEXT_TYPES: Final = (*WRITTEN_AS_TEXT, complex, Path, type(Path()), PurePath)
 STANDARD: Final[dict[type[Any], Functions]] = {
-    **{cls: Functions(str, cls, (str,), is_known_to_pydantic=True) for cls in _WRITTEN_AS_TEXT},
+    **{cls: Functions(str, cls, (str,), is_known_to_pydantic=True) for cls in _TEXT_TYPES},
     Fraction: Functions(str, _fraction, (str,), is_known_to_pydantic=True),
     ZoneInfo: Functions(str, _zone, (str,), is_known_to_pydantic=True),
     timezone: Functions(methodcaller("utcoffset", None), _fixed_zone, (str,)),

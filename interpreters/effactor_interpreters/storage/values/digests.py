@@ -23,6 +23,7 @@ from effactor._internal.declared import NO_DEFAULT, declared_fields
 from effactor._internal.exception_parts import take_apart
 from effactor._internal.fields import fields
 from effactor._internal.quoting import class_of
+from effactor._internal.subclasses import plain_equal
 from effactor.topics._topic import Topic
 from effactor_interpreters.storage.values import models
 from effactor_interpreters.storage.values.forms import form_of
@@ -34,7 +35,6 @@ from effactor_interpreters.storage.values.layouts import (
 )
 from effactor_interpreters.storage.values.objects import member_name
 from effactor_interpreters.storage.values.omitted import Omitted
-from effactor_interpreters.storage.values.subclasses import plain_equal
 from effactor_interpreters.storage.values.vocabulary import MAX_DEPTH
 
 if TYPE_CHECKING:

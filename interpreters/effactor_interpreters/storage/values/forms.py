@@ -6,8 +6,6 @@ Numbers, strings and dicts are here for the values that JSON cannot hold.
 from __future__ import annotations
 
 import dataclasses
-import ipaddress
-import re
 import sys
 from base64 import b64decode, b64encode
 from collections import Counter, OrderedDict, defaultdict, deque
@@ -15,18 +13,16 @@ from datetime import date, datetime, time, timedelta, timezone, tzinfo
 from decimal import Decimal
 from fractions import Fraction
 from functools import partial
-from pathlib import Path, PurePosixPath, PureWindowsPath
+from pathlib import Path
 from types import NoneType
 from typing import TYPE_CHECKING, Any, Final, cast
 from uuid import UUID
 from zoneinfo import ZoneInfo
 
-from returns.io import IO, IOFailure, IOSuccess
-from returns.maybe import Nothing, Some
-from returns.result import Failure, Success
-from returns.unsafe import unsafe_perform_io
+from returns.maybe import Nothing
 
 from effactor._internal.quoting import class_of, quoted
+from effactor._internal.standard_types import UNWRAP, WRITTEN_AS_TEXT, is_zone_name
 from effactor.actors._ref import ActorRef
 from effactor.programs._exits import Died, FailedWith, Interrupted, Succeeded
 from effactor_interpreters.storage.values.omitted import Omission, Omitted, OmittedError
@@ -170,8 +166,7 @@ def _read_timezone(data: object, reader: ValueReader) -> object:
 
 
 def _zone(key: str) -> ZoneInfo:
-    # `ZoneInfo` imports `tzdata.zoneinfo.<folder>`; without dots, that is only data.
-    if not re.fullmatch(r"[A-Za-z][\w+/-]*", key):
+    if not is_zone_name(key):
         raise RefusedPart("expected the name of a time zone", quoted(key))
     return ZoneInfo(key)
 
@@ -194,12 +189,6 @@ def _read_omitted(data: object, reader: ValueReader) -> object:
     except MissingClass:  # then no code can ask whether the part has this class
         return Omitted(omission)
 
-
-_WRITTEN_AS_TEXT: Final = (
-    *(UUID, PurePosixPath, PureWindowsPath),
-    *(ipaddress.IPv4Address, ipaddress.IPv4Network, ipaddress.IPv4Interface),
-    *(ipaddress.IPv6Address, ipaddress.IPv6Network, ipaddress.IPv6Interface),
-)
 
 FORMS: Final[dict[type[Any], Form]] = {
     int: Form("int", hex, _from_text(partial(int, base=16))),
@@ -239,18 +228,14 @@ FORMS: Final[dict[type[Any], Form]] = {
         _from_numbers(Fraction, int, 2),
     ),
     type(Path()): Form("Path", str, _from_text(Path)),
-    **{cls: Form(cls.__name__, str, _from_text(cls)) for cls in _WRITTEN_AS_TEXT},
+    UUID: Form("UUID", str, _from_text(UUID)),
+    **{cls: Form(cls.__name__, str, _from_text(cls)) for cls in WRITTEN_AS_TEXT},
     ActorRef: Form("ActorRef", lambda value: value.path, _from_text(ActorRef[Any].at)),
     Succeeded: Form("ok", lambda value: value.value, _around(Succeeded)),
     FailedWith: Form("failed", lambda value: value.error, _around(FailedWith)),
     Died: Form("died", lambda value: value.defect, _around(_died)),
     Interrupted: _constant("interrupted", Interrupted),
-    Success: Form("Success", Success[Any].unwrap, _around(Success)),
-    Failure: Form("Failure", Failure[Any].failure, _around(Failure)),
-    IO: Form("IO", unsafe_perform_io, _around(IO)),
-    IOSuccess: Form("IOSuccess", lambda v: unsafe_perform_io(v.unwrap()), _around(IOSuccess)),
-    IOFailure: Form("IOFailure", lambda v: unsafe_perform_io(v.failure()), _around(IOFailure)),
-    Some: Form("Some", Some[Any].unwrap, _around(Some)),
+    **{cls: Form(cls.__name__, unwrap, _around(cls)) for cls, unwrap in UNWRAP.items()},
     type(Nothing): _constant("Nothing", lambda: Nothing),
     Omitted: Form("omitted", lambda value: list(value.__omission__), _read_omitted),
     OmittedError: Form("OmittedError", str, _from_text(OmittedError)),

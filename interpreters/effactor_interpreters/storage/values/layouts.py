@@ -23,13 +23,13 @@ from effactor._internal.attributes import (
 )
 from effactor._internal.declared import NO_DEFAULT, DeclaredField, declared_fields
 from effactor._internal.quoting import class_of, names_in_repr
-from effactor_interpreters.storage.values.forms import FORMS
-from effactor_interpreters.storage.values.refusal import RefusedPart
-from effactor_interpreters.storage.values.subclasses import (
+from effactor._internal.subclasses import (
     BASES,
     BuiltinBase,
     builtin_base,
 )
+from effactor_interpreters.storage.values.forms import FORMS
+from effactor_interpreters.storage.values.refusal import RefusedPart
 
 
 class Layout(NamedTuple):

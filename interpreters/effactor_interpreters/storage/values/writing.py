@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any, Final, final
 
 from effactor._internal.declared import NO_DEFAULT
 from effactor._internal.quoting import class_of, quoted
+from effactor._internal.subclasses import plain_equal
 from effactor.programs._program import Program
 from effactor_interpreters.storage.values import models
 from effactor_interpreters.storage.values.exceptions import ExceptionWriter
@@ -21,7 +22,6 @@ from effactor_interpreters.storage.values.layouts import Layout, constant_defaul
 from effactor_interpreters.storage.values.objects import member_name, write_object
 from effactor_interpreters.storage.values.omitted import Omitted, OmittedError
 from effactor_interpreters.storage.values.refusal import RefusedPart, expect_list, refusal_of
-from effactor_interpreters.storage.values.subclasses import plain_equal
 from effactor_interpreters.storage.values.vocabulary import MAX_BYTES, MAX_DEPTH
 
 if TYPE_CHECKING:

@@ -1,8 +1,9 @@
 """Subclasses of builtin types, such as `class Email(str)`.
 
-One that is written in Python comes back with its class: it is stored as its builtin value and its
-attributes. One that is written in C cannot be made without its constructor. If it equals a plain
-number, string or UUID, as those of numpy and asyncpg do, it comes back as that.
+From a store, one that is written in Python comes back with its class: it is stored as its builtin
+value and its attributes. One that is written in C cannot be made without its constructor. If it
+equals a plain number, string or UUID, as those of numpy and asyncpg do, it comes back as that.
+A topic sends only the builtin value.
 
 Only methods of the builtin type are called, because a subclass may override each.
 """
