@@ -167,25 +167,20 @@ def draws_an_id() -> Do[None]:
     yield from free_signal("go")
 
 
-@program
-def calls_a_block_that_draws_an_id() -> Do[None]:
-    yield from draws_an_id()
-
-
 @on_engines("simulated", "sqlite")
-async def test_a_run_that_reads_the_clock_is_stuck_with_that_cause(engine: Engine) -> None:
+async def test_a_run_that_reads_the_clock_is_stuck_with_the_way_out(engine: Engine) -> None:
     await engine.suspend(reads_the_clock)
     await asyncio.sleep(0.001)  # virtual time does not pass by itself
-    cause = r'reads_the_clock calls datetime\.now\(\), .* write "yield from free_now\(\)"'
+    cause = "it may read a clock, .* so use free_now"
     with pytest.raises(RunStuck, match=cause):
         await engine.finish(reads_the_clock, signals="go")
 
 
 @on_engines("simulated")
-async def test_the_cause_is_found_in_inner_blocks_and_their_functions(engine: Engine) -> None:
-    await engine.suspend(calls_a_block_that_draws_an_id)
-    with pytest.raises(RunStuck, match=r"new_reference calls uuid4\(\), .*free_uuid"):
-        await engine.finish(calls_a_block_that_draws_an_id, signals="go")
+async def test_a_run_that_draws_an_id_is_stuck_with_the_way_out(engine: Engine) -> None:
+    await engine.suspend(draws_an_id)
+    with pytest.raises(RunStuck, match=r"random numbers .* so use .*free_uuid"):
+        await engine.finish(draws_an_id, signals="go")
 
 
 @program

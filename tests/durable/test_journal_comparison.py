@@ -9,7 +9,6 @@ import pytest
 
 from effactor_interpreters.durable.events import JournalEntry, JournalEvent, Reaction
 from effactor_interpreters.durable.journal_comparison import Difference, ReactionRecorder
-from effactor_interpreters.durable.unstable_calls import UnstableCall
 
 
 def call(position: str, name: str = "charge", **fields: Any) -> JournalEntry:
@@ -47,7 +46,6 @@ def compare(current: JournalEvent, found: dict[str, Any]) -> Difference | None:
 
 
 CHARGE: Final = {"begun": begun(call("1"))}
-CLOCK: Final = UnstableCall("time", "pay", "free_now")
 
 
 @pytest.mark.parametrize("is_settled", [False, True])
@@ -120,18 +118,15 @@ def test_it_may_do_more_only_until_the_event_is_settled(
 
 
 @pytest.mark.parametrize(
-    ("suspect", "is_cleaning_up", "way_out"),
+    ("is_cleaning_up", "way_out"),
     [
-        (None, False, "restore the code.*; if the code is unchanged"),
-        (CLOCK, False, "pay calls time.*; if the cause is a deploy, restore the code"),
-        (CLOCK, True, "an operator has ended the run"),
+        (False, "restore the code.*; if the code is unchanged"),
+        (True, "an operator has ended the run"),
     ],
 )
-def test_a_difference_has_the_way_out_that_fits(
-    suspect: UnstableCall | None, is_cleaning_up: bool, way_out: str
-) -> None:
+def test_a_difference_has_the_way_out_that_fits(is_cleaning_up: bool, way_out: str) -> None:
     difference = Difference("1", "`charge()`", "waits")
-    text = difference.describe("at event 2", suspect, is_cleaning_up=is_cleaning_up)
+    text = difference.describe("at event 2", is_cleaning_up=is_cleaning_up)
     assert re.match(
         rf"at event 2 its journal has `charge\(\)`, but this code waits; {way_out}", text
     )

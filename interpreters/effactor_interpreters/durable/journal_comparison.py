@@ -31,8 +31,6 @@ from effactor_interpreters.storage.values import is_same_digest
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
 
-    from effactor_interpreters.durable.unstable_calls import UnstableCall
-
 _NO_REACTION: Final = Reaction()
 _NOTHING: Final = "nothing"
 _AFTER_A_CHANGE: Final = "restore the code, and put the change behind free_patched"
@@ -43,7 +41,8 @@ _DURING_A_CLEANUP: Final = (
 )
 _WITHOUT_A_CHANGE: Final = (
     "if the code is unchanged, it may read a clock, random numbers or a database outside of a "
-    "step, or depend on the order of a set, which differs between processes, so use sorted(...)"
+    "step, so use free_now, free_random, free_uuid or a step; or it may depend on the order of a "
+    "set, which differs between processes, so use sorted(...)"
 )
 
 
@@ -54,7 +53,7 @@ class Difference(NamedTuple):
     stored: str
     found: str
 
-    def describe(self, place: str, suspect: UnstableCall | None, *, is_cleaning_up: bool) -> str:
+    def describe(self, place: str, *, is_cleaning_up: bool) -> str:
         """Say it in a sentence, with the way out.
 
         A run *is_cleaning_up* if an operator has cancelled or failed it at an exception.
@@ -62,8 +61,6 @@ class Difference(NamedTuple):
         way_out = f"{_AFTER_A_CHANGE}; {_WITHOUT_A_CHANGE}"
         if is_cleaning_up:
             way_out = _DURING_A_CLEANUP
-        elif suspect is not None:
-            way_out = f"{suspect.describe()}; if the cause is a deploy, {_AFTER_A_CHANGE}"
         return f"{place} its journal has {self.stored}, but this code {self.found}; {way_out}"
 
 

@@ -30,7 +30,7 @@ import sys
 from contextlib import suppress
 from contextvars import copy_context
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast, final
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, final
 
 from typing_extensions import override
 
@@ -40,7 +40,6 @@ from effactor.actors._errors import HandlerFailed
 from effactor.actors._ref import Tell
 from effactor.programs._errors import Failed, RunCancelled, RunStuck, Timeout
 from effactor.programs._exits import Died, Interrupted, Succeeded
-from effactor.programs._program import Block
 from effactor.programs._runs import ReportProgress
 from effactor.programs._signals import is_reserved
 from effactor.programs._step_keys import PROGRAM_BODY, current_scope
@@ -77,7 +76,6 @@ from effactor_interpreters.durable.run_programs import RUN_PROGRAMS
 from effactor_interpreters.durable.run_steps import signal_text
 from effactor_interpreters.durable.traces import RunTrace
 from effactor_interpreters.durable.uncaught import Judge
-from effactor_interpreters.durable.unstable_calls import find_unstable_call
 from effactor_interpreters.fibers.catching import outwards
 from effactor_interpreters.fibers.coordination import Contents
 from effactor_interpreters.fibers.discarded_programs import DiscardWatcher
@@ -89,7 +87,6 @@ from effactor_interpreters.fibers.unretried import noted_mismatch
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
     from contextvars import Context
-    from types import FunctionType
 
     from effactor.coordination._handle import CoordinationHandle
     from effactor.programs._exits import Exit
@@ -256,7 +253,6 @@ class Machine:
         self._past = PastEvents()
         self._judge = Judge(self, self._recorder, question)
         self._discards = DiscardWatcher(checks_variables=True)
-        self._bodies: dict[FunctionType, None] = {}  # of the do-blocks so far, in order
         self._stepping: Stepping[Any, Any] | None = None
 
         self._requests = Requests(self, self._recorder, self._judge, self.values, self.trace)
@@ -533,9 +529,7 @@ class Machine:
                 raised = f"raises {error_text(error)}, and {difference.found}"
                 difference = difference._replace(found=raised)
             place = self._recorder.place_of(difference.position)
-            reason = difference.describe(
-                place, find_unstable_call(self._bodies), is_cleaning_up=self._is_cleaning_up
-            )
+            reason = difference.describe(place, is_cleaning_up=self._is_cleaning_up)
             self._problem = RunStuck(self.run, reason, *difference)
         elif self._recorder.found.has_ended:
             self._finish()
@@ -726,8 +720,6 @@ class Machine:
 
     def _built(self, node: object) -> None:
         """Learn of a new node of the program; its `__init__` calls this."""
-        if class_of(node) is Block:
-            self._bodies[cast("Any", node).function.function] = None  # the generator function
         # At a settled event, the comparison with the journal notices a missing step instead.
         if not self.event.is_settled:
             self._discards.built(node, sys._getframe(1))  # noqa: SLF001  # pyright: ignore[reportPrivateUsage]
