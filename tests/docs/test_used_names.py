@@ -1,0 +1,74 @@
+"""Each public name and option occurs in an example, or as code on a page that someone has written.
+
+The generated reference does not count, because it lists everything. The modules in
+`effactor.compat` are left out: they have the names of other libraries.
+"""
+
+from __future__ import annotations
+
+import importlib
+import inspect
+import pkgutil
+import re
+from pathlib import Path
+from typing import TYPE_CHECKING, Final
+
+import pytest
+
+import effactor
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterator
+
+ROOT: Final = Path(__file__).parents[2]
+_CODE: Final = re.compile(r"(`+)(.+?)\1", re.DOTALL)  # a block, or a span in a sentence
+
+
+@pytest.fixture(scope="module")
+def used_words() -> set[str]:
+    examples = [*ROOT.glob("docs/examples/**/*.py"), *ROOT.glob("notebooks/*.ipynb")]
+    code = [example.read_text("utf-8") for example in examples]
+    for page in (ROOT / "README.md", *ROOT.glob("docs/**/*.md")):
+        text = page.read_text("utf-8")
+        if "{eval-rst}" not in text:
+            code += [match[2] for match in _CODE.finditer(text)]
+    return set(re.findall(r"\w+", " ".join(code)))
+
+
+def public_values() -> Iterator[tuple[str, object]]:
+    for found in pkgutil.iter_modules(effactor.__path__):
+        if found.name.startswith("_") or found.name == "compat":
+            continue
+        module = importlib.import_module(f"effactor.{found.name}")
+        for name in getattr(module, "__all__", ()):
+            yield name, getattr(module, name)
+
+
+def functions_of(value: object) -> Iterator[Callable[..., object]]:
+    """Yield a function itself, or the constructor and the public methods of a class."""
+    if inspect.isfunction(value):
+        yield value
+    if not inspect.isclass(value):
+        return
+    for name, method in inspect.getmembers(value, inspect.isroutine):
+        # The arguments of an error are its data, which only the library passes.
+        is_constructor = name == "__init__" and not issubclass(value, BaseException)
+        is_public = not name.startswith("_") and ":meta private:" not in (method.__doc__ or "")
+        is_ours = str(getattr(method, "__module__", "")).startswith("effactor")
+        if is_ours and (is_constructor or is_public):
+            yield method
+
+
+def test_each_public_name_is_used(used_words: set[str]) -> None:
+    assert [name for name, _ in public_values() if name not in used_words] == []
+
+
+def test_each_option_is_used(used_words: set[str]) -> None:
+    unused = [
+        f"{function.__qualname__}({parameter.name}=)"
+        for _, value in public_values()
+        for function in functions_of(value)
+        for parameter in inspect.signature(function).parameters.values()
+        if parameter.kind is parameter.KEYWORD_ONLY and parameter.name not in used_words
+    ]
+    assert unused == []
