@@ -55,7 +55,7 @@ EXCEPTIONS: Final = {
     """,
     "of Python or `returns`, outside the scopes above": """
         ContainerN ContainerN.left_identity_law Fold.collect check_all_laws object_hook pointfree
-        datetime.now result_to_maybe subgroup
+        result_to_maybe subgroup
     """,
     "an attribute of a span, whose prefix the code adds": """
         effactor.attempt effactor.run effactor.seconds_waited effactor.sender effactor.step
