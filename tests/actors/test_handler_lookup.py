@@ -49,7 +49,7 @@ class Kitten(Cat):
     """Brings no handler of its own."""
 
 
-async def test_o10_all_of_it_works_together(system: ActorSystem) -> None:
+async def test_a_subclass_without_handlers_has_all_those_of_its_bases(system: ActorSystem) -> None:
     kitten = await system.spawn(Kitten)
     assert [await kitten.ask(m) for m in (Eat("fish"), Drink("milk"), Gulp("tea"), Sleep())] == [
         "Kitten takes fish",

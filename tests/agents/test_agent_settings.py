@@ -37,7 +37,7 @@ class Lenient(Actor[str]):
         return await self.context.spawn(Careful, message)
 
 
-async def test_an_agent_has_the_mailbox_that_it_was_given_w34(system: ActorSystem) -> None:
+async def test_an_agent_has_the_mailbox_that_it_was_given(system: ActorSystem) -> None:
     agents = AgentSystem(system)
     ref = await agents.spawn(Careful, "careful", mailbox=MemoryMailbox(1, "reject"))
     first = asyncio.ensure_future(ref.ask(Task("first")))
@@ -48,7 +48,7 @@ async def test_an_agent_has_the_mailbox_that_it_was_given_w34(system: ActorSyste
     assert (await first).output == "first"
 
 
-def test_an_agent_is_restarted_as_often_as_its_parent_says_w34(world: World) -> None:
+def test_an_agent_is_restarted_as_often_as_its_parent_says(world: World) -> None:
     async def body(system: ActorSystem) -> list[bool]:
         parent = await system.spawn(Lenient)
         ref: ActorRef[Assignment[str, str]] = await parent.ask("careful")
@@ -64,7 +64,7 @@ def test_an_agent_is_restarted_as_often_as_its_parent_says_w34(world: World) -> 
 
 
 @in_one_world
-async def test_a_class_that_only_has_an_execute_is_refused_at_once_w34(system: ActorSystem) -> None:
+async def test_a_class_that_only_has_an_execute_is_refused_at_once(system: ActorSystem) -> None:
     class Plain:
         async def execute(self, text: str) -> str:
             return text

@@ -295,7 +295,7 @@ def test_zip_all_gives_each_its_own_input(world: World) -> None:
     assert run(world, zip_all(a, b, c), ["x", "y", "z"]) == ["a(x)", "b(y)", "c(z)"]
 
 
-def test_zip_all_drops_no_input_and_no_flow_w38(world: World) -> None:
+def test_zip_all_drops_no_input_and_no_flow(world: World) -> None:
     with pytest.raises(ValueError, match=r"3 flows need 3 inputs, got 2: \['x', 'y'\]"):
         run(world, zip_all(a, b, c), ["x", "y"])
     with pytest.raises(ValueError, match="2 flows need 2 inputs, got 3"):
@@ -318,14 +318,14 @@ def failures(error: Any) -> Any:
     return error.failures
 
 
-def test_race_ends_as_the_first_does_w38(world: World) -> None:
+def test_race_ends_as_the_first_does(world: World) -> None:
     slow = agent(Job("slow", 2))
     assert run(world, race(slow, a)) == "a(x)"
     with pytest.raises(ValueError, match="boom"):
         run(world, race(slow, fails))
 
 
-def test_first_success_passes_over_failures_w38(world: World) -> None:
+def test_first_success_passes_over_failures(world: World) -> None:
     slow = agent(Job("slow", 2))
     assert run(world, first_success(slow, fails), least=2) == "slow(x)"
     assert run(world, first_success(fails, fails).recover(failures)) == (boom, boom)
@@ -378,7 +378,7 @@ def collect(given: tuple[int, Seen]) -> tuple[Continue[int] | Done[list[int]], S
     return Done(state["seen"]), state
 
 
-def test_a_loop_may_have_a_state_that_no_other_run_sees_w38(world: World) -> None:
+def test_a_loop_may_have_a_state_that_no_other_run_sees(world: World) -> None:
     first_state = {"seen": [7]}
     flow = loop_with_state(pure(collect), init_state=first_state)
     for _ in range(2):

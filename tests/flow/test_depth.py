@@ -89,7 +89,7 @@ def nested(shape: str, inmost: AnyFlow) -> AnyFlow:
 
 @pytest.mark.parametrize("shape", SHAPES)
 @in_one_of_each
-def test_a_deep_flow_runs_w38(world: World, shape: str) -> None:
+def test_a_deep_flow_runs(world: World, shape: str) -> None:
     run(world, nested(shape, agent(Job("a"))))
     assert log == ["a begins", "a ends"]
 

@@ -63,7 +63,7 @@ def unfollowed(world: World, flow: AnyFlow, value: Any) -> str:
 @in_one_of_each
 @settings(max_examples=scaled(20))
 @given(flow=flows())
-def test_each_task_of_a_followed_flow_has_one_start_and_one_end_w32(
+def test_each_task_of_a_followed_flow_has_one_start_and_one_end(
     world: World, flow: AnyFlow
 ) -> None:
     events, outcome = follow(world, flow, 0)
@@ -77,7 +77,7 @@ def test_each_task_of_a_followed_flow_has_one_start_and_one_end_w32(
     assert {event.parent_task_id for event in events if event.task_id in others} <= {root}
 
 
-def test_every_node_is_executed_when_the_flow_is_followed_w32(world: World) -> None:
+def test_every_node_is_executed_when_the_flow_is_followed(world: World) -> None:
     a = agent(Job("a"))
     b = agent(Job("b"))
 

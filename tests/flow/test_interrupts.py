@@ -38,7 +38,7 @@ fails = agent(Job("fails", error=ValueError("boom")))
 fails_late = agent(Job("fails late", 1, ValueError("boom")))
 
 
-def test_the_losers_of_a_race_are_interrupted_at_once_w02(world: World) -> None:
+def test_the_losers_of_a_race_are_interrupted_at_once(world: World) -> None:
     assert run(world, race(hangs, one, hangs.map(str)), least=1) == "one(x)"
     assert log[-2:] == ["hangs is interrupted"] * 2
 

@@ -77,7 +77,7 @@ flowchart LR
     ],
     ids=["zip_all", "at_least", "fallback_to", "recover_with"],
 )
-def test_the_way_to_each_agent_is_drawn_w37(
+def test_the_way_to_each_agent_is_drawn(
     flow: Flow[Any, Any], begins: str, second_arrow: str
 ) -> None:
     boxes = [begins, 'n1(["F"])', 'n2(["G"])', "n3(( ))"]

@@ -255,7 +255,7 @@ def test_a_thread_that_does_not_end_is_said_and_never_runs_beside_on_stopped(
 # ------------------------------------------------------------ ways in from other threads
 
 
-def test_w15_threads_and_other_loops_tell_and_ask() -> None:
+def test_threads_and_other_loops_tell_and_ask() -> None:
     async def body(system: ActorSystem) -> Any:
         ref = await system.spawn(Caller)
 
@@ -440,7 +440,7 @@ def test_on_its_own_thread_a_threadsafe_ask_is_an_error() -> None:
 # ------------------------------------------------------------ misuse
 
 
-def test_w15_what_another_thread_or_loop_must_not_do_says_what_to_call() -> None:
+def test_what_another_thread_or_loop_must_not_do_says_what_to_call() -> None:
     advice = r"tell_threadsafe.*ask_threadsafe"
 
     async def body(system: ActorSystem) -> Any:

@@ -1,7 +1,4 @@
-"""An ask always completes and a drain always ends, whatever went wrong, in every world.
-
-The numbers in the names are those of tests/seeds/weaknesses.md: O1 to O4, O9 and O12.
-"""
+"""An ask always completes and a drain always ends, whatever went wrong, in every world."""
 
 from __future__ import annotations
 
@@ -93,7 +90,7 @@ async def failure_of(system: ActorSystem, ref: ActorRef[Any], message: Any) -> A
 # ---------------------------------------------------------------- 1: asks never hang
 
 
-async def test_o01_an_ask_whose_handler_raises_completes(system: ActorSystem) -> None:
+async def test_an_ask_whose_handler_raises_completes(system: ActorSystem) -> None:
     worker = await system.spawn(Worker)
     with pytest.raises(ValueError, match="broken"):
         await worker.ask(Break())
@@ -103,7 +100,7 @@ async def test_o01_an_ask_whose_handler_raises_completes(system: ActorSystem) ->
     assert await worker.ask(Work()) == 0
 
 
-async def test_o01_an_ask_of_an_actor_that_is_killed_completes(system: ActorSystem) -> None:
+async def test_an_ask_of_an_actor_that_is_killed_completes(system: ActorSystem) -> None:
     worker = await system.spawn(Worker)
     ask = asyncio.ensure_future(worker.ask(Work(1000)))
     await asyncio.sleep(1)
@@ -113,7 +110,7 @@ async def test_o01_an_ask_of_an_actor_that_is_killed_completes(system: ActorSyst
 
 
 @pytest.mark.parametrize("mode", ["current", "now"])
-def test_o01_asks_that_wait_when_their_actor_stops_complete(world: World, mode: Any) -> None:
+def test_asks_that_wait_when_their_actor_stops_complete(world: World, mode: Any) -> None:
     async def body(system: ActorSystem) -> Any:
         worker = await system.spawn(Worker)
         current = asyncio.ensure_future(worker.ask(Work(10)))
@@ -129,7 +126,7 @@ def test_o01_asks_that_wait_when_their_actor_stops_complete(world: World, mode: 
     assert world.run(body)
 
 
-async def test_o01_an_ask_of_an_unknown_type_completes(system: ActorSystem) -> None:
+async def test_an_ask_of_an_unknown_type_completes(system: ActorSystem) -> None:
     worker = await system.spawn(Worker)
     failure = await failure_of(system, worker, Foreign())
     assert isinstance(failure, Unhandled)
@@ -138,7 +135,7 @@ async def test_o01_an_ask_of_an_unknown_type_completes(system: ActorSystem) -> N
     assert await worker.ask(Work()) == 0
 
 
-async def test_o01_an_ask_of_an_unknown_recipient_completes(system: ActorSystem) -> None:
+async def test_an_ask_of_an_unknown_recipient_completes(system: ActorSystem) -> None:
     await system.spawn(Worker, "worker")
     with pytest.raises(ActorNotFound, match="/worker"):
         await system.ask("/wroker", Work())
@@ -146,7 +143,7 @@ async def test_o01_an_ask_of_an_unknown_recipient_completes(system: ActorSystem)
     assert type(failure) is ActorStopped
 
 
-async def test_o01_an_ask_that_an_interceptor_drops_completes(system: ActorSystem) -> None:
+async def test_an_ask_that_an_interceptor_drops_completes(system: ActorSystem) -> None:
     worker = await system.spawn(Worker, middlewares=[DropAll()])
     failure = await failure_of(system, worker, Work())
     assert type(failure) is MessageDropped
@@ -154,7 +151,7 @@ async def test_o01_an_ask_that_an_interceptor_drops_completes(system: ActorSyste
 
 
 @pytest.mark.parametrize("mode", ["drain", "after_current", "now"])
-def test_o01_a_reply_at_shutdown_is_not_lost(world: World, mode: Any) -> None:
+def test_a_reply_at_shutdown_is_not_lost(world: World, mode: Any) -> None:
     async def body(system: ActorSystem) -> Any:
         worker = await system.spawn(Worker)
         ask = asyncio.ensure_future(worker.ask(Work(2)))
@@ -180,7 +177,7 @@ async def drained(system: ActorSystem) -> float:
     return now() - began
 
 
-async def test_o02_a_drain_ends_after_messages_to_unknown_recipients(system: ActorSystem) -> None:
+async def test_a_drain_ends_after_messages_to_unknown_recipients(system: ActorSystem) -> None:
     await system.spawn(Worker, "worker")
     nobody: ActorRef[Any] = ActorRef.at("/nobody")
     assert isinstance(await failure_of(system, nobody, Work()), ActorStopped)
@@ -190,7 +187,7 @@ async def test_o02_a_drain_ends_after_messages_to_unknown_recipients(system: Act
     assert await drained(system) < 1
 
 
-async def test_o02_a_drain_ends_after_an_interceptor_dropped_messages(system: ActorSystem) -> None:
+async def test_a_drain_ends_after_an_interceptor_dropped_messages(system: ActorSystem) -> None:
     worker = await system.spawn(Worker, "worker", middlewares=[DropAll()])
     ask = asyncio.ensure_future(worker.ask(Work()))
     for _ in range(3):
@@ -202,7 +199,7 @@ async def test_o02_a_drain_ends_after_an_interceptor_dropped_messages(system: Ac
     assert took < 1
 
 
-async def test_o02_a_drain_ends_after_a_handler_turned_its_cancellation_into_another_error(
+async def test_a_drain_ends_after_a_handler_turned_its_cancellation_into_another_error(
     system: ActorSystem,
 ) -> None:
     worker = await system.spawn(Worker, "worker")
@@ -217,7 +214,7 @@ async def test_o02_a_drain_ends_after_a_handler_turned_its_cancellation_into_ano
     assert await drained(system) < 1
 
 
-def test_o02_a_drain_ends_after_a_worker_raised(world: World) -> None:
+def test_a_drain_ends_after_a_worker_raised(world: World) -> None:
     async def body(system: ActorSystem) -> Any:
         worker = await system.spawn(Worker, "worker")
         for _ in range(2):
@@ -233,7 +230,7 @@ def test_o02_a_drain_ends_after_a_worker_raised(world: World) -> None:
 # ---------------------------------------------------------------- 3, 4: siblings and starts
 
 
-async def test_o03_a_failing_factory_does_not_starve_the_others(system: ActorSystem) -> None:
+async def test_a_failing_factory_does_not_starve_the_others(system: ActorSystem) -> None:
     def broken() -> Worker:
         text = "no worker today"
         raise ValueError(text)
@@ -246,7 +243,7 @@ async def test_o03_a_failing_factory_does_not_starve_the_others(system: ActorSys
     assert await third.ask(Work(2)) == 2
 
 
-def test_o04_concurrent_starts_of_one_name_build_one_instance(world: World) -> None:
+def test_concurrent_starts_of_one_name_build_one_instance(world: World) -> None:
     instances: list[Worker] = []
 
     class Counted(Worker):
@@ -271,7 +268,7 @@ def test_o04_concurrent_starts_of_one_name_build_one_instance(world: World) -> N
 # ---------------------------------------------------------------- 9: tokens
 
 
-def test_o09_a_callback_may_touch_its_own_token(world: World) -> None:
+def test_a_callback_may_touch_its_own_token(world: World) -> None:
     async def body(system: ActorSystem) -> Any:
         worker = await system.spawn(Worker)
         token = CancellationToken()
@@ -294,7 +291,7 @@ def test_o09_a_callback_may_touch_its_own_token(world: World) -> None:
     assert world.run(body) == [(True, "first", False), "late"]
 
 
-def test_o09_cancelling_takes_back_what_still_waits(world: World) -> None:
+def test_cancelling_takes_back_what_still_waits(world: World) -> None:
     async def body(system: ActorSystem) -> Any:
         worker = await system.spawn(Worker)
         token = CancellationToken()
@@ -338,7 +335,7 @@ class Slow(Actor[Bulky]):
 
 
 @pytest.mark.parametrize("how", ["cancel", "timeout", "token"])
-def test_o12_abandoned_asks_leave_nothing(world: World, how: str) -> None:
+def test_abandoned_asks_leave_nothing(world: World, how: str) -> None:
     async def body(system: ActorSystem) -> Any:
         slow = await system.spawn(Slow)
         token = CancellationToken()
@@ -367,7 +364,7 @@ def test_o12_abandoned_asks_leave_nothing(world: World, how: str) -> None:
         assert left == 0
 
 
-def test_o12_actors_that_have_stopped_leave_nothing(world: World) -> None:
+def test_actors_that_have_stopped_leave_nothing(world: World) -> None:
     async def body(system: ActorSystem) -> Any:
         for number in range(50):
             ref = await system.spawn(Slow, f"slow-{number}")

@@ -1,7 +1,4 @@
-"""Work that is canceled ends at once, and whoever waits for it is told, in every world.
-
-The numbers in the names are those of tests/seeds/weaknesses.md: W2, W3, W4, W14, W26 and W33.
-"""
+"""Work that is canceled ends at once, and whoever waits for it is told, in every world."""
 
 from __future__ import annotations
 
@@ -93,7 +90,7 @@ class Worker(Actor[Any]):
         return await self.context.ask(Worker, Work(1000), timeout=0.1)
 
 
-# ---------------------------------------------------------------- W2
+# ---------------------------------------------------------------- races, timeouts and aborts
 
 
 def work(seconds: float) -> Program[float]:
@@ -111,7 +108,7 @@ def work(seconds: float) -> Program[float]:
     return free_call(call)
 
 
-def test_w02_a_race_does_not_wait_for_its_losers(world: World) -> None:
+def test_a_race_does_not_wait_for_its_losers(world: World) -> None:
     async def body(system: ActorSystem) -> Any:
         began = now()
         assert await system.run_free(race(work(0.01), work(1000))) == 0.01
@@ -125,7 +122,7 @@ def test_w02_a_race_does_not_wait_for_its_losers(world: World) -> None:
     assert "done 1000" not in log
 
 
-def test_w02_a_timeout_interrupts_what_took_too_long(world: World) -> None:
+def test_a_timeout_interrupts_what_took_too_long(world: World) -> None:
     async def body(system: ActorSystem) -> Any:
         began = now()
         with pytest.raises(Exception, match=r"did not end within 0\.1 s"):
@@ -142,7 +139,7 @@ def test_w02_a_timeout_interrupts_what_took_too_long(world: World) -> None:
     assert "done 1000" not in log
 
 
-def test_w02_an_abort_takes_effect_at_once(world: World) -> None:
+def test_an_abort_takes_effect_at_once(world: World) -> None:
     async def body(system: ActorSystem) -> Any:
         worker = await system.spawn(Worker, "w")
         token = CancellationToken()
@@ -164,10 +161,10 @@ def test_w02_an_abort_takes_effect_at_once(world: World) -> None:
     assert log == ["interrupted 1000", "done 0", "interrupted 1000", "w stopped"]
 
 
-# ---------------------------------------------------------------- W3, W4
+# ---------------------------------------------------------------- canceled handlers
 
 
-def test_w03_an_actor_that_is_stopped_now_rejects_the_ask_that_it_handles(world: World) -> None:
+def test_an_actor_that_is_stopped_now_rejects_the_ask_that_it_handles(world: World) -> None:
     async def body(system: ActorSystem) -> Any:
         worker = await system.spawn(Worker, "w")
         program_ask = asyncio.ensure_future(
@@ -189,7 +186,7 @@ def test_w03_an_actor_that_is_stopped_now_rejects_the_ask_that_it_handles(world:
     assert "done 1000" not in log
 
 
-def test_w04_a_cancelled_error_out_of_a_handler_is_a_failure_like_any_other(
+def test_a_cancelled_error_out_of_a_handler_is_a_failure_like_any_other(
     world: World,
 ) -> None:
     async def body(system: ActorSystem) -> Any:
@@ -206,7 +203,7 @@ def test_w04_a_cancelled_error_out_of_a_handler_is_a_failure_like_any_other(
     assert world.run(body) == (True, 0)
 
 
-# ---------------------------------------------------------------- W14
+# ---------------------------------------------------------------- dispatchers
 
 
 class Mixed(Actor[Any]):
@@ -229,7 +226,7 @@ class Mixed(Actor[Any]):
         return threading.current_thread().name
 
 
-def test_w14_async_handlers_run_on_the_one_event_loop_whatever_the_dispatcher(
+def test_async_handlers_run_on_the_one_event_loop_whatever_the_dispatcher(
     world: World,
 ) -> None:
     async def body(system: ActorSystem) -> Any:
@@ -246,10 +243,10 @@ def test_w14_async_handlers_run_on_the_one_event_loop_whatever_the_dispatcher(
     assert world.run(body) == (True, 2)
 
 
-# ---------------------------------------------------------------- W26
+# ---------------------------------------------------------------- abandoned races
 
 
-async def test_w26_an_abandoned_race_leaves_no_racer(system: ActorSystem) -> None:
+async def test_an_abandoned_race_leaves_no_racer(system: ActorSystem) -> None:
     racing = race(work(1000), work(1001))
     run = asyncio.ensure_future(system.run_free(racing))
     await asyncio.sleep(1)
@@ -264,11 +261,11 @@ async def test_w26_an_abandoned_race_leaves_no_racer(system: ActorSystem) -> Non
     assert len(log) == 6
 
 
-# ---------------------------------------------------------------- W33
+# ---------------------------------------------------------------- cycles of asks
 
 
 @pytest.mark.parametrize("how", ["await", "program"])
-async def test_w33_a_self_ask_is_reported_with_its_cycle(system: ActorSystem, how: str) -> None:
+async def test_a_self_ask_is_reported_with_its_cycle(system: ActorSystem, how: str) -> None:
     a = await system.spawn(Worker, "a")
     began = now()
     with pytest.raises(Exception, match=r"(?s)/sim/a waits for /sim/a") as caught:
@@ -279,7 +276,7 @@ async def test_w33_a_self_ask_is_reported_with_its_cycle(system: ActorSystem, ho
 
 
 @pytest.mark.parametrize("how", ["await", "program"])
-async def test_w33_a_cycle_of_asks_is_reported_with_everybody_on_it(
+async def test_a_cycle_of_asks_is_reported_with_everybody_on_it(
     system: ActorSystem, how: str
 ) -> None:
     a, b, c = [await system.spawn(Worker, name) for name in "abc"]
@@ -294,6 +291,6 @@ async def test_w33_a_cycle_of_asks_is_reported_with_everybody_on_it(
     assert now() - began < 1
 
 
-async def test_w33_a_reentrant_actor_may_ask_itself(system: ActorSystem) -> None:
+async def test_a_reentrant_actor_may_ask_itself(system: ActorSystem) -> None:
     a = await system.spawn(Worker, "a", reentrant=True)
     assert await a.ask(Ask(a, Ask(a, Work(1)))) == 1

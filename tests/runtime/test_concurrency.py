@@ -341,7 +341,7 @@ async def test_a_started_instance_may_be_reentrant_too(system: ActorSystem) -> N
 # ------------------------------------------------------------ deadlocks
 
 
-def test_w33_asks_that_nobody_is_left_to_handle_are_a_deadlock(world: World) -> None:
+def test_asks_that_nobody_is_left_to_handle_are_a_deadlock(world: World) -> None:
     async def body(system: ActorSystem) -> Any:
         ref = await system.spawn(lambda: Hub(Log()), "hub", concurrency=2)
         return await outcome(ref.ask(Again(0.1, 2)))

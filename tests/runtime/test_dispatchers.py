@@ -196,7 +196,7 @@ async def test_threads_of_one_actor_overlap_if_that_is_declared(system: ActorSys
 
 
 @in_one_world
-async def test_w14_an_actor_of_coroutines_alone_is_refused(system: ActorSystem) -> None:
+async def test_an_actor_of_coroutines_alone_is_refused(system: ActorSystem) -> None:
     class Loopy(Actor[Work]):
         @handler
         async def work(self, message: Work) -> None: ...

@@ -222,7 +222,7 @@ async def test_an_actor_asks_a_child_that_lives_for_one_message(system: ActorSys
     assert await asker.ask(("children",)) == []
 
 
-async def test_w13_an_actor_spawns_with_and_without_a_name(system: ActorSystem) -> None:
+async def test_an_actor_spawns_with_and_without_a_name(system: ActorSystem) -> None:
     class Parent(Actor[Any]):
         async def on_receive(self, message: Any) -> list[str]:
             del message
@@ -241,7 +241,7 @@ async def test_an_actor_stops_itself_after_what_it_handles(system: ActorSystem) 
     assert log == ["made", "started", "stopped"]
 
 
-async def test_w40_a_temporary_actor_is_constructed_once(system: ActorSystem) -> None:
+async def test_a_temporary_actor_is_constructed_once(system: ActorSystem) -> None:
     asker = await system.spawn(Asker)
     await asker.ask(("tell", Once, Add(1)))
     await asyncio.sleep(1)

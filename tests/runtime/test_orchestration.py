@@ -149,7 +149,7 @@ def test_an_ephemeral_child_lives_for_one_message(world: World) -> None:
                    "started", 3, "stopped"]  # fmt: skip
 
 
-def test_its_failure_is_raised_as_it_is_and_it_is_not_restarted_first_w18(world: World) -> None:
+def test_its_failure_is_raised_as_it_is_and_it_is_not_restarted_first(world: World) -> None:
     error = ValueError("boom")
 
     async def body(self: Boss) -> Any:
@@ -163,7 +163,7 @@ def test_its_failure_is_raised_as_it_is_and_it_is_not_restarted_first_w18(world:
     assert log == ["started", "stopped", "started", "stopped"]
 
 
-def test_nothing_is_left_of_many_failures_w18(world: World) -> None:
+def test_nothing_is_left_of_many_failures(world: World) -> None:
     async def body(self: Boss) -> Any:
         extras = the_cell(self).extras
         joiners = list(extras.joiners)
@@ -437,7 +437,7 @@ def test_stopping_the_actor_now_interrupts_all_of_it(world: World, how: str) -> 
 
 
 @pytest.mark.parametrize("how", ["timeout", "wait_for", "cancel"])
-def test_a_cancelled_race_leaks_no_racer_w26(world: World, how: str) -> None:
+def test_a_cancelled_race_leaks_no_racer(world: World, how: str) -> None:
     async def body(self: Boss) -> Any:
         racing = self.context.race([(Worker, Work(n, 100)) for n in range(3)])
         if how == "timeout":

@@ -1,7 +1,4 @@
-"""Programs of any shape end, and messages keep what belongs to them, in every world.
-
-W8, W24, W25, W30, W40: what others get wrong there.
-"""
+"""Programs of any shape end, and messages keep what belongs to them, in every world."""
 
 from __future__ import annotations
 
@@ -66,7 +63,7 @@ class Counter(Actor[Add | Pass]):
         return [here] if message.whom is None else [here, *await message.whom.ask(Pass(None))]
 
 
-# ---------------------------------------------------------------- W8
+# ---------------------------------------------------------------- long chains
 
 STEPS = 20_000
 
@@ -89,7 +86,7 @@ def chain(first: Program[int, Any], *, nested: str) -> Program[int, Any]:
 
 @pytest.mark.search
 @pytest.mark.parametrize("nested", ["left", "right"])
-def test_w08_a_chain_of_any_length_and_shape_ends(world: World, nested: str) -> None:
+def test_a_chain_of_any_length_and_shape_ends(world: World, nested: str) -> None:
     async def body(system: ActorSystem) -> Any:
         counter = await system.spawn(Counter, "counter")
         return await system.run_free(chain(free_ask(counter, Add(1)), nested=nested).map(str))
@@ -99,7 +96,7 @@ def test_w08_a_chain_of_any_length_and_shape_ends(world: World, nested: str) -> 
 
 
 @pytest.mark.parametrize("nested", ["left", "right"])
-def test_w08_a_program_without_actors_asks_and_drops_no_tell(nested: str) -> None:
+def test_a_program_without_actors_asks_and_drops_no_tell(nested: str) -> None:
     ref: ActorRef[Any] = ActorRef.at("/counter")
     trace = dry_run(
         chain(free_tell(ref, Add(7)).then(free_ask(ref, Add(2))), nested=nested),
@@ -110,10 +107,10 @@ def test_w08_a_program_without_actors_asks_and_drops_no_tell(nested: str) -> Non
     assert [record.subject for record in trace.records[:2]] == [Add(7), Add(2)]
 
 
-# ---------------------------------------------------------------- W24, W25
+# ---------------------------------------------------------------- threads and late replies
 
 
-def test_w24_a_thread_waits_for_what_the_loop_answers() -> None:
+def test_a_thread_waits_for_what_the_loop_answers() -> None:
     """Live only: no other thread may enter a simulation."""
     answers: list[Any] = []
 
@@ -138,7 +135,7 @@ def test_w24_a_thread_waits_for_what_the_loop_answers() -> None:
 
 
 @pytest.mark.search
-def test_w25_a_reply_that_meets_a_cancellation_from_another_thread_is_no_error() -> None:
+def test_a_reply_that_meets_a_cancellation_from_another_thread_is_no_error() -> None:
     """Live only: no other thread may enter a simulation."""
     outcomes: set[str] = set()
     wrong: list[Any] = []
@@ -168,7 +165,7 @@ def test_w25_a_reply_that_meets_a_cancellation_from_another_thread_is_no_error()
     assert outcomes <= {"replied", "cancelled"}
 
 
-def test_w25_a_reply_that_comes_after_its_asker_has_gone_is_no_error(world: World) -> None:
+def test_a_reply_that_comes_after_its_asker_has_gone_is_no_error(world: World) -> None:
     wrong: list[Any] = []
 
     async def body(system: ActorSystem) -> Any:
@@ -186,10 +183,10 @@ def test_w25_a_reply_that_comes_after_its_asker_has_gone_is_no_error(world: Worl
     assert wrong == []
 
 
-# ---------------------------------------------------------------- W30
+# ---------------------------------------------------------------- spans
 
 
-def test_w30_an_ask_of_an_actor_that_was_there_before_keeps_its_span_and_conversation(
+def test_an_ask_of_an_actor_that_was_there_before_keeps_its_span_and_conversation(
     world: World,
 ) -> None:
     seen: list[Any] = []
@@ -208,7 +205,7 @@ def test_w30_an_ask_of_an_actor_that_was_there_before_keeps_its_span_and_convers
     assert to_inner.sender == "/outer"
 
 
-# ---------------------------------------------------------------- W40
+# ---------------------------------------------------------------- senders, logged errors and memory
 
 
 class Caller(Actor[Any]):
@@ -226,13 +223,13 @@ class Caller(Actor[Any]):
 
 
 @pytest.mark.parametrize("how", ["await", "program", "sequence"])
-async def test_w40_the_sender_is_set(system: ActorSystem, how: str) -> None:
+async def test_the_sender_is_set(system: ActorSystem, how: str) -> None:
     counter = await system.spawn(Counter, "counter")
     caller = await system.spawn(lambda: Caller(counter), "caller")
     assert await caller.ask(how) == caller
 
 
-def test_w40_what_a_listener_raises_is_logged_and_the_others_are_told(
+def test_what_a_listener_raises_is_logged_and_the_others_are_told(
     world: World, caplog: pytest.LogCaptureFixture
 ) -> None:
     told: list[Any] = []
@@ -254,9 +251,7 @@ def test_w40_what_a_listener_raises_is_logged_and_the_others_are_told(
     }
 
 
-def test_w40_what_on_stopped_raises_is_logged(
-    world: World, caplog: pytest.LogCaptureFixture
-) -> None:
+def test_what_on_stopped_raises_is_logged(world: World, caplog: pytest.LogCaptureFixture) -> None:
     class Breaks(Counter):
         def on_stopped(self) -> None:
             msg = "broken end"
@@ -272,7 +267,7 @@ def test_w40_what_on_stopped_raises_is_logged(
     assert "broken end" in caplog.text
 
 
-def test_w40_an_ask_that_nobody_keeps_is_not_collected_before_it_is_done(world: World) -> None:
+def test_an_ask_that_nobody_keeps_is_not_collected_before_it_is_done(world: World) -> None:
     done: list[int] = []
 
     class Slow(Actor[Add]):
@@ -295,7 +290,7 @@ def test_w40_an_ask_that_nobody_keeps_is_not_collected_before_it_is_done(world: 
     assert done == [0, 1, 2, 3]
 
 
-def test_w40_nothing_global_keeps_a_system(world: World) -> None:
+def test_nothing_global_keeps_a_system(world: World) -> None:
     systems: list[weakref.ref[Any]] = []
 
     async def body(system: ActorSystem) -> Any:
@@ -312,5 +307,5 @@ def test_w40_nothing_global_keeps_a_system(world: World) -> None:
     assert systems[0]() is None
 
 
-def test_w40_the_package_says_that_it_is_typed() -> None:
+def test_the_package_says_that_it_is_typed() -> None:
     assert files(effactor).joinpath("py.typed").is_file()

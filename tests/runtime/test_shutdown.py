@@ -568,7 +568,7 @@ def test_the_finalizers_of_runs_use_the_actors_while_outsiders_may_not(world: Wo
     "what",
     ["shutdown", "shutdown in a task", "shutdown in a gather", "shutdown by a program"],
 )
-async def test_waiting_for_it_in_a_handler_is_an_error_not_a_hang_o13(
+async def test_waiting_for_it_in_a_handler_is_an_error_not_a_hang(
     system: ActorSystem, what: str
 ) -> None:
     a = await system.spawn(Worker, "a")
@@ -594,7 +594,7 @@ def test_a_handler_may_begin_it_without_waiting(world: World) -> None:
 # ---------------------------------------------------------------- nothing hangs, nothing is lost
 
 
-def test_asks_never_hang_whatever_becomes_of_them_o5_o12_g6(world: World) -> None:
+def test_asks_never_hang_whatever_becomes_of_them(world: World) -> None:
     async def body(system: ActorSystem) -> Any:
         a: ActorRef[Any] = await system.spawn(Worker, "a")
         nobody: ActorRef[Any] = ActorRef.at("/nobody")
@@ -626,7 +626,7 @@ def test_asks_never_hang_whatever_becomes_of_them_o5_o12_g6(world: World) -> Non
 
 
 @pytest.mark.parametrize("mode", ["after_current", "now"])
-def test_queued_asks_are_answered_by_an_immediate_shutdown_o12(
+def test_queued_asks_are_answered_by_an_immediate_shutdown(
     world: World, mode: ShutdownMode
 ) -> None:
     async def body(system: ActorSystem) -> Any:
@@ -642,7 +642,7 @@ def test_queued_asks_are_answered_by_an_immediate_shutdown_o12(
     assert sum(isinstance(outcome, ActorStopped) for outcome in outcomes) == 3 - ended
 
 
-def test_a_drain_ends_after_failures_and_waits_for_the_siblings_o9(world: World) -> None:
+def test_a_drain_ends_after_failures_and_waits_for_the_siblings(world: World) -> None:
     async def body(system: ActorSystem) -> Any:
         refs: list[ActorRef[Any]] = [await system.spawn(Worker, f"w{n}") for n in range(3)]
         await refs[0].tell(Job("fail", "x"))
@@ -702,7 +702,7 @@ async def test_a_program_that_is_left_behind_answers_its_ask(system: ActorSystem
         await ask
 
 
-def test_names_are_free_again_once_stopped_w9(world: World) -> None:
+def test_names_are_free_again_once_stopped(world: World) -> None:
     async def body(system: ActorSystem) -> Any:
         first = await system.spawn(Worker, "a")
         with pytest.raises(NameTaken):

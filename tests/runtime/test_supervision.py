@@ -186,7 +186,7 @@ async def crash(ref: Any, error: BaseException | None = None) -> None:
 
 
 @pytest.mark.parametrize("directive", [Directive.RESTART, Directive.ESCALATE])
-def test_w10_restarting_an_actor_that_spawns_children_in_on_started_keeps_it_alive(
+def test_restarting_an_actor_that_spawns_children_in_on_started_keeps_it_alive(
     world: World, directive: Directive
 ) -> None:
     async def body(system: ActorSystem) -> None:
@@ -209,7 +209,7 @@ def test_w10_restarting_an_actor_that_spawns_children_in_on_started_keeps_it_ali
 
 
 @pytest.mark.parametrize("strategy", [AllForOneStrategy(), RestForOneStrategy()])
-def test_w11_an_instance_is_never_swapped_while_its_handler_runs(
+def test_an_instance_is_never_swapped_while_its_handler_runs(
     world: World, strategy: SupervisorStrategy
 ) -> None:
     async def body(system: ActorSystem) -> list[bool]:
@@ -235,7 +235,7 @@ def test_w11_an_instance_is_never_swapped_while_its_handler_runs(
     ]
 
 
-def test_w17_an_actor_whose_only_message_fails_is_stopped_if_the_strategy_says_so(
+def test_an_actor_whose_only_message_fails_is_stopped_if_the_strategy_says_so(
     world: World,
 ) -> None:
     async def body(system: ActorSystem) -> None:
@@ -250,7 +250,7 @@ def test_w17_an_actor_whose_only_message_fails_is_stopped_if_the_strategy_says_s
     assert [line for line in log if line.startswith("a")] == ["a1 started", "a1 stopped"]
 
 
-def test_w18_a_failing_ephemeral_child_is_not_restarted_first_and_leaves_nothing_behind(
+def test_a_failing_ephemeral_child_is_not_restarted_first_and_leaves_nothing_behind(
     world: World,
 ) -> None:
     class Spawner(Boss):
@@ -296,7 +296,7 @@ class HalfStarted(Boss):
     failing: ClassVar[tuple[int, ...]] = (1,)
 
 
-def test_w20_a_failed_start_stops_the_children_it_has_spawned(world: World) -> None:
+def test_a_failed_start_stops_the_children_it_has_spawned(world: World) -> None:
     HalfStarted.attempts = 0
     HalfStarted.failing = (1,)
 
@@ -310,7 +310,7 @@ def test_w20_a_failed_start_stops_the_children_it_has_spawned(world: World) -> N
     assert "boss stopped" not in log
 
 
-def test_w20_a_failed_restart_stops_the_children_it_has_spawned(world: World) -> None:
+def test_a_failed_restart_stops_the_children_it_has_spawned(world: World) -> None:
     HalfStarted.attempts = 0
     HalfStarted.failing = (2,)
 
@@ -472,7 +472,7 @@ class SlowEnd(Child):
         super().on_stopped()
 
 
-def test_w21_on_stopped_is_neither_interrupted_nor_run_twice(world: World) -> None:
+def test_on_stopped_is_neither_interrupted_nor_run_twice(world: World) -> None:
     async def body(system: ActorSystem) -> None:
         for mode in ("graceful", "current", "now"):
             ref = await system.spawn(SlowEnd, mode)
@@ -494,7 +494,7 @@ def test_w21_on_stopped_is_neither_interrupted_nor_run_twice(world: World) -> No
 
 
 @pytest.mark.parametrize("mode", ["graceful", "current", "now"])
-def test_w21_a_stop_does_not_interrupt_the_on_stopped_of_a_restart(world: World, mode: Any) -> None:
+def test_a_stop_does_not_interrupt_the_on_stopped_of_a_restart(world: World, mode: Any) -> None:
     async def body(system: ActorSystem) -> None:
         ref = await system.spawn(SlowEnd)
         await crash(ref)
@@ -510,7 +510,7 @@ def test_w21_a_stop_does_not_interrupt_the_on_stopped_of_a_restart(world: World,
     assert [line for line in log if "stop" in line] == ends
 
 
-def test_w40_one_failing_child_costs_the_same_however_many_siblings_there_are() -> None:
+def test_one_failing_child_costs_the_same_however_many_siblings_there_are() -> None:
     def siblings() -> Iterable[str]:
         raise AssertionError
         yield
@@ -518,7 +518,7 @@ def test_w40_one_failing_child_costs_the_same_however_many_siblings_there_are() 
     assert list(OneForOneStrategy().affected("a", siblings())) == ["a"]
 
 
-def test_w40_what_a_hook_of_a_restart_raises_is_logged(
+def test_what_a_hook_of_a_restart_raises_is_logged(
     world: World, caplog: pytest.LogCaptureFixture
 ) -> None:
     class BadEnd(Child):

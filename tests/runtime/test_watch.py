@@ -464,7 +464,7 @@ def test_messages_sent_before_the_end_are_handled_before_it_is_heard() -> None:
 # ---------------------------------------------------------------- joining
 
 
-def test_cancelling_a_join_never_touches_the_actor_w1(world: World) -> None:
+def test_cancelling_a_join_never_touches_the_actor(world: World) -> None:
     async def body(system: ActorSystem) -> Any:
         mortal: Any = await system.spawn(Mortal, "m")
         joiner = await system.spawn(Watcher, "j")
