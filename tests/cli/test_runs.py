@@ -124,6 +124,18 @@ async def begin_jobs():
             await durable.start(job(text), id=f"job-{text}")
             await until(durable, f"job-{text}", lambda status: status.state == "stuck")
 
+def weigh(parcel):
+    return {}[parcel]
+
+@program
+def ship():
+    yield from free_call(weigh, "box")
+
+async def begin_shipping():
+    async with ActorSystem() as system, Durable(system, "shop.db", [ship]) as durable:
+        with suppress(RunStuck):
+            await durable.run(ship(), id="ship")
+
 @program
 def door():
     once = Limit("door", 1, per=0.01).with_permit(free_call(abs, -1))
@@ -492,6 +504,14 @@ def test_show_and_check_tell_of_the_exception_of_a_stuck_run(shop: Shell) -> Non
     assert any(line.startswith("key: job-b/") for line in shown)
     assert "Traceback (most recent call last):" in shown
     assert lines(shop, "check shop.db purchases")[1] == "apart from that, stuck at an exception: 4"
+
+
+def test_show_prints_the_traceback_of_a_step_once(shell: Shell) -> None:
+    shell.write("purchases.py", ORDERS)
+    python("begin_shipping()")
+    shown = lines(shell, "show shop.db ship")
+    assert sum("(most recent call last)" in line for line in shown) == 1
+    assert sum(line.endswith(", in weigh") for line in shown) == 1
 
 
 @pytest.mark.search

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, field
+from traceback import extract_tb
 
 import pytest
 
@@ -33,3 +34,28 @@ def test_a_substitute_does_not_show_what_from_none_has_hidden() -> None:
     with pytest.raises(Denied) as raised:
         log_in()
     assert typed not in traceback_of(raised.value)
+
+
+def noted(*, has_frames: bool) -> KeyError:
+    """Make an exception with the note that storing it adds. After a replay it has no frames."""
+    try:
+        raise KeyError("box")
+    except KeyError as error:
+        [frame] = extract_tb(error.__traceback__)
+        line = f'  File "{frame.filename}", line {frame.lineno}, in noted'
+        error.add_note(f"Raised at (most recent call last):\n{line}")
+        error.add_note("a note of the user")
+        return error if has_frames else error.with_traceback(None)
+
+
+@pytest.mark.parametrize("has_frames", [True, False])
+@pytest.mark.parametrize("role", ["itself", "cause", "member"])
+def test_the_place_of_an_exception_is_shown_once(role: str, has_frames: bool) -> None:
+    error = noted(has_frames=has_frames)
+    effect = RuntimeError()
+    effect.__cause__ = error
+    outer = {"itself": error, "cause": effect, "member": ExceptionGroup("all", [error])}
+    text = traceback_of(outer[role])
+    assert text.count(", in noted") == 1
+    assert "a note of the user" in text
+    assert len(error.__notes__) == 2

@@ -8,6 +8,7 @@ from typing import Final
 from effactor._internal.declared import declared_fields
 from effactor._internal.quoting import class_of, error_text, text_of, without_credentials
 from effactor_interpreters.fibers.source_lines import OWN_FOLDERS
+from effactor_interpreters.storage.values.exceptions import repeats_frames
 
 _MAX_DEPTH: Final = 10
 _LONGEST_TRACEBACK: Final = 10_000  # characters
@@ -27,6 +28,7 @@ def traceback_of(error: BaseException) -> str:
     """Write the traceback of an exception, as `without_secrets` has it; of a long one, the ends."""
     traceback = TracebackException.from_exception(without_secrets(error), compact=True)
     _drop_own_frames(traceback)
+    _drop_repeated_frames(traceback, _MAX_DEPTH)
     text = without_credentials("".join(traceback.format()).rstrip())
     if len(text) <= _LONGEST_TRACEBACK:
         return text
@@ -40,6 +42,20 @@ def _drop_own_frames(traceback: TracebackException) -> None:
     is_own = [frame.filename.startswith(OWN_FOLDERS) for frame in stack]
     last = max((index for index, own in enumerate(is_own) if not own), default=0)
     stack[:] = [frame for index, frame in enumerate(stack) if index >= last or not is_own[index]]
+
+
+def _drop_repeated_frames(traceback: TracebackException, depth: int) -> None:
+    """Leave out the note with a stored exception's frames, if the traceback has these frames.
+
+    After a replay it lacks them, and only the note says where the step has raised.
+    """
+    notes = traceback.__notes__
+    if isinstance(notes, list):
+        # A new list, because the old one is that of the exception.
+        traceback.__notes__ = [note for note in notes if not repeats_frames(note, traceback.stack)]
+    for inner in (traceback.__cause__, traceback.__context__, *(traceback.exceptions or ())):
+        if inner is not None and depth > 0:
+            _drop_repeated_frames(inner, depth - 1)
 
 
 def _parts(error: BaseException) -> list[BaseException]:

@@ -50,6 +50,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.storage.values.writing import ValueWriter
 
 _LIBRARY_MODULE: Final = re.compile(r"(effactor(_interpreters)?|asyncio|concurrent)(\.|$)")
+_RAISED_AT: Final = "Raised at (most recent call last):"
 _NOTED_FRAMES: Final = 5
 _LONGEST_TEXT: Final = 10_000  # characters of a text that is stored instead of a part
 
@@ -210,13 +211,26 @@ def _summary_of(validation_line: dict[str, Any]) -> str:
 def _where_raised(error: BaseException) -> list[str]:
     """Return a note with the last frames outside effactor, or none."""
     lines = [
-        f'  File "{frame.f_code.co_filename}", line {number}, in {frame.f_code.co_name}'
+        _frame_line(frame.f_code.co_filename, number, frame.f_code.co_name)
         for frame, number in traceback.walk_tb(error.__traceback__)
         if not _LIBRARY_MODULE.match(frame.f_globals.get("__name__", ""))
     ]
     if not lines:
         return []
-    return ["\n".join(["Raised at (most recent call last):", *lines[-_NOTED_FRAMES:]])]
+    return ["\n".join([_RAISED_AT, *lines[-_NOTED_FRAMES:]])]
+
+
+def _frame_line(file: str, number: int | None, function: str) -> str:
+    return f'  File "{file}", line {number}, in {function}'
+
+
+def repeats_frames(note: object, stack: traceback.StackSummary) -> bool:
+    """Tell whether a note was made by `_where_raised`, and has only frames of this stack."""
+    if not isinstance(note, str):
+        return False
+    heading, *noted = note.split("\n")
+    shown = {_frame_line(frame.filename, frame.lineno, frame.name) for frame in stack}
+    return heading == _RAISED_AT and shown.issuperset(noted)
 
 
 def read_unnamed_exception(name: str, state: dict[str, object], reader: ValueReader) -> object:
