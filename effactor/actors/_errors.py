@@ -216,15 +216,22 @@ class ActorNotFound(EffactorError, LookupError):
     Attributes:
         path: The path that was looked up.
         nearest: Similar paths that exist, best first.
+        has_stopped: Whether an actor with this path is known to have stopped. A system remembers
+            the last 1,000 that have.
     """
 
-    def __init__(self, path: str, nearest: tuple[str, ...] = ()) -> None:
+    def __init__(
+        self, path: str, nearest: tuple[str, ...] = (), *, has_stopped: bool = False
+    ) -> None:
         super().__init__(path, nearest)
         self.path = path
         self.nearest = nearest
+        self.has_stopped = has_stopped
 
     @override
     def __str__(self) -> str:
+        if self.has_stopped:
+            return f"no actor at {quoted(self.path)}: it has stopped"
         hint = f"; did you mean {' or '.join(self.nearest)}?" if self.nearest else ""
         return f"no actor at {quoted(self.path)}{hint}"
 

@@ -106,7 +106,7 @@ def test_a_new_actor_under_an_old_name_replies_but_not_to_old_refs(
 
 @in_three_interpreters
 def test_a_lookup_does_not_find_a_stopped_actor(interpreter: Interpreter) -> None:
-    with pytest.raises(ActorNotFound):
+    with pytest.raises(ActorNotFound, match="no actor at '/shop': it has stopped"):
         interpreter(free_spawn(Till, "shop").then(end(SHOP)).then(free_lookup("/shop")))
 
 

@@ -11,7 +11,7 @@ import attrs
 import pydantic
 import pytest
 from common import Add, NoStock
-from worlds import World
+from worlds import World, in_one_world
 
 from effactor import (
     Actor,
@@ -31,6 +31,7 @@ from effactor import (
     pure,
 )
 from effactor.errors import (
+    ActorNotFound,
     ActorStopped,
     AskFailed,
     AskTimeout,
@@ -304,6 +305,47 @@ async def test_an_ask_to_a_stopped_actor_says_who_stopped_it(system: ActorSystem
     await ref.tell(Add(2))
     assert type(failure) is ActorStopped
     assert [dead_letter.message for dead_letter in system.dead_letters] == [Add(2)]
+
+
+async def test_an_ask_of_a_path_says_that_its_actor_has_stopped(system: ActorSystem) -> None:
+    await system.spawn(Plain, "plain-1")  # a similar path, which is not suggested
+    ref = await system.spawn(Plain, "plain-2")
+    await ref.stop()
+    await ref.join()
+    path: ActorRef[Any] = ActorRef.at("/plain-2")
+    expected = "/sim/plain-2 has stopped; the message Add(n=1) was not delivered"
+
+    failure = (await system.run_free(free_ask(path, Add(1)).attempt())).failure()
+    assert type(failure) is ActorStopped
+    assert str(failure) == expected
+    with pytest.raises(ActorStopped) as raised:
+        await system.ask(path, Add(1))
+    assert str(raised.value) == expected
+
+
+@pytest.mark.parametrize("path", ["/plain-2", "/sim/plain-2"])
+async def test_an_ask_of_a_path_in_a_string_says_that_its_actor_has_stopped(
+    system: ActorSystem, path: str
+) -> None:
+    await system.spawn(Plain, "plain-1")
+    ref = await system.spawn(Plain, "plain-2")
+    await ref.stop()
+    await ref.join()
+    with pytest.raises(ActorNotFound) as raised:
+        await system.ask(path, Add(1))
+    assert str(raised.value) == f"no actor at '{path}': it has stopped"
+
+
+@in_one_world
+async def test_only_the_latest_stopped_paths_are_remembered(system: ActorSystem) -> None:
+    for number in range(1001):
+        ref = await system.spawn(Plain, str(number))
+        await ref.stop()
+        await ref.join()
+    with pytest.raises(ActorStopped, match="/0 does not exist"):
+        await system.ask(ActorRef.at("/0"), Add(1))
+    with pytest.raises(ActorStopped, match="/1 has stopped"):
+        await system.ask(ActorRef.at("/1"), Add(1))
 
 
 def test_an_ask_to_nobody_fails_and_names_the_nearest(world: World) -> None:

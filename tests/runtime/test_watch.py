@@ -211,7 +211,8 @@ def test_watching_a_stopped_actor_or_nobody_is_answered_at_once(world: World) ->
     assert refs() == [mortal, copy, nobody, nobody, copy]
     reasons = [message.reason for _, message in heard[:3]]
     assert reasons[0] == "asked to stop"
-    assert all(reason.startswith("does not exist") for reason in reasons[1:])
+    assert reasons[1] == "has stopped"
+    assert reasons[2].startswith("does not exist")
     assert "is a new actor" in heard[-1][1].reason
 
 

@@ -41,9 +41,11 @@ def ref_at(system: System, path: str) -> ActorRef[Any]:
     if not isinstance(path, str):  # pyright: ignore[reportUnnecessaryIsInstance]
         raise TypeError(f"get_actor: path must be a string, got {quoted(path)}")
     cell = system.find(ActorRef.at(path)) if "://" in path else system.at(path)
-    if cell is None:
-        raise ActorNotFound(path, nearest(system, path))
-    return cell.ref
+    if cell is not None:
+        return cell.ref
+    if path in system.stopped_paths or system.relative(path) in system.stopped_paths:
+        raise ActorNotFound(path, has_stopped=True)
+    raise ActorNotFound(path, nearest(system, path))
 
 
 def known_cell(system: System, ref: ActorRef[Any]) -> ActorCell | None:
@@ -155,6 +157,9 @@ def no_actor_error(system: System, ref: ActorRef[Any], message: object) -> Actor
 
 def missing(system: System, path: str, message: object, *, suggests: bool = True) -> ActorStopped:
     """Make the error of an ask to a path without an actor; it *suggests* similar paths."""
+    full_path = f"/{system.name}{path}"
+    if path in system.stopped_paths:
+        return ActorStopped(full_path, message, "has stopped")
     hint = ""
     if path.startswith(ROOT):
         hint = "; if it is a virtual actor, name its class in actors=[...]"
@@ -163,7 +168,7 @@ def missing(system: System, path: str, message: object, *, suggests: bool = True
         similar = nearest(system, path)
         if similar:
             hint = f" (did you mean {' or '.join(similar)}?)"
-    return ActorStopped(f"/{system.name}{path}", message, f"does not exist{hint}")
+    return ActorStopped(full_path, message, f"does not exist{hint}")
 
 
 def dead_letter_for_missing(system: System, ref: ActorRef[Any], message: object) -> None:

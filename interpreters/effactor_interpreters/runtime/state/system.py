@@ -22,6 +22,7 @@ from typing_extensions import override
 
 from effactor._internal.quoting import quoted
 from effactor.actors._supervision import OneForOneStrategy, SupervisorStrategy
+from effactor.actors._virtual import ROOT
 from effactor.events import DeadLettered, SystemEvent
 from effactor.programs._step_keys import IN_HANDLER, current_call
 from effactor.programs._structure import on_build
@@ -59,6 +60,9 @@ if TYPE_CHECKING:
 
 
 _SPARE_DRIVERS: Final = 256
+
+_STOPPED_PATHS: Final = 1000
+"""How many paths of stopped actors are remembered. A message to a missing actor searches them."""
 
 
 MAX_DEPTH: Final = 104
@@ -165,6 +169,8 @@ class System(RunQueue["World"]):
 
         # What lives in it.
         self.cells: dict[str, Cell] = {}  # by path, in the order of their start
+        # Only to word errors. It has no cells, because they would keep their actors in memory.
+        self.stopped_paths: deque[str] = deque(maxlen=_STOPPED_PATHS)
         self.runs: dict[ProgramRun, None] = {}
         # Of the next actor's ref. Every freed name raises it, so that a new actor under an old
         # name is another one.
@@ -319,6 +325,8 @@ class System(RunQueue["World"]):
         if self.cells.get(path) is cell:
             del self.cells[path]
             self.incarnation += 1
+            if not path.startswith(ROOT):  # the next message starts a virtual actor again
+                self.stopped_paths.append(path)
         if cell.parent is not None:
             cell.parent.extras.remove_child(path.rpartition("/")[2])
 
