@@ -16,7 +16,7 @@ from typing import Any, Final
 from unittest.mock import Mock
 
 import pytest
-from common import Put, Refused, log, outcome
+from common import Put, Refused, Slow, log, outcome
 from fragments import (
     DOCS,
     as_program,
@@ -168,13 +168,10 @@ def test_a_fork_ends_with_its_workflow(code: str, expected: list[str]) -> None:
 
 
 def test_the_two_timeouts_of_an_ask_have_different_errors() -> None:
-    class Slow(Actor[str]):
-        async def on_receive(self, message: str) -> None:
-            await asyncio.sleep(60)
-
     async def scenario(sim: Simulation) -> None:
         for line in fragment("workflows/timeouts-and-retries.md", "free_ask").splitlines():
-            ask = evaluate(line, free_ask=free_ask, ref=sim.spawn(Slow), message="hello")
+            slow = sim.spawn(lambda: Slow(60))
+            ask = evaluate(line, free_ask=free_ask, ref=slow, message="hello")
             error = await outcome(sim.system.run_free(ask))
             assert line.endswith(f"# fails with {type(error).__name__}")
 

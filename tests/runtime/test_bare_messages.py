@@ -8,6 +8,7 @@ from functools import partial
 from typing import Any
 
 import pytest
+from common import Slow
 from worlds import FakeClockLoop, World
 
 from effactor import Actor, ActorRef, ActorSystem, MemoryMailbox, handler, pool
@@ -22,11 +23,6 @@ SETTINGS: dict[str, dict[str, Any]] = {
     "reentrant": {"reentrant": True},
 }
 with_each = pytest.mark.parametrize("settings", SETTINGS.values(), ids=SETTINGS)
-
-
-class Slow(Actor[str]):
-    async def on_receive(self, message: str) -> None:
-        await asyncio.sleep(30)
 
 
 class Asking(Actor[int | str]):
@@ -56,7 +52,7 @@ def test_a_deadline_is_that_of_one_message(world: World, settings: dict[str, Any
     ends: list[str] = []
 
     async def body(system: ActorSystem) -> None:
-        slow = await system.spawn(Slow)
+        slow = await system.spawn(partial(Slow, 30))
         first, second = [
             await system.spawn(lambda: Asking(slow, ends), **settings) for _ in range(2)
         ]
@@ -75,7 +71,7 @@ def test_a_deadline_is_that_of_one_message(world: World, settings: dict[str, Any
 def test_an_ask_without_a_limit_waits_for_a_pool_as_long_as_it_takes() -> None:
     async def main() -> None:
         async with ActorSystem(ask_timeout=10) as system:
-            ref = await system.spawn(pool(Slow, 1))
+            ref = await system.spawn(pool(partial(Slow, 30), 1))
             await asyncio.gather(*(ref.ask("busy", timeout=math.inf) for _ in range(2)))
 
     with asyncio.Runner(loop_factory=FakeClockLoop) as runner:
@@ -170,7 +166,7 @@ def test_ask_nowait_keeps_to_the_time_of_its_asker(world: World, settings: dict[
     ends: list[str] = []
 
     async def body(system: ActorSystem) -> None:
-        slow = await system.spawn(Slow, **settings)
+        slow = await system.spawn(partial(Slow, 30), **settings)
         ref = await system.spawn(lambda: Forwarding(slow, ends))
         with pytest.raises(AskTimeout):
             await ref.ask("asked", timeout=10)
@@ -215,7 +211,9 @@ def test_become_concerns_the_messages_that_wait(world: World, kind: str) -> None
 
 def test_a_dropped_message_may_be_none(world: World) -> None:
     async def body(system: ActorSystem) -> list[Any]:
-        ref: ActorRef[Any] = await system.spawn(Slow, mailbox=MemoryMailbox(1, "drop_oldest"))
+        ref: ActorRef[Any] = await system.spawn(
+            partial(Slow, 30), mailbox=MemoryMailbox(1, "drop_oldest")
+        )
         await ref.tell("busy")
         await asyncio.sleep(1)
         dropped: list[Any] = []

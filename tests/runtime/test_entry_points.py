@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from typing import Any
 
 import pytest
-from common import log
+from common import Slow, log
 from worlds import World, in_one_world
 
 from effactor import (
@@ -169,10 +169,6 @@ async def test_the_living_actors_are_listed_by_path(system: ActorSystem) -> None
 
 @in_one_world  # in simulations, some messages are still on their way
 async def test_waiting_messages_are_counted_for_each_actor(system: ActorSystem) -> None:
-    class Slow(Actor[int]):
-        async def on_receive(self, message: int) -> None:
-            await asyncio.sleep(1)
-
     plain = await system.spawn(Slow, "plain")
     bounded = await system.spawn(Slow, "bounded", mailbox=MemoryMailbox(3))
     for number in range(3):
@@ -342,14 +338,14 @@ async def test_an_instance_that_fails_to_start_is_gone(world: World) -> None:
 
 
 async def test_a_start_that_is_cancelled_leaves_no_actor(world: World) -> None:
-    class Slow(Counter):
+    class SlowStart(Counter):
         async def on_started(self) -> None:  # type: ignore[override]  # pyright: ignore[reportIncompatibleMethodOverride]
             try:
                 await asyncio.sleep(10)
             finally:
                 log.append("cleaned up")
 
-    slow = Slow()
+    slow = SlowStart()
     with pytest.raises(TimeoutError):
         await asyncio.wait_for(slow.start(), 1)
     await slow.context.self_ref.join()

@@ -8,6 +8,7 @@ import math
 from typing import TYPE_CHECKING, Any
 
 import pytest
+from persistent_counter import Counter
 from typing_extensions import override
 
 from effactor import (
@@ -444,20 +445,6 @@ def test_a_part_may_be_attached_while_the_parts_are_called() -> None:
 
 
 # ---------------------------------------------------------------- no attribute for a feature
-
-
-class Counter(Actor[int], persistent="counter of test_parts"):
-    total = 0
-
-    def on_receive(self, message: int) -> int:
-        self.total += message
-        return self.total
-
-    def save_state(self) -> int:
-        return self.total
-
-    def load_state(self, state: Any) -> None:
-        self.total = state
 
 
 @program

@@ -13,10 +13,11 @@ from typing import TYPE_CHECKING, Any
 import anyio
 import anyio.lowlevel
 import pytest
+from common import Slow
 from effort import seeds
 from typing_extensions import override
 
-from effactor import Actor, ActorSystem
+from effactor import ActorSystem
 from effactor.errors import AskTimeout, Livelock
 from effactor.interpreters import explore, replay, simulate
 from effactor_interpreters.simulation.choices.token import decode
@@ -261,14 +262,9 @@ def test_a_timeout_fires_only_if_the_work_and_the_delay_reach_it(order: Any) -> 
     assert not explore(timeouts(0.001, 3600, times=3), order=order, max_delay=math.inf).ok
 
 
-class Slow(Actor[str]):
-    async def on_receive(self, message: str) -> None:
-        await asyncio.sleep(0.5)
-
-
 async def happy_path() -> None:
     async with asyncio.timeout(60), ActorSystem("shop", ask_timeout=5) as system:
-        await (await system.spawn(Slow, "slow")).ask("work")
+        await (await system.spawn(partial(Slow, 0.5), "slow")).ask("work")
 
 
 @pytest.mark.parametrize("max_delay", [0, 1])

@@ -9,7 +9,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from common import Get, Put
+from races import Counter, Get, Set
 
 from effactor import (
     Actor,
@@ -32,23 +32,10 @@ if TYPE_CHECKING:
     from pathlib import Path
 
 
-class Counter(Actor[Get | Put]):
-    def __init__(self) -> None:
-        self.n = 0
-
-    @handler
-    def get(self, message: Get) -> int:
-        return self.n
-
-    @handler
-    def put(self, message: Put) -> None:
-        self.n = message.n
-
-
 @program
-def add_one(counter: ActorRef[Get | Put]) -> Do[None, AskFailed]:
+def add_one(counter: ActorRef[Get | Set]) -> Do[None, AskFailed]:
     n = yield from free_ask(counter, Get())
-    yield from free_ask(counter, Put(n + 1))
+    yield from free_ask(counter, Set(n + 1))
 
 
 def lost_update(sim: Simulation) -> None:
@@ -90,19 +77,19 @@ def test_only_what_the_failure_depends_on_is_told(lost: Failure) -> None:
 
 @pytest.mark.search
 def test_a_cause_in_another_actor_is_part_of_it() -> None:
-    class Relay(Actor[Put]):
-        def __init__(self, to: ActorRef[Get | Put]) -> None:
+    class Relay(Actor[Set]):
+        def __init__(self, to: ActorRef[Get | Set]) -> None:
             self.to = to
 
         @handler
-        async def put(self, message: Put) -> None:
+        async def set(self, message: Set) -> None:
             await self.to.tell(message)
 
     def scenario(sim: Simulation) -> None:
         counter, other = sim.spawn(Counter, "counter"), sim.spawn(Counter, "other")
         relay = sim.spawn(lambda: Relay(counter), "relay")
         sim.run_all(
-            [free_tell(relay, Put(1)), free_tell(counter, Put(2)), free_tell(other, Put(9))]
+            [free_tell(relay, Set(1)), free_tell(counter, Set(2)), free_tell(other, Set(9))]
         )
         sim.settle()
         assert sim.actor(counter).n != 1
@@ -114,12 +101,12 @@ def test_a_cause_in_another_actor_is_part_of_it() -> None:
 
 @pytest.mark.search
 def test_causes_of_causes_are_part_of_it_and_what_an_actor_did_before() -> None:
-    class Relay(Actor[Put]):
+    class Relay(Actor[Set]):
         def __init__(self, to: ActorRef[Any]) -> None:
             self.to = to
 
         @handler
-        async def put(self, message: Put) -> None:
+        async def set(self, message: Set) -> None:
             await self.to.tell(message)
 
     def scenario(sim: Simulation) -> None:
@@ -127,7 +114,7 @@ def test_causes_of_causes_are_part_of_it_and_what_an_actor_did_before() -> None:
         middle = sim.spawn(lambda: Relay(counter), "middle")
         first = sim.spawn(lambda: Relay(middle), "first")
         for ref, n in ((other, 1), (first, 2), (other, 3), (counter, 4)):
-            sim.run(free_tell(ref, Put(n)))
+            sim.run(free_tell(ref, Set(n)))
             sim.settle()
         assert sim.actor(counter).n != 4
 
@@ -136,16 +123,16 @@ def test_causes_of_causes_are_part_of_it_and_what_an_actor_did_before() -> None:
     assert {"/first", "/middle", "/counter"} <= paths(failure)
     assert "/other" not in paths(failure)
     kept = [r.subject for r in failure.trace if r.kind == "tell" and r.step in failure.relevant]
-    assert kept == [Put(2), Put(2), Put(2), Put(4)]
+    assert kept == [Set(2), Set(2), Set(2), Set(4)]
 
 
 @pytest.mark.search
 def test_what_a_run_answers_depends_on_the_runs() -> None:
     def scenario(sim: Simulation) -> None:
         counter, other = sim.spawn(Counter, "counter"), sim.spawn(Counter, "other")
-        sim.run(free_tell(other, Put(3)))
+        sim.run(free_tell(other, Set(3)))
         sim.settle()
-        _, got = sim.run_all([free_ask(counter, Put(1)), free_ask(counter, Get())])
+        _, got = sim.run_all([free_ask(counter, Set(1)), free_ask(counter, Get())])
         assert got == 1
 
     failure = failure_of(scenario)
@@ -156,8 +143,8 @@ def test_the_slice_of_a_property_ends_with_the_step_that_broke_it() -> None:
     def scenario(sim: Simulation) -> None:
         counter, other = sim.spawn(Counter, "counter"), sim.spawn(Counter, "other")
         sim.always(lambda: sim.actor(counter).n < 5, reads=(counter,), name="small")
-        sim.run(free_ask(other, Put(6)))
-        sim.run_all([free_ask(counter, Put(5)), free_ask(other, Put(6))])
+        sim.run(free_ask(other, Set(6)))
+        sim.run_all([free_ask(counter, Set(5)), free_ask(other, Set(6))])
 
     failure = failure_of(scenario, strategy="exhaustive")
     assert isinstance(failure.error, Violation)
@@ -174,7 +161,7 @@ def test_the_slice_of_a_deadlock_is_that_of_who_waits() -> None:
 
     def scenario(sim: Simulation) -> None:
         silent, other = sim.spawn(Silent, "silent"), sim.spawn(Counter, "other")
-        sim.run(free_ask(other, Put(6)))
+        sim.run(free_ask(other, Set(6)))
         sim.run(free_ask(silent, Get()))
 
     failure = failure_of(scenario)
@@ -189,7 +176,7 @@ def test_the_slice_of_a_deadlock_is_that_of_who_waits() -> None:
 @pytest.mark.search
 def test_the_nearest_passing_run_is_told(lost: Failure) -> None:
     first, later = lost.passing
-    assert first == "if counter receives Put(1) from add_one#1 before Get() from add_one#3"
+    assert first == "if counter receives Set(1) from add_one#1 before Get() from add_one#3"
     assert re.fullmatch(r"then counter replies 1 to add_one#\d, not 0", later)
     assert "passes:  if counter receives " in lost.explain()
 
@@ -197,24 +184,24 @@ def test_the_nearest_passing_run_is_told(lost: Failure) -> None:
 def test_a_failure_in_the_default_order_is_held_against_a_run_that_deviates() -> None:
     def scenario(sim: Simulation) -> None:
         counter = sim.spawn(Counter, "counter")
-        sim.run_all([free_ask(counter, Put(1)), free_ask(counter, Put(2))])
+        sim.run_all([free_ask(counter, Set(1)), free_ask(counter, Set(2))])
         assert sim.actor(counter).n == 1
 
     failure = failure_of(scenario)
     assert failure.deviations == ()
-    assert failure.passing[0] == "if counter receives Put(2) from ask#2 before Put(1) from ask#1"
+    assert failure.passing[0] == "if counter receives Set(2) from ask#2 before Set(1) from ask#1"
 
 
 def test_a_race_of_two_branches_names_them() -> None:
     def scenario(sim: Simulation) -> None:
         counter = sim.spawn(Counter, "counter")
-        first = free_ask(counter, Get()).then(free_ask(counter, Put(1)))
-        sim.run(gather([first, free_ask(counter, Put(2))]))
+        first = free_ask(counter, Get()).then(free_ask(counter, Set(1)))
+        sim.run(gather([first, free_ask(counter, Set(2))]))
         assert sim.actor(counter).n == 1
 
     failure = failure_of(scenario)
     assert failure.race == (
-        "Put(1) from branch 1 of gather#1 came before Put(2) from branch 2 of gather#1"
+        "Set(1) from branch 1 of gather#1 came before Set(2) from branch 2 of gather#1"
     )
     assert failure.deviations == (
         "counter received Get() from gather#1 before branch 2 of gather#1 ran",
@@ -228,14 +215,14 @@ def test_a_race_of_messages_is_drawn_without_the_tasks_that_only_wait_for_it() -
         assert await counter.ask(Get()) == 2
 
     drawn = "\n".join(rows(failure_of(scenario)))
-    assert drawn.count("Put(1)") == 2
+    assert drawn.count("Set(1)") == 2
     assert "continues" not in drawn
 
 
 def test_without_a_passing_run_nothing_is_said_of_one() -> None:
     def scenario(sim: Simulation) -> None:
         counter = sim.spawn(Counter, "counter")
-        sim.run_all([free_ask(counter, Put(1)), free_ask(counter, Put(1))])
+        sim.run_all([free_ask(counter, Set(1)), free_ask(counter, Set(1))])
         assert sim.actor(counter).n == 2
 
     failure = failure_of(scenario)
@@ -278,7 +265,7 @@ def test_a_timer_of_asyncio_is_told_in_good_words() -> None:
         done.clear()
         counter, sleepy = sim.spawn(Counter, "counter"), sim.spawn(Sleepy, "sleepy")
         sim.always(lambda: not done or sim.actor(counter).n == 1, name="first")
-        sim.run_all([free_ask(sleepy, Get()), free_ask(counter, Put(1))])
+        sim.run_all([free_ask(sleepy, Get()), free_ask(counter, Set(1))])
 
     (said,) = failure_of(scenario).deviations
     assert said.startswith("the sleep of 1 s in sleepy ended before ")
@@ -292,7 +279,7 @@ def test_a_story_fits_one_screen() -> None:
         @program
         def client(n: int) -> Do[None, AskFailed]:
             for counter in counters:
-                yield from free_ask(counter, Put(n))
+                yield from free_ask(counter, Set(n))
                 yield from free_sleep(1)
 
         sim.run_all([client(n) for n in range(9)])
@@ -319,7 +306,7 @@ def rows(failure: Failure) -> list[str]:
 @pytest.mark.campaign
 def test_heartbeats_do_not_hide_the_race() -> None:
     class Monitor(Actor[Get]):
-        def __init__(self, counter: ActorRef[Get | Put]) -> None:
+        def __init__(self, counter: ActorRef[Get | Set]) -> None:
             self.counter = counter
             self.seen = 0
 
@@ -343,7 +330,7 @@ def test_heartbeats_do_not_hide_the_race() -> None:
     assert [row for row in drawn if "default order" in row] == [
         "* begins <- differs from the default order"
     ]
-    assert sum("Put(1)" in row for row in drawn) == 2
+    assert sum("Set(1)" in row for row in drawn) == 2
     assert sum("every of Get to /monitor fires" in row for row in drawn) == 1
     assert re.search(r"<- the last 4 events repeated \d+ times", drawn[-2])
     diagram, page = failure.diagram(), failure.html()
@@ -360,7 +347,7 @@ def test_rounds_whose_values_alone_differ_are_folded_but_for_the_last() -> None:
         @program
         def counts() -> Do[None, AskFailed]:
             for n in range(100):
-                yield from free_ask(counter, Put(n))
+                yield from free_ask(counter, Set(n))
 
         sim.always(lambda: sim.actor(counter).n < 99, reads=(counter,), name="small")
         sim.run(counts())
@@ -368,10 +355,10 @@ def test_rounds_whose_values_alone_differ_are_folded_but_for_the_last() -> None:
     failure = failure_of(scenario)
     drawn = rows(failure)
     assert len(drawn) == 7
-    assert "Put(0)" in drawn[1]
+    assert "Set(0)" in drawn[1]
     assert "<- the last 2 events repeated 97 times, with other values" in drawn[2]
-    assert "Put(99)" in drawn[-2]
-    assert failure.diagram().count("Put(") == 3
+    assert "Set(99)" in drawn[-2]
+    assert failure.diagram().count("Set(") == 3
 
 
 def test_two_equal_rounds_are_drawn_both() -> None:
@@ -396,7 +383,7 @@ def test_of_a_long_run_what_is_near_a_mark_and_the_end_is_drawn() -> None:
         sim.run_all([add_one(counter), add_one(counter)])
         lost = sim.actor(counter).n == 1
         for n in range(100, 150):
-            sim.run(free_ask(counter, Put(n)))
+            sim.run(free_ask(counter, Set(n)))
         assert not lost
 
     drawn = rows(failure_of(racing))
@@ -404,17 +391,17 @@ def test_of_a_long_run_what_is_near_a_mark_and_the_end_is_drawn() -> None:
     assert "* begins <- differs from the default order" in drawn
     between = [row for row in drawn if re.fullmatch(r"\.\.\. \d+ other events", row)]
     assert len(between) == 1
-    assert "Put(149)" in drawn[-3]
+    assert "Set(149)" in drawn[-3]
 
 
 @pytest.mark.search
 def test_whoever_races_has_a_column_and_the_others_are_counted() -> None:
-    class Hop(Actor[Put]):
+    class Hop(Actor[Set]):
         def __init__(self, to: ActorRef[Any]) -> None:
             self.to = to
 
         @handler
-        async def put(self, message: Put) -> None:
+        async def set(self, message: Set) -> None:
             await self.to.tell(message)
 
     def scenario(sim: Simulation) -> None:
@@ -425,8 +412,8 @@ def test_whoever_races_has_a_column_and_the_others_are_counted() -> None:
 
         @program
         def go() -> Do[None, Any]:
-            yield from free_tell(target, Put(1))
-            yield from free_tell(first, Put(2))
+            yield from free_tell(target, Set(1))
+            yield from free_tell(first, Set(2))
 
         sim.run(go())
         sim.settle()
@@ -435,7 +422,7 @@ def test_whoever_races_has_a_column_and_the_others_are_counted() -> None:
     failure = failure_of(scenario, delivery="network")
     drawn = rows(failure)
     assert drawn[0] == "go#1 hop8 hop7 hop1 hop0 target"
-    assert "-Put(1)-" in drawn[-2]
+    assert "-Set(1)-" in drawn[-2]
     assert "... 6 other events" in drawn
     assert "(not shown: hop6, hop5, hop4 and 2 more)" in failure.explain()
 
@@ -471,25 +458,25 @@ def test_a_circle_of_asks_is_drawn() -> None:
 
 @pytest.mark.search
 def test_what_a_crashed_actor_was_doing_is_part_of_it() -> None:
-    class Holder(Actor[Put]):
+    class Holder(Actor[Set]):
         def __init__(self, lock: asyncio.Lock, counter: ActorRef[Any]) -> None:
             self.lock = lock
             self.counter = counter
 
         @handler
-        async def put(self, message: Put) -> None:
+        async def set(self, message: Set) -> None:
             async with self.lock:
                 await self.counter.ask(Get())
 
     def scenario(sim: Simulation) -> None:
         lock, counter = asyncio.Lock(), sim.spawn(Counter, "counter")
         holders = [sim.spawn(lambda: Holder(lock, counter), name) for name in "ab"]
-        sim.run_all([free_tell(holder, Put(n)) for n, holder in enumerate(holders)])
+        sim.run_all([free_tell(holder, Set(n)) for n, holder in enumerate(holders)])
 
     failure = failure_of(scenario, faults=Faults(crash=True))
     assert failure.faults
     drawn = rows(failure)
-    assert any("Put(0)" in row for row in drawn[: drawn.index("* crashes <- fault")])
+    assert any("Set(0)" in row for row in drawn[: drawn.index("* crashes <- fault")])
 
 
 @pytest.mark.search
@@ -501,12 +488,12 @@ def test_a_message_to_a_stopped_actor_is_drawn(delivery: str, events: list[str])
     def scenario(sim: Simulation) -> None:
         counter = sim.spawn(Counter, "counter")
         sim.no_dead_letters()
-        sim.run_all([free_tell(counter, Put(1)), free_stop(counter)])
+        sim.run_all([free_tell(counter, Set(1)), free_stop(counter)])
 
     failure = failure_of(scenario, strategy="dpor", delivery=delivery)
     assert [r.kind for r in failure.trace] == events
-    assert "Put(1) unhandled" in rows(failure)[-2]
-    assert "Put(1) unhandled" in failure.diagram()
+    assert "Set(1) unhandled" in rows(failure)[-2]
+    assert "Set(1) unhandled" in failure.diagram()
 
 
 @pytest.mark.search

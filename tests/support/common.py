@@ -98,6 +98,16 @@ class Worker(Actor[Work]):
         return message.text
 
 
+class Slow(Actor[Any]):
+    """Takes some seconds for each message."""
+
+    def __init__(self, seconds: float = 1) -> None:
+        self.seconds = seconds
+
+    async def on_receive(self, message: Any) -> None:
+        await asyncio.sleep(self.seconds)
+
+
 def now() -> float:
     return asyncio.get_running_loop().time()
 
