@@ -1,6 +1,7 @@
 """Build the sdist and the wheel, check their files, and try each in an empty environment.
 
-`make test-dist` calls it. `smoke.py` is what runs in the environments.
+`make test-dist` calls it. `smoke.py` is what runs in the environments. In a third one, the wheel
+runs the examples of the README.
 """
 
 # ruff: noqa: S603 - it starts uv, pip and git
@@ -8,12 +9,15 @@
 from __future__ import annotations
 
 import os
+import re
+import shlex
 import shutil
 import subprocess
 import sys
 import tarfile
 import tempfile
 import zipfile
+from doctest import ELLIPSIS, NORMALIZE_WHITESPACE, OutputChecker
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[1]
@@ -21,14 +25,34 @@ UV = ROOT / ".venv/bin/uv"
 CONSTRAINTS = ROOT / "constraints.txt"
 # Nothing may be found in the checkout.
 ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.startswith("PYTHON")}
+# A block of the README, or a command in its text that installs something.
+README_PART = re.compile(
+    r"(?ms)^```(?P<language>\w+)\n(?P<block>.*?)^```$|`pip install (?P<packages>[^`]+)`"
+)
+# No block of the README calls `payouts.main`, which waits for a signal.
+PAY_OUT = """
+import asyncio
+import bank, payouts
+from effactor import ActorSystem
+from effactor.interpreters import Durable
+
+async def begin():
+    async with ActorSystem() as system, Durable(system, "runs.db", [payouts.pay_out]) as durable:
+        await durable.start(payouts.pay_out(30), id="payout-1")
+        await durable.signal("payout-1", "settled")
+
+bank.reset_wallet()
+asyncio.run(begin())
+asyncio.run(payouts.main())
+"""
 
 
-def run(*command: str | Path, cwd: Path) -> str:
-    """Run a command and return its output; if it fails, show the output and end."""
+def run(*command: str | Path, cwd: Path, may_fail: bool = False) -> str:
+    """Run a command and return its output; if it fails and may not, show the output and end."""
     done = subprocess.run(
         command, cwd=cwd, env=ENVIRONMENT, capture_output=True, text=True, check=False
     )
-    if done.returncode:
+    if done.returncode and not may_fail:
         sys.exit(f"failed: {' '.join(map(str, command))}\n{done.stdout}{done.stderr}")
     return done.stdout
 
@@ -46,6 +70,42 @@ def check_files(sdist: Path, wheel: Path) -> None:
     packages = {name for name in paths if name.startswith(("effactor/", "effactor_interpreters/"))}
     if built != packages:
         sys.exit(f"{wheel.name} and the packages differ in {sorted(built ^ packages)}")
+
+
+def check_output(expected: str, printed: str) -> None:
+    """Compare an output with that in the README, where `...` stands for any text."""
+    if not OutputChecker().check_output(expected, printed, ELLIPSIS | NORMALIZE_WHITESPACE):
+        sys.exit(f"the README shows:\n{expected}\nbut the wheel prints:\n{printed}")
+
+
+def follow_readme(wheel: Path, folder: Path) -> None:
+    """Run the examples from top to bottom, each with only what the README has installed so far."""
+    folder.mkdir()
+    run(sys.executable, "-m", "venv", "--without-pip", "venv", cwd=folder)
+    python = folder / "venv/bin/python"
+    install = (UV, "pip", "install", "--python", python, "--constraint", CONSTRAINTS)
+    run(*install, wheel, cwd=folder)
+    printed = ""
+    for part in README_PART.finditer((ROOT / "README.md").read_text(encoding="utf-8")):
+        first_line, _, rest = (part["block"] or "").partition("\n")
+        if part["packages"]:
+            # The dot is the reader's clone, as in '.[testing]'.
+            packages = [re.sub(r"^\.", "effactor", name) for name in shlex.split(part["packages"])]
+            run(*install, *packages, cwd=folder)
+        elif part["language"] == "python":
+            file = folder / first_line.removeprefix("# ")
+            file.write_text(part["block"], encoding="utf-8")
+            printed = run(python, file, cwd=folder)
+            print(f"README: {file.name} ran")
+        elif part["language"] == "output":
+            check_output(part["block"], printed)
+        elif part["language"] == "console":
+            program, *arguments = shlex.split(first_line.removeprefix("$ "))
+            # pytest fails if it finds the race that it is meant to find.
+            printed = run(python.with_name(program), *arguments, cwd=folder, may_fail=True)
+            check_output(rest, printed)
+            print(f"README: {first_line} ran")
+    check_output("paid\n", run(python, "-c", PAY_OUT, cwd=folder))
 
 
 def main(folder: Path) -> None:
@@ -68,6 +128,7 @@ def main(folder: Path) -> None:
         run(python.with_name("effactor"), "run", "smoke:count", cwd=folder)
         run(python.with_name("pytest"), "--strict-markers", "smoke.py", cwd=folder)
         print(f"{file.name}: {file.stat().st_size // 1024:,} KiB, passed")
+    follow_readme(wheel, folder / "readme")
 
 
 if __name__ == "__main__":
