@@ -9,6 +9,7 @@
 * `standard_types`, `subclasses`: how stores and topics take apart paths, results and the like
 * `type_hints`, `typevars`: reading annotations; the type variables of signatures
 * `module_names`: the public name under which a class or function is stored and shown
+* `private_names`: the check that another library has the private names that a module uses
 * `lazy`, `defaults`: names that load at their first use; the interpreters that nobody has named
 
 Does not belong here: what only one package uses.

@@ -1,4 +1,8 @@
-"""Reads and sets the attributes of an object, also those in slots and of classes written in C."""
+"""Reads and sets the attributes of an object, also those in slots and of classes written in C.
+
+It knows the private attribute in which attrs caches a hash. That is not checked: under another
+name, the hash would count as state.
+"""
 
 from __future__ import annotations
 

@@ -23,6 +23,7 @@ from uuid import UUID
 
 from returns.primitives.container import BaseContainer
 
+from effactor._internal.declared import content_of
 from effactor._internal.fields import fields, hidden_names_of, names_of
 from effactor._internal.module_names import with_public_modules
 from effactor._internal.quoting import class_of, without_addresses
@@ -122,7 +123,7 @@ def _writer(cls: Any) -> Writer:
     if issubclass(cls, partial):
         return _nested(_partial)
     if issubclass(cls, BaseContainer):
-        return _nested(lambda value, ancestors: f"{name}({_write(value._inner_value, ancestors)})")  # noqa: SLF001
+        return _nested(lambda value, ancestors: f"{name}({_write(content_of(value), ancestors)})")
     return _other
 
 

@@ -2,6 +2,8 @@
 
 This is the only module that knows how these libraries describe fields. It imports none of them,
 so their classes and descriptions of fields have the type `Any` here.
+
+Some of that has private names in msgspec and returns, which are checked when they are needed.
 """
 
 from __future__ import annotations
@@ -11,6 +13,19 @@ import sys
 from collections.abc import Callable
 from functools import lru_cache
 from typing import Any, Final, NamedTuple
+
+from effactor._internal.private_names import Defined, PrivateNames
+
+_MSGSPEC: Final = PrivateNames(
+    "effactor",
+    "msgspec",
+    Defined("msgspec._core", "Factory"),
+    Defined("msgspec._core", "NODEFAULT"),
+)
+_RETURNS: Final = PrivateNames(
+    "effactor", "returns", Defined("returns.primitives.container:BaseContainer", "_inner_value")
+)
+
 
 NO_DEFAULT: Final = dataclasses.MISSING
 """The `default` of a field that has none, or that has a factory."""
@@ -103,8 +118,15 @@ def _of_pydantic(name: str, info: Any) -> DeclaredField:
     return field._replace(default=info.default)
 
 
+def content_of(container: Any) -> object:
+    """Return the one field of a container of returns, such as `Success` or `Failure`."""
+    _RETURNS.check()
+    return container._inner_value  # noqa: SLF001
+
+
 def _of_struct(cls: Any) -> tuple[DeclaredField, ...]:
     # `msgspec.structs.fields` would evaluate the annotations, which can fail.
+    _MSGSPEC.check()
     core = sys.modules["msgspec._core"]
     # The defaults belong to the last fields.
     defaults = dict(zip(cls.__struct_fields__[::-1], cls.__struct_defaults__[::-1], strict=False))

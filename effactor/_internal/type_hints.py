@@ -7,7 +7,7 @@ import typing
 from collections.abc import Awaitable, Coroutine, Generator
 from typing import Any, Final, TypeAlias
 
-from typing_extensions import is_typeddict
+from typing_extensions import is_protocol, is_typeddict
 
 from effactor._internal.module_names import with_public_modules
 from effactor.programs._do import Do
@@ -121,7 +121,7 @@ def fits(given: Annotation, wanted: Annotation) -> bool:
     wanted_class = _without_arguments(wanted)
     if not isinstance(given_class, type) or not isinstance(wanted_class, type):
         return True  # such as a wanted `Literal` or an alias, which are not compared
-    if getattr(wanted_class, "_is_protocol", False):
+    if is_protocol(wanted_class):
         return True
     try:
         if not issubclass(given_class, (wanted_class, *_NUMBERS.get(wanted_class, ()))):

@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
-import pkgutil
 from typing import Final
 
-import pydantic_ai
+from effactor._internal.private_names import Defined, PrivateNames
 
 DURABLE_NAMES: Final = (
     "BaseDurabilityCapability._bind_models",
@@ -40,15 +39,22 @@ DURABLE_NAMES: Final = (
 """What `_pydantic_durability.py` uses or overrides of `pydantic_ai.durable_exec`."""
 
 
+def _defined(dotted: str) -> Defined:
+    cls, _, name = dotted.rpartition(".")
+    return Defined(f"pydantic_ai.durable_exec:{cls}".removesuffix(":"), name)
+
+
+_PYDANTIC_AI: Final = PrivateNames(
+    "a durable PydanticAgent",
+    "pydantic-ai-slim",
+    *map(_defined, DURABLE_NAMES),
+    way_out="Install a release that is known to work: pip install 'pydantic-ai-slim>=2.82,<2.85'",
+)
+
+
 def why_not_durable() -> str | None:
     """Name one that is missing, or return None. A renamed method would silently not be called."""
-    for name in DURABLE_NAMES:
-        try:
-            pkgutil.resolve_name(f"pydantic_ai.durable_exec:{name}")
-        except (ImportError, AttributeError):
-            return (
-                f"a durable PydanticAgent needs pydantic_ai.durable_exec.{name}, which "
-                f"pydantic-ai {pydantic_ai.__version__} does not have; install a release that is "
-                "known to work: pip install 'pydantic-ai-slim>=2.82,<2.85'"
-            )
-    return None
+    problems = _PYDANTIC_AI.problems()
+    if not problems:
+        return None
+    return _PYDANTIC_AI.explain(problems[:1])  # An old release lacks all of them.

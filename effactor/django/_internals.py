@@ -1,29 +1,35 @@
-"""The undocumented attributes of Django's connections that this app uses.
+"""The private and undocumented attributes of Django's connections that this app uses.
 
 They are the same from Django 4.2 on. `check_django` says so if a release has changed them.
 """
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, NamedTuple, TypeAlias
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeAlias
 
-import django
 from django.core.exceptions import ImproperlyConfigured
 from django.db import DEFAULT_DB_ALIAS, connections
+
+from effactor._internal.private_names import PrivateNames, Used
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
+_CONNECTION: Final = "django.db.backends.base.base:BaseDatabaseWrapper"
+_DJANGO: Final = PrivateNames(
+    "effactor.django",
+    "django",
+    Used(_CONNECTION, "atomic_blocks"),
+    Used(_CONNECTION, "autocommit"),
+    Used(_CONNECTION, "closed_in_transaction"),
+    Used(_CONNECTION, "in_atomic_block"),
+    Used(_CONNECTION, "run_on_commit"),
+    Used("django.db.transaction:Atomic", "_from_testcase"),
+)
+
+
 Wrapper: TypeAlias = Any
 """A connection of Django, which has no types."""
-
-_ATTRIBUTES = (
-    "atomic_blocks",
-    "autocommit",
-    "closed_in_transaction",
-    "in_atomic_block",
-    "run_on_commit",
-)
 
 
 class _CommitHook(NamedTuple):
@@ -41,12 +47,9 @@ def default_connection() -> Wrapper:
 
 def check_django() -> None:
     """Raise `ImproperlyConfigured` if this release of Django lacks one of the attributes."""
-    for name in _ATTRIBUTES:
-        if not hasattr(default_connection(), name):
-            raise ImproperlyConfigured(
-                f"effactor.django needs the attribute {name} of a connection, which Django "
-                f"{django.get_version()} lacks; upgrade effactor"
-            )
+    problems = _DJANGO.problems()
+    if problems:
+        raise ImproperlyConfigured(_DJANGO.explain(problems))
 
 
 def has_transaction(connection: Wrapper) -> bool:

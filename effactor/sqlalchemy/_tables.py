@@ -1,5 +1,7 @@
 """The table of records on a connection of SQLAlchemy. It is created at its first use.
 
+aiosqlite has only a private name for its connection of sqlite3. It is checked when it is needed.
+
 Invariant: the same statements are sent whether the table exists or not. Otherwise the first run of
 a simulation would differ from the second.
 """
@@ -17,6 +19,7 @@ from sqlalchemy import Connection, Engine, text
 from sqlalchemy.exc import ProgrammingError, UnboundExecutionError
 from typing_extensions import override
 
+from effactor._internal.private_names import Defined, PrivateNames
 from effactor_interpreters.durable.transactions.records import (
     TABLE,
     PostgresRecords,
@@ -32,6 +35,11 @@ if TYPE_CHECKING:
 
     from effactor_interpreters.durable.steps import JournalName
     from effactor_interpreters.storage.transactions import Row
+
+_AIOSQLITE: Final = PrivateNames(
+    "@transaction", "aiosqlite", Defined("aiosqlite:Connection", "_conn")
+)
+
 
 _COLUMNS: Final = (
     "journal text, key text, run text, seed text, at bigint, result text, "
@@ -151,5 +159,7 @@ def begin_now(connection: Connection) -> None:
 
 def _sqlite_connection(connection: Connection) -> sqlite3.Connection:
     driver: Any = connection.connection.driver_connection  # of sqlite3 or aiosqlite
+    if type(driver).__module__.startswith("aiosqlite"):
+        _AIOSQLITE.check()
     inner: sqlite3.Connection = getattr(driver, "_conn", driver)
     return inner

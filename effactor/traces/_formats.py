@@ -21,6 +21,7 @@ from uuid import UUID
 from returns.primitives.container import BaseContainer
 
 from effactor._internal.canonical import canonical
+from effactor._internal.declared import content_of
 from effactor._internal.fields import shown_fields
 from effactor._internal.quoting import class_of, one_line
 from effactor.programs._names import shown
@@ -83,7 +84,7 @@ def jsonable(value: Any, path: tuple[int, ...] = ()) -> Any:
         inside = {name: jsonable(content, path) for name, content in fields}
         return {"type": cls.__qualname__, "fields": inside}
     if issubclass(cls, BaseContainer):  # such as Success and Failure
-        return {"type": cls.__qualname__, "fields": {"value": jsonable(value._inner_value, path)}}  # noqa: SLF001
+        return {"type": cls.__qualname__, "fields": {"value": jsonable(content_of(value), path)}}
     if cls in {list, tuple, deque}:
         return [jsonable(content, path) for content in value]
     if cls in {set, frozenset}:

@@ -263,7 +263,7 @@ async def test_only_a_durable_run_needs_the_private_names_of_pydantic_ai(
     async with ActorSystem() as system, Durable(system, tmp_path / "runs.db", [greet]) as durable:
         with pytest.raises(RunStuck, match="a durable PydanticAgent needs") as raised:
             await durable.run(greet(), id="r")
-    assert raised.match(f"_bind_models, which pydantic-ai {__version__} does not have")
+    assert raised.match(rf"in pydantic-ai-slim {__version__}: \S+\._bind_models is missing")
     assert raised.match("pip install 'pydantic-ai-slim")
 
 

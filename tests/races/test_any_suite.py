@@ -351,5 +351,6 @@ def test_a_missing_private_name_is_the_reason_why_nothing_is_raced(tmp_path: Pat
     other_release = "import sqlalchemy.orm\ndel sqlalchemy.orm.session._sessions\n"
     (tmp_path / "test_shop.py").write_text(other_release + VISITS, encoding="utf-8")
     output = output_of(tmp_path, "--races", ROUTES="a")
-    assert "not raced: effactor needs sqlalchemy.orm.session._sessions" in output
+    assert "not raced: effactor needs private names that differ in sqlalchemy 2." in output
+    assert "sqlalchemy.orm.session._sessions is missing" in output
     assert output.endswith("exit status 1")

@@ -44,7 +44,9 @@ def unchecked() -> Iterator[None]:
 def test_a_name_that_is_gone_stops_each_simulation(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.delattr(asyncio.BaseEventLoop, "_check_callback")
     for _ in range(2):
-        with pytest.raises(RuntimeError, match=r"BaseEventLoop._check_callback is gone. Upgrade"):
+        with pytest.raises(
+            RuntimeError, match=r"BaseEventLoop._check_callback is missing. Upgrade"
+        ):
             simulate(pure(1))
 
 
@@ -82,11 +84,11 @@ def test_a_python_with_renamed_names_gets_each_of_them_named(tmp_path: Path) -> 
     )
     message = ended.stderr.splitlines()[-1]
     assert re.split(r"\d: |\. Upgrade", message)[1].split("; ") == [
-        "asyncio.events.Handle._args is gone",
-        "asyncio.futures._set_result_unless_cancelled is gone",
-        "asyncio.tasks.sleep does not use _set_result_unless_cancelled any more",
-        "asyncio.locks.Lock does not use _locked any more",
-        "asyncio.base_events.BaseEventLoop._sock_sendfile_fallback is gone",
+        "asyncio.events.Handle._args is missing",
+        "asyncio.futures._set_result_unless_cancelled is missing",
+        "asyncio.tasks.sleep does not use _set_result_unless_cancelled",
+        "asyncio.locks.Lock does not use _locked",
+        "asyncio.base_events.BaseEventLoop._sock_sendfile_fallback is missing",
     ]
 
 
@@ -143,5 +145,7 @@ def test_no_other_module_uses_a_private_name_of_asyncio(names_of_asyncio: set[st
 def test_each_private_name_that_is_used_is_checked(names_of_asyncio: set[str]) -> None:
     tree = ast.parse(INTERNALS.read_text())
     used = (foreign_names(tree) | names_of_subclasses(tree)) & names_of_asyncio
-    checked = {name for each in REQUIREMENTS for name in (each.name, each.owner.split(":")[-1])}
+    checked = {
+        name for each in REQUIREMENTS.names for name in (each.name, each.owner.split(":")[-1])
+    }
     assert used - checked == set()

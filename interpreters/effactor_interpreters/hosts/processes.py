@@ -2,6 +2,8 @@
 
 A host is a new interpreter, because a process with an event loop must not be forked. It is not a
 `multiprocessing.Process`, which would start a further process that outlives the system.
+
+Only a private function of `subprocess` lists the flags of this interpreter. `start` checks it.
 """
 
 from __future__ import annotations
@@ -20,18 +22,23 @@ from typing import Final, final
 from typing_extensions import override
 
 from effactor._internal.arguments import Duration
+from effactor._internal.private_names import PYTHON, Defined, PrivateNames
 from effactor._internal.quoting import quoted
 from effactor_interpreters.hosts import host_main
 from effactor_interpreters.hosts.socket_pipe import SocketEnds, SocketPipe, socket_ends
 from effactor_interpreters.runtime.state.hosts import Hosts, LinkPacket, Placement, RunningHost
 from effactor_interpreters.runtime.state.system import System
 
+_SUBPROCESS: Final = PrivateNames(
+    "ProcessHosts", PYTHON, Defined("subprocess", "_args_from_interpreter_flags")
+)
+
+
 _MAIN: Final = (
     "import sys; sys.path[:] = sys.argv[3:]; "
     f"from {host_main.__name__} import main; main(*sys.argv[1:3])"
 )
-_FLAGS: Final[list[str]] = vars(subprocess)["_args_from_interpreter_flags"]()  # such as -O and -W
-_OPTIONS: Final = (*_FLAGS, "-u", "-X", "faulthandler", "-c", _MAIN)
+_OPTIONS: Final = ("-u", "-X", "faulthandler", "-c", _MAIN)
 _POLL_INTERVAL: Final = 0.005
 """Seconds between two looks at a process whose pipe has ended."""
 
@@ -86,6 +93,7 @@ class ProcessHosts(Hosts):
         """Start one process. The system calls this."""
         if host_main.IMPORTING_MAIN.is_set():
             os._exit(1)  # each host would start hosts; its home explains the exit
+        _SUBPROCESS.check()
         here, there = socket_ends()
         with closing(there):
             pipe = await SocketPipe.open(here)
@@ -107,7 +115,8 @@ class ProcessHosts(Hosts):
 
     def _start_process(self, sockets: SocketEnds) -> subprocess.Popen[bytes]:
         fds = [each.fileno() for each in sockets]
-        command = [sys.executable, *_OPTIONS, *map(str, fds), *sys.path]
+        flags: list[str] = vars(subprocess)["_args_from_interpreter_flags"]()  # such as -O and -W
+        command = [sys.executable, *flags, *_OPTIONS, *map(str, fds), *sys.path]
         signal_mask = signal.pthread_sigmask(signal.SIG_BLOCK, host_main.IGNORED_SIGNALS)
         try:
             return subprocess.Popen(  # noqa: S603 - the command is our own

@@ -1,5 +1,7 @@
 """Hosts on a Ray cluster: one async Ray actor for each host.
 
+Only a private function of `atexit` runs the exit hooks. `RayHosts.start` checks it.
+
 Design:
 
 - Async Ray actors reorder calls, so one `push` and one `pull` are under way. Each carries what has
@@ -26,6 +28,7 @@ from typing import Any, Final, NamedTuple, TypeAlias, final
 from typing_extensions import override
 
 from effactor._internal.arguments import Duration, imported, in_seconds
+from effactor._internal.private_names import PYTHON, Defined, PrivateNames
 from effactor_interpreters.runtime.state.hosts import (
     Buffer,
     Hosts,
@@ -35,6 +38,9 @@ from effactor_interpreters.runtime.state.hosts import (
 )
 from effactor_interpreters.runtime.state.packets import PIECE, ArrivingBuffer, pieces_of, view_of
 from effactor_interpreters.runtime.state.system import System
+
+_ATEXIT: Final = PrivateNames("RayHosts", PYTHON, Defined("atexit", "_run_exitfuncs"))
+
 
 _BYTES_OF_A_CALL: Final = 4 * PIECE
 
@@ -242,6 +248,7 @@ class RayHosts(Hosts):
         """Start one Ray actor. The system calls this."""
         if not self._ray.is_initialized():
             raise RuntimeError("RayHosts needs a cluster: call ray.init() before the first spawn")
+        _ATEXIT.check()  # here, where the error is seen; Ray demands the same Python on each node
         actor = self._class.remote()
         host = _RayActorHost(self._ray, actor, self.grace_period)
         try:

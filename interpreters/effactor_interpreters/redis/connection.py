@@ -1,4 +1,7 @@
-"""`Settings`: how a Redis server is reached. `Connection`: one connection to it."""
+"""`Settings`: how a Redis server is reached. `Connection`: one connection to it.
+
+`close` uses the private writer of redis-py's connection, which `silence` checks.
+"""
 
 from __future__ import annotations
 

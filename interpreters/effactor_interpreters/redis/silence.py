@@ -1,4 +1,7 @@
-"""`Traffic`: tells a silent connection from one whose exchange is only long."""
+"""`Traffic`: tells a silent connection from one whose exchange is only long.
+
+redis-py has only private names for the streams of a connection. `Traffic.follow` checks them.
+"""
 
 from __future__ import annotations
 
@@ -7,8 +10,18 @@ import sys
 from contextlib import contextmanager, suppress
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, final
 
+from effactor._internal.private_names import PrivateNames, Used
+
 if TYPE_CHECKING:
     from collections.abc import Generator
+
+_REDIS: Final = PrivateNames(
+    "a connection to Redis",
+    "redis",
+    Used("redis.asyncio.connection:AbstractConnection", "_reader"),
+    Used("redis.asyncio.connection:AbstractConnection", "_writer"),
+)
+
 
 _CHECKS: Final = 4
 """Checks without movement before a timeout. With several, a blocked event loop causes none."""
@@ -31,6 +44,7 @@ class Traffic:
 
     def follow(self, connection: Any) -> None:
         """Count those of a new connection of redis-py, which only tells of whole replies."""
+        _REDIS.check()
         reader = connection._reader  # noqa: SLF001
         feed_data = reader.feed_data
 

@@ -1,6 +1,9 @@
 """The databases of the Django project that this process has loaded, if it has.
 
 Django is never imported here, so a process without it pays nothing.
+
+Only a private class of Django tells whether its tests run. `_TEST_STATE` checks it, because a wrong
+answer would let a test use the real database.
 """
 
 from __future__ import annotations
@@ -9,8 +12,18 @@ import sys
 from typing import TYPE_CHECKING, Any, Final
 from urllib.parse import quote
 
+from effactor._internal.private_names import Defined, PrivateNames, Used
+
 if TYPE_CHECKING:
     from collections.abc import Mapping
+
+_TEST_STATE: Final = PrivateNames(
+    "effactor",
+    "django",
+    Defined("django.test.utils", "_TestState"),
+    Used("django.test.utils:setup_test_environment", "saved_data"),
+)
+
 
 # Those of libpq's parameters that asyncpg reads, too. The others only tune Django's own driver.
 _SHARED_OPTIONS: Final = (
@@ -35,9 +48,12 @@ def has_django_app() -> bool:
 
 def is_in_django_tests() -> bool:
     """Tell whether Django's test environment is set up."""
+    test_utils = sys.modules.get("django.test.utils")
+    if test_utils is None:
+        return False
+    _TEST_STATE.check()
     # Not `mail.outbox`, which the backend "locmem" also creates outside of tests.
-    state = getattr(sys.modules.get("django.test.utils"), "_TestState", None)
-    return hasattr(state, "saved_data")
+    return hasattr(test_utils._TestState, "saved_data")  # noqa: SLF001
 
 
 def url_of(database: Mapping[str, Any]) -> str:

@@ -1,5 +1,8 @@
 """`ConnectionPool`: the pool of asyncpg, for a database that outlives loops and survives forks.
 
+`without_reset` overrides a method that is private in asyncpg 0.29 and public after it, so there is
+nothing to check.
+
 Invariants:
 
 * Nothing lives in a session, which a pooler may change between two transactions. So a connection

@@ -6,6 +6,7 @@ The modules of the plugin, from the top:
 * `explore_marker`: the stages of one test: shared fixtures, servers, the search
 * `scenario_runs`: the search of one test, and the report of its failure
 * `scenarios`: a test with its fixtures as a scenario
+* `pytest_internals`: the check of the private names of pytest that this needs
 * `shared_loops`: whether a test uses the real event loop of a shared fixture
 * `time_limit`: the limit of pytest-timeout during a search
 * `options`, `server_options`: the settings of a search; its real servers

@@ -167,11 +167,18 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
     item.stash[_FINDING] = finding
 
 
+def _takes_our_sim(item: pytest.Function) -> bool:
+    """Tell whether a test has the fixture `sim`, and not somebody else's of the same name."""
+    if "sim" not in item.fixturenames:
+        return False  # So other tests do not depend on a private name of pytest.
+    from effactor_interpreters.testing.pytest_internals import module_of_fixture
+
+    return module_of_fixture(item, "sim") == __name__
+
+
 def _asks_for_simulator(item: pytest.Function) -> bool:
     """Tell whether a test has the fixture `sim` or the mark; fail if it cannot have them."""
-    # The fixture may be somebody else's of the same name.
-    named = item._fixtureinfo.name2fixturedefs.get("sim", ())  # noqa: SLF001  # pyright: ignore[reportPrivateUsage]
-    takes_sim = any(found.func.__module__ == __name__ for found in named[-1:])
+    takes_sim = _takes_our_sim(item)
     # The mark of a class or module is for its async tests alone.
     marked = any(mark.name == "explore" for mark in item.own_markers)
     is_async = iscoroutinefunction(item.obj)

@@ -2,7 +2,8 @@
 
 Fixtures of one test are made anew for each schedule, within the simulation and by pytest itself. So
 they may use `sim`, and their coroutines run on the simulation's event loop. pytest has no public
-way to set a test up again, which is why this module uses its private names.
+way to set a test up again, which is why this module uses its private names. `pytest_internals`
+checks them, and `run_test_case` those of unittest.
 """
 
 from __future__ import annotations
@@ -15,17 +16,20 @@ from contextlib import contextmanager, nullcontext
 from functools import partial
 from inspect import isasyncgenfunction, iscoroutinefunction
 from types import SimpleNamespace
-from typing import TYPE_CHECKING, Any, TypeAlias, cast
+from typing import TYPE_CHECKING, Any, Final, TypeAlias, cast
 from unittest import IsolatedAsyncioTestCase
 
 import pytest
-from _pytest.fixtures import resolve_fixture_function
-from _pytest.unittest import TestCaseFunction
 
+from effactor._internal.private_names import PYTHON, PrivateNames, Used
 from effactor_interpreters.simulation.events.events import SCENARIO
 from effactor_interpreters.simulation.sandbox.loop import declare_test
 from effactor_interpreters.simulation.scenario.simulation import call_in_thread
 from effactor_interpreters.storage.django_databases import django_test_servers
+from effactor_interpreters.testing.pytest_internals import (
+    TestCaseFunction,
+    resolve_fixture_function,
+)
 from effactor_interpreters.testing.server_options import ServerOptions
 
 if TYPE_CHECKING:
@@ -33,6 +37,14 @@ if TYPE_CHECKING:
 
     from effactor_interpreters.simulation.sandbox.loop import SimulatedLoop
     from effactor_interpreters.simulation.scenario.simulation import Simulation
+
+_UNITTEST: Final = PrivateNames(
+    "a test in the simulator",
+    PYTHON,
+    Used("unittest.async_case:IsolatedAsyncioTestCase", "_asyncioRunner"),
+    Used("unittest.async_case:IsolatedAsyncioTestCase", "_setupAsyncioRunner"),
+    Used("unittest.async_case:IsolatedAsyncioTestCase", "_tearDownAsyncioRunner"),
+)
 
 
 # ruff: noqa: SLF001
@@ -300,6 +312,7 @@ def _synchronous(function: Callable[..., Any], sim: Simulation) -> Callable[...,
 
 def run_test_case(item: Internals, sim: Simulation) -> None:
     """Run a test with its `asyncSetUp`, `asyncTearDown` and the like."""
+    _UNITTEST.check()
     case = item.instance
 
     def run(coroutine: Coroutine[Any, Any, Any], **_context: object) -> Any:

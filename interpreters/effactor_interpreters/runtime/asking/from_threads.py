@@ -19,6 +19,7 @@ from effactor.actors._errors import ActorStopped
 from effactor_interpreters.runtime.asking.ask import ask_nowait
 from effactor_interpreters.runtime.asking.asker import ask_seconds
 from effactor_interpreters.runtime.state.held_sends import is_held
+from effactor_interpreters.runtime.turns.current_task import running_loop
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -48,7 +49,7 @@ def ask_from_thread(
     Raises:
         ActorStopped: If the system's event loop is closed.
     """
-    if asyncio._get_running_loop() is cell.system.loop:  # noqa: SLF001 - None is no error here
+    if running_loop() is cell.system.loop:
         # A simulation refuses threads altogether, and its error comes first.
         _on_its_loop(cell, "ask_threadsafe", message, lambda: None)
         raise RuntimeError(

@@ -1,6 +1,8 @@
 """Run handlers in real asyncio tasks, on Pythons on which a cell cannot be the current task.
 
 It is much slower, and is the insurance against a Python that changes asyncio's private hooks.
+
+It sets a private flag of a task, which is not checked: without it, asyncio logs one more line.
 """
 
 from __future__ import annotations

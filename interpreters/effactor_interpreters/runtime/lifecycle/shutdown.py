@@ -5,6 +5,10 @@
 The phases follow each other in this order; some are left out. These events begin the next one: a
 call of `shutdown`, the end of the last run, quiescence, the end of the last actor, the deadline.
 
+`_awaits` reads two private fields of asyncio. A shutdown must not fail for them, so they are not
+checked here: without them, it misses a handler that waits for it through `gather` or a real task.
+The simulator checks both.
+
 Invariants:
 
 * The callers of `shutdown` only wait, so canceling a call changes nothing. A further call can only

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 from typing import TYPE_CHECKING, Any, Final
 
 from effactor._internal import defaults
@@ -18,6 +17,7 @@ from effactor_interpreters.runtime.system.context import CellContext
 from effactor_interpreters.runtime.system.event_stream import Events
 from effactor_interpreters.runtime.system.operations import OPERATIONS, REACTIONS
 from effactor_interpreters.runtime.topics.system_topics import Topics
+from effactor_interpreters.runtime.turns.current_task import running_loop
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -43,7 +43,7 @@ def world_here(*, inline: bool = True) -> World:
 
     Without *inline* no idle actor handles asks on the sender's stack.
     """
-    running = asyncio._get_running_loop()  # noqa: SLF001 - None is no error here
+    running = running_loop()
     simulated: World | None = getattr(running, "effactor_world", None)
     if simulated is not None:
         return simulated

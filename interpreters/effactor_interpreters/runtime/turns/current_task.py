@@ -7,6 +7,9 @@ public name only in C. `supported` says whether this Python lets us. Where it do
 a cell runs in a real task instead.
 
 `coroutine` lets `await` take a generator function, which is cheaper to step than an `async def`.
+
+`running_loop` is a private function of asyncio too. The runtime cannot do without it, so the import
+of this module checks it.
 """
 
 from __future__ import annotations
@@ -18,12 +21,22 @@ import types
 from collections.abc import Generator
 from functools import partial
 from inspect import iscoroutinefunction
-from typing import TYPE_CHECKING, Any, ParamSpec, TypeAlias
+from typing import TYPE_CHECKING, Any, Final, ParamSpec, TypeAlias
 
 from typing_extensions import TypeVar
 
+from effactor._internal.private_names import PYTHON, Defined, PrivateNames
+
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
+
+_ASYNCIO: Final = PrivateNames("effactor", PYTHON, Defined("asyncio", "_get_running_loop"))
+_ASYNCIO.check()
+
+running_loop: Final[Callable[[], asyncio.AbstractEventLoop | None]] = vars(asyncio)[
+    "_get_running_loop"
+]
+"""As `asyncio.get_running_loop`, but None where that raises, which would be slow."""
 
 
 C = TypeVar("C")

@@ -23,13 +23,13 @@ Rejected:
 
 from __future__ import annotations
 
-from asyncio import Future, _get_running_loop  # pyright: ignore[reportPrivateUsage]
+from asyncio import Future
 from contextvars import Context
 from threading import get_ident
 from typing import TYPE_CHECKING, Final, final
 from weakref import ref
 
-from effactor_interpreters.runtime.turns.current_task import current_tasks
+from effactor_interpreters.runtime.turns.current_task import current_tasks, running_loop
 
 if TYPE_CHECKING:
     from asyncio import AbstractEventLoop
@@ -88,7 +88,7 @@ class TimeSlice:
         if get_ident() != self._thread:
             return False
         task = current_tasks.get(self._loop)
-        if task is None and _get_running_loop() is not self._loop:
+        if task is None and running_loop() is not self._loop:
             return False  # another loop runs in this thread
         # A handler is no `Future`. It runs in the time of whoever has given its cell the turn.
         if task is not self._asker() and isinstance(task, Future):

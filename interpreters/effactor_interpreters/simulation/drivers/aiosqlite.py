@@ -3,6 +3,8 @@
 Each item of its queue becomes a call, for the task and the replica that have put it in. SQLAlchemy
 writes to that queue too. Statements, locks and commits are those of `sqlite_locks`.
 
+This uses private names of aiosqlite, which `install` checks.
+
 Invariant: after a run no connection of it is open. One from outside stays open, without a
 transaction of the run.
 
@@ -19,8 +21,9 @@ from __future__ import annotations
 import sqlite3
 from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
+from effactor._internal.private_names import Defined, PrivateNames, Used
 from effactor_interpreters.simulation.drivers.pools import Foreign, PerRun
 from effactor_interpreters.simulation.drivers.sqlite_locks import expectation, note_release
 from effactor_interpreters.simulation.sandbox.threads.calls import SimulatedPool
@@ -35,6 +38,15 @@ if TYPE_CHECKING:
 
     from effactor_interpreters.simulation.internals.patches import Patches
     from effactor_interpreters.simulation.servers.connections import OpenConnections
+
+_AIOSQLITE: Final = PrivateNames(
+    "the simulator",
+    "aiosqlite",
+    Used("aiosqlite.core:Connection", "_connection"),
+    Used("aiosqlite.core:Connection", "_running"),
+    Used("aiosqlite.core:Connection", "_tx"),
+    Defined("aiosqlite.core:Connection", "_connect"),
+)
 
 
 class _NoFuture:
@@ -126,6 +138,7 @@ def _set_exception(future: asyncio.Future[object] | None, error: BaseException) 
 
 def install(patches: Patches, aiosqlite: Foreign) -> None:
     """Replace the queue of each connection that a run uses; one that it makes starts no thread."""
+    _AIOSQLITE.check()
 
     def connect(connections: OpenConnections, connection: Foreign) -> object:
         if connection._connection is None:

@@ -2,18 +2,29 @@
 
 The idle workers of that pool are real threads, or those of an earlier run. How a worker runs in the
 simulation is in `sandbox.threads.pools`.
+
+anyio's backend is a private module. `install` checks the names that a release with such a pool must
+have.
 """
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
+from effactor._internal.private_names import Defined, PrivateNames
 from effactor_interpreters.simulation.servers.connections import current_connections
 
 if TYPE_CHECKING:
     from effactor_interpreters.simulation.drivers.pools import Foreign
     from effactor_interpreters.simulation.internals.patches import Patches
     from effactor_interpreters.simulation.servers.connections import OpenConnections
+
+_ANYIO: Final = PrivateNames(
+    "the simulator",
+    "anyio",
+    Defined("anyio._backends._asyncio:WorkerThreadPool", "submit"),
+    Defined("anyio._backends._asyncio:WorkerThread", "_run_job"),
+)
 
 
 class _PoolOfRun:
@@ -29,6 +40,7 @@ def install(patches: Patches, backend: Foreign) -> None:
     pool_class = getattr(backend, "WorkerThreadPool", None)
     if pool_class is None:
         return  # an earlier release, whose workers belong to their event loop
+    _ANYIO.check()
     real_submit = pool_class.submit
 
     def submit(connections: OpenConnections, _pool: Foreign, *args: object) -> object:

@@ -2,6 +2,8 @@
 
 Django keeps a connection for each thread, and leaves it open. That of `reset` or of a fixture is a
 real one, and that of an earlier run is closed.
+
+This uses private names of Django and asgiref. Each function that patches one checks it first.
 """
 
 from __future__ import annotations
@@ -10,6 +12,7 @@ import os
 import sys
 from typing import TYPE_CHECKING, Final
 
+from effactor._internal.private_names import Defined, PrivateNames, Used
 from effactor_interpreters.simulation.drivers.pools import PerRun, close_after_run, is_in_reset
 from effactor_interpreters.simulation.sandbox.escapes import escape
 from effactor_interpreters.simulation.sandbox.loop import current_loop
@@ -21,6 +24,27 @@ if TYPE_CHECKING:
     from effactor_interpreters.simulation.sandbox.loop import SimulatedLoop
     from effactor_interpreters.simulation.servers.connections import OpenConnections
 
+CONNECTIONS: Final = PrivateNames(
+    "the simulator", "django", Used("django.utils.connection:BaseConnectionHandler", "_connections")
+)
+_TRANSACTIONS: Final = PrivateNames(
+    "the simulator", "django", Used("django.db.transaction:Atomic", "_from_testcase")
+)
+_POOLS: Final = PrivateNames(
+    "the simulator",
+    "django",
+    Used("django.db.backends.postgresql.base:DatabaseWrapper", "_connection_pools"),
+)
+_ASGIREF: Final = PrivateNames(
+    "the simulator",
+    "asgiref",
+    Defined("asgiref.sync:SyncToAsync", "threadlocal"),
+    Used("asgiref.sync:AsyncToSync", "main_event_loop"),
+    Used("asgiref.sync:AsyncToSync", "main_event_loop_pid"),
+    Used("asgiref.sync:AsyncToSync", "executors"),
+)
+
+
 _WITHOUT_TRANSACTION: Final = (
     "other connections cannot see its data; use TransactionTestCase, or "
     "pytest.mark.django_db(transaction=True)"
@@ -29,6 +53,7 @@ _WITHOUT_TRANSACTION: Final = (
 
 def install(patches: Patches, db: Foreign) -> None:
     """Give each run connections of its own."""
+    CONNECTIONS.check()
     handler = db.connections
     is_configured = sys.modules["django.conf"].settings.configured
     outside: list[Foreign] = handler.all(initialized_only=True) if is_configured else []
@@ -45,6 +70,8 @@ def install(patches: Patches, db: Foreign) -> None:
 
 def install_transactions(patches: Patches, transaction: Foreign) -> None:
     """Refuse the transaction in which a `TestCase`, and pytest-django by default, runs a test."""
+    if sys.modules["django"].VERSION >= (4, 1):
+        _TRANSACTIONS.check()
     real_enter = transaction.Atomic.__enter__
 
     def enter(_connections: OpenConnections, atomic: Foreign) -> object:
@@ -103,6 +130,8 @@ class _ConnectionPools:
 
 def install_postgres(patches: Patches, backend: Foreign) -> None:
     """Give each run and each replica its own pools, which Django keeps in a class."""
+    if sys.modules["django"].VERSION >= (5, 1):
+        _POOLS.check()
     outside = getattr(backend.DatabaseWrapper, "_connection_pools", None)  # from Django 5.1 on
 
     def pools(_wrapper: Foreign) -> Foreign:
@@ -114,6 +143,7 @@ def install_postgres(patches: Patches, backend: Foreign) -> None:
 
 def install_asgiref(patches: Patches, sync: Foreign) -> None:
     """Let `async_to_sync` use the simulated loop, as under an ASGI server, and make none."""
+    _ASGIREF.check()
     real_call = sync.AsyncToSync.__call__
 
     def call(loop: SimulatedLoop, function: Foreign, /, *args: object, **kwargs: object) -> object:

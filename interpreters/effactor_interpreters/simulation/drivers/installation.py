@@ -56,4 +56,9 @@ def patch_drivers(patches: Patches) -> None:
 
 def _patch_loaded(patches: Patches, left: dict[str, Callable[[Patches, ModuleType], None]]) -> None:
     for name in [name for name in left if sys.modules.get(name) is not None]:
-        left.pop(name)(patches, sys.modules[name])
+        install = left.pop(name)  # first, because an import within it comes here again
+        try:
+            install(patches, sys.modules[name])
+        except RuntimeError:
+            left[name] = install  # It lacks a private name. No later run may use it unpatched.
+            raise

@@ -4,6 +4,9 @@ libpq reads and writes its socket in C, where no patch reaches. So it connects t
 ours in place of the server. Wherever psycopg would wait for that socket, the relay moves the bytes
 to a socket in memory and back. From there on, psycopg is a client like asyncpg.
 
+psycopg expects a private exception when a wait times out. Early releases have neither that nor such
+timeouts, so it is checked only when it is needed.
+
 Invariants:
 
 * libpq never gets the address of a real server, so it reaches none that is not in `servers`. A
@@ -26,6 +29,7 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
+from effactor._internal.private_names import Defined, PrivateNames
 from effactor_interpreters.simulation.choices.servers import (
     TLS_MODES,
     WITHOUT_TLS,
@@ -44,6 +48,11 @@ if TYPE_CHECKING:
     from effactor_interpreters.simulation.drivers.pools import Foreign
     from effactor_interpreters.simulation.internals.patches import Patches
     from effactor_interpreters.simulation.servers.connections import OpenConnections
+
+_PSYCOPG: Final = PrivateNames(
+    "the simulator", "psycopg", Defined("psycopg.errors", "_WaitTimeout")
+)
+
 
 _Operation: TypeAlias = "Generator[Any, int | None, object]"
 """A generator of psycopg. It yields what it waits for, and is told what is ready."""
@@ -306,6 +315,12 @@ def _poll_interval(operation: _Operation, options: dict[str, Any]) -> float | No
     return options.get("interval") if polls else None
 
 
+def _wait_timeout(psycopg: Foreign) -> Exception:
+    _PSYCOPG.check()
+    error: Exception = psycopg.errors._WaitTimeout("wait timeout expired")
+    return error
+
+
 async def _wait_async(
     psycopg: Foreign,
     _connections: object,
@@ -321,7 +336,7 @@ async def _wait_async(
                     async with asyncio.timeout(_poll_interval(operation, options)):
                         await _readable(simulated)
     except TimeoutError:
-        raise psycopg.errors._WaitTimeout("wait timeout expired") from None
+        raise _wait_timeout(psycopg) from None
     finally:
         if fd is None:
             operation.close()  # which closes a connection that is half made
@@ -343,7 +358,7 @@ def wait(
             _block_until_readable(simulated, interval or options.get("timeout"))
         except TimeoutError:
             if interval is None:
-                raise psycopg.errors._WaitTimeout("wait timeout expired") from None
+                raise _wait_timeout(psycopg) from None
     return relayed.result
 
 

@@ -3,6 +3,8 @@
 With a wait callback, psycopg2 sends a request and then lets the callback wait for the reply. That
 is too late to refuse a connection, so the methods that send are replaced as well.
 
+This replaces private names of psycopg2, which `install` and `install_pools` check.
+
 Invariants:
 
 * A connection from outside of the run is refused before it sends anything.
@@ -22,6 +24,7 @@ from importlib import import_module
 from typing import TYPE_CHECKING, Final, NoReturn
 from weakref import WeakSet
 
+from effactor._internal.private_names import Defined, PrivateNames, Used
 from effactor_interpreters.simulation.drivers import libpq
 from effactor_interpreters.simulation.drivers.pools import PerRun
 from effactor_interpreters.simulation.internals.current import moved_to
@@ -36,6 +39,16 @@ if TYPE_CHECKING:
     from effactor_interpreters.simulation.drivers.pools import Foreign
     from effactor_interpreters.simulation.internals.patches import Patches
     from effactor_interpreters.simulation.servers.connections import OpenConnections
+
+_CONNECT: Final = PrivateNames("the simulator", "psycopg2", Defined("psycopg2", "_connect"))
+_POOLS: Final = PrivateNames(
+    "the simulator",
+    "psycopg2",
+    Used("psycopg2.pool:AbstractConnectionPool", "_pool"),
+    Used("psycopg2.pool:AbstractConnectionPool", "_used"),
+    Used("psycopg2.pool:AbstractConnectionPool", "_rused"),
+)
+
 
 _SENDING_OF_CONNECTION: Final = (
     *("commit", "rollback", "reset", "set_client_encoding", "set_isolation_level", "set_session"),
@@ -162,6 +175,7 @@ def _refuse(what: str, /, *_args: object, **_kwargs: object) -> NoReturn:
 
 def install(patches: Patches, psycopg2: Foreign) -> None:
     """Let psycopg2 connect to relays, and wait for them."""
+    _CONNECT.check()
     extensions = psycopg2.extensions
     real_connect = psycopg2._connect
     real_close = extensions.connection.close
@@ -205,6 +219,7 @@ def install(patches: Patches, psycopg2: Foreign) -> None:
 
 def install_pools(patches: Patches, pool: Foreign) -> None:
     """Give each run the pools of `psycopg2.pool` without connections."""
+    _POOLS.check()
     for name in ("_pool", "_used", "_rused"):
         PerRun(pool.AbstractConnectionPool, name, lambda _, used: type(used)()).install(patches)
     PerRun(pool.AbstractConnectionPool, "closed", lambda _, used: used).install(patches)

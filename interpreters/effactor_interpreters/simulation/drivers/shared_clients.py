@@ -1,7 +1,8 @@
 """Which attributes of SQLAlchemy, asyncpg and redis-py hold connections, and so differ by run.
 
-These are private names of those libraries. If a release renames one, a connection survives into the
-next run and fails there; `tests/databases` has a test for each library.
+These are private names of those libraries. If a release renamed one, a connection would survive
+into the next run. So each function that installs a library checks them first. A name that only some
+releases have is patched in all, and says so there.
 """
 
 # ruff: noqa: SLF001 - see above
@@ -11,8 +12,9 @@ from __future__ import annotations
 import asyncio
 import sys
 from inspect import getclosurevars, isfunction
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
+from effactor._internal.private_names import Defined, PrivateNames, Used
 from effactor_interpreters.simulation.drivers.pools import (
     Foreign,
     PerRun,
@@ -23,6 +25,47 @@ from effactor_interpreters.simulation.drivers.pools import (
 
 if TYPE_CHECKING:
     from effactor_interpreters.simulation.internals.patches import Patches
+
+SQLALCHEMY: Final = PrivateNames(
+    "the simulator",
+    "sqlalchemy",
+    Defined("sqlalchemy.pool.base", "_ConnectionRecord"),
+    Used("sqlalchemy.pool.base:_ConnectionRecord", "_ConnectionRecord__pool"),
+    Used("sqlalchemy.pool.base:_ConnectionRecord", "fairy_ref"),
+    Defined("sqlalchemy.pool.base:Pool", "_dialect"),
+    Defined("sqlalchemy.event.attr:_CompoundListener", "_set_asyncio"),
+    Defined("sqlalchemy.util", "only_once"),
+)
+_ASYNCPG: Final = PrivateNames(
+    "the simulator",
+    "asyncpg",
+    Used("asyncpg.connection:Connection", "_aborted"),
+    Used("asyncpg.pool:Pool", "_holders"),
+    Used("asyncpg.pool:Pool", "_queue"),
+    Used("asyncpg.pool:Pool", "_loop"),
+    Used("asyncpg.pool:Pool", "_closing"),
+    Used("asyncpg.pool:Pool", "_closed"),
+    Used("asyncpg.pool:Pool", "_max_queries"),
+    Used("asyncpg.pool:Pool", "_max_inactive_connection_lifetime"),
+    Used("asyncpg.pool:Pool", "_setup"),
+)
+_ASYNCPG_REFILL: Final = PrivateNames(
+    "the simulator", "asyncpg", Defined("asyncpg.pool:Pool", "_schedule_min_size_maintenance")
+)
+_ASYNC_REDIS: Final = PrivateNames(
+    "the simulator",
+    "redis",
+    Used("redis.asyncio.connection:ConnectionPool", "_available_connections"),
+    Used("redis.asyncio.connection:ConnectionPool", "_in_use_connections"),
+)
+_REDIS: Final = PrivateNames(
+    "the simulator",
+    "redis",
+    Used("redis.connection:ConnectionPool", "_available_connections"),
+    Used("redis.connection:ConnectionPool", "_in_use_connections"),
+    Used("redis.connection:ConnectionPool", "_created_connections"),
+    Used("redis.connection:BlockingConnectionPool", "_connections"),
+)
 
 
 def _emptied(_owner: Foreign, used: Foreign) -> Foreign:
@@ -43,6 +86,7 @@ def _nothing(_owner: Foreign, _used: Foreign) -> None:
 
 def install_sqlalchemy(patches: Patches, sqlalchemy: Foreign) -> None:
     """Give each run a new pool for each engine."""
+    SQLALCHEMY.check()
     PerRun(
         sqlalchemy.engine.Engine,
         "pool",
@@ -127,6 +171,7 @@ def _holds_database(engine: Foreign, pool: Foreign) -> bool:
 
 def install_asyncpg(patches: Patches, asyncpg: Foreign) -> None:
     """Give each run the holders of a pool anew, each without its connection."""
+    _ASYNCPG.check()
 
     def new_holders(pool: Foreign, used: list[Foreign]) -> list[Foreign]:
         return [
@@ -147,6 +192,7 @@ def install_asyncpg(patches: Patches, asyncpg: Foreign) -> None:
     PerRun(pool, "_closing", _unchanged).install(patches)
     PerRun(pool, "_closed", _unchanged).install(patches)
     if hasattr(pool, "_maintenance_task"):  # from 0.32 on
+        _ASYNCPG_REFILL.check()
         PerRun(pool, "_maintenance_task", _nothing).install(patches)
         refill = _unless_in_reset(pool._schedule_min_size_maintenance)
         patches.put(pool, "_schedule_min_size_maintenance", refill)
@@ -181,15 +227,17 @@ async def _terminate(holders: list[Foreign]) -> None:
 
 def install_async_redis(patches: Patches, redis: Foreign) -> None:
     """Give each run the pools of `redis.asyncio` without connections."""
+    _ASYNC_REDIS.check()
     connection = getattr(redis.connection, "AbstractConnection", None)
     if hasattr(connection, "_close"):  # older releases do not warn
         close_after_run(patches, connection, lambda each: each._close())
     pool = redis.ConnectionPool
     PerRun(pool, "_available_connections", _emptied, _disconnect).install(patches)
     PerRun(pool, "_in_use_connections", _emptied, _disconnect).install(patches)
+    PerRun(redis.Redis, "connection", _nothing).install(patches)  # of a single_connection_client
+    # The pools of some older releases lack these attributes.
     PerRun(pool, "_lock", _emptied).install(patches)
     PerRun(redis.BlockingConnectionPool, "_condition", _emptied).install(patches)
-    PerRun(redis.Redis, "connection", _nothing).install(patches)  # of a single_connection_client
     # Only the pools of older releases have these attributes.
     PerRun(pool, "_created_connections", lambda _pool, _used: 0).install(patches)
     PerRun(redis.BlockingConnectionPool, "_connections", _emptied, _disconnect).install(patches)
@@ -203,6 +251,7 @@ async def _disconnect(connections: Foreign) -> None:
 
 def install_redis(patches: Patches, redis: Foreign) -> None:
     """The same for the blocking client."""
+    _REDIS.check()
     pool = redis.ConnectionPool
     PerRun(pool, "_available_connections", _emptied).install(patches)
     PerRun(pool, "_in_use_connections", _emptied).install(patches)

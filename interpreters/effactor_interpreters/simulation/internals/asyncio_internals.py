@@ -12,11 +12,8 @@ Invariants:
 * Each private name that this module uses is in `REQUIREMENTS`.
 * This module can be imported although one of them is missing, so that the check can name it.
 
-Rejected:
-
-* Falling back to something slower, as the live runtime does: nothing public gives the same runs.
-* Looking for uses of a name in the functions that asyncio has at the moment: tests and monitoring
-  tools replace them. The compiled module is read instead.
+Rejected: falling back to something slower, as the live runtime does. Nothing public gives the same
+runs.
 """
 
 # ruff: noqa: SLF001
@@ -25,74 +22,28 @@ Rejected:
 from __future__ import annotations
 
 import asyncio
-import inspect
-import platform
 import sys
 from asyncio import Future, Task
 from asyncio.selector_events import BaseSelectorEventLoop
 from functools import cache, partial
-from importlib import import_module
-from importlib.machinery import SourceFileLoader
 from pkgutil import resolve_name
-from types import CodeType
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast
 
 from typing_extensions import override
 
+from effactor._internal.private_names import PYTHON, Defined, PrivateNames, Used
 from effactor_interpreters.runtime.turns.current_task import current_tasks, supported
 from effactor_interpreters.simulation.internals.current import is_simulated, moved_to
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
     from contextvars import Context
-    from importlib.abc import InspectLoader
     from selectors import BaseSelector
 
     from effactor_interpreters.simulation.internals.patches import Patches
 
 
 # ---------------------------------------------------------------- the check
-
-
-class Defined(NamedTuple):
-    """A name that a module or class must have.
-
-    Attributes:
-        owner: The module or class, as `pkgutil.resolve_name` takes it.
-        arguments: For a function that we call or replace: how many it takes, with `self`.
-    """
-
-    owner: str
-    name: str
-    arguments: int | None = None
-
-    def problem(self) -> str:
-        """Say what has changed; empty if nothing has."""
-        full_name = f"{self.owner.replace(':', '.')}.{self.name}"
-        try:
-            found = getattr(resolve_name(self.owner), self.name)
-        except (ImportError, AttributeError):
-            return f"{full_name} is gone"
-        if self.arguments is not None and not _takes(found, self.arguments):
-            return f"{full_name} has other parameters"
-        return ""
-
-
-class Used(NamedTuple):
-    """A name that the code of a class or function must use: a field, or a method that we override.
-
-    Attributes:
-        owner: The module, a colon, and the class or function.
-    """
-
-    owner: str
-    name: str
-
-    def problem(self) -> str:
-        """Say what has changed; empty if nothing has."""
-        if self.name in _names_used_by(self.owner):
-            return ""
-        return f"{self.owner.replace(':', '.')} does not use {self.name} any more"
 
 
 _LOOP: Final = "asyncio.base_events:BaseEventLoop"
@@ -110,7 +61,9 @@ if sys.version_info >= (3, 13) and sys.platform != "win32":
         Used("asyncio.unix_events:_UnixSelectorEventLoop", "_unix_server_sockets")
     )
 
-REQUIREMENTS: Final[tuple[Defined | Used, ...]] = (
+REQUIREMENTS: Final = PrivateNames(
+    "the simulator",
+    PYTHON,
     Defined("asyncio", "_get_running_loop", arguments=0),
     Defined("asyncio", "_set_running_loop", arguments=1),
     Defined("asyncio.events", _POLICY),
@@ -161,6 +114,8 @@ REQUIREMENTS: Final[tuple[Defined | Used, ...]] = (
     Used(_TRANSPORT, "_sock"),
     Used("asyncio.sslproto:SSLProtocol", "_app_transport"),
     Used("asyncio.sslproto:_SSLProtocolTransport", "_closed"),
+    way_out="Upgrade effactor, or run simulations on an earlier Python and report this message. "
+    "Live systems are not affected",
 )
 
 
@@ -171,53 +126,10 @@ def check_asyncio() -> None:
     Raises:
         RuntimeError: It names each private name that has changed.
     """
-    problems = [requirement.problem() for requirement in REQUIREMENTS]
     # The trial itself needs some of the names.
-    problems = [*filter(None, problems)] or [*_problems_of_a_task()]
+    problems = REQUIREMENTS.problems() or _problems_of_a_task()
     if problems:
-        raise RuntimeError(
-            f"the simulator needs private names of asyncio that have changed in Python "
-            f"{platform.python_version()}: {'; '.join(problems)}. Upgrade effactor, or run "
-            "simulations on an earlier Python and report this message. Live systems are not "
-            "affected"
-        )
-
-
-def _takes(function: Callable[..., object], arguments: int) -> bool:
-    try:
-        inspect.signature(function).bind(*range(arguments))
-    except TypeError:
-        return False
-    except ValueError:
-        pass  # a function in C may have no signature
-    return True
-
-
-@cache
-def _names_used_by(owner: str) -> frozenset[str]:
-    """List the names of attributes and globals in a function, or in the methods of a class."""
-    module, _, name = owner.partition(":")
-    names: set[str] = set()
-    for code in _functions_of(module):
-        if code.co_qualname.partition(".")[0] == name:
-            names.update(code.co_names)
-    return frozenset(names)
-
-
-@cache
-def _functions_of(module: str) -> list[CodeType]:
-    try:
-        imported = import_module(module)
-    except ImportError:
-        return []
-    loader = cast("InspectLoader", imported.__loader__)
-    if not hasattr(loader, "get_code"):  # With `-p asyncio`, pytest's own loader has imported it.
-        loader = SourceFileLoader(module, str(imported.__file__))
-    found = [cast("CodeType", loader.get_code(module))]
-    for code in found:  # it grows meanwhile
-        found.extend(each for each in code.co_consts if isinstance(each, CodeType))
-    # The body of a class has the names that it defines, which is no use of them.
-    return [code for code in found if code.co_flags & inspect.CO_OPTIMIZED]
+        raise RuntimeError(REQUIREMENTS.explain(problems))
 
 
 class _TrialLoop:

@@ -1,4 +1,8 @@
-"""Find the lines of the user's code that have sent a statement to a database."""
+"""Find the lines of the user's code that have sent a statement to a database.
+
+It knows private functions of web frameworks by name, which are not checked: without them, a report
+lacks the line of the endpoint.
+"""
 
 from __future__ import annotations
 

@@ -5,6 +5,8 @@ real sockets and processes raise `EscapedEffect` at the call site.
 Everything is patched once for a campaign, that is for all runs of an `explore` or the like, and put
 back afterwards. Other threads, and code outside of a running simulation, get the originals. A name
 that a module has imported by itself, as in `from time import time`, is replaced too (`Patches`).
+
+Some of what is patched has a private name. Those are checked first.
 """
 
 from __future__ import annotations
@@ -27,6 +29,7 @@ from contextlib import ExitStack, contextmanager
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, NoReturn
 
+from effactor._internal.private_names import PYTHON, Defined, PrivateNames
 from effactor_interpreters.fibers.source_lines import (
     is_machinery,
 )
@@ -55,6 +58,15 @@ from effactor_interpreters.simulation.world.record import current_record
 
 if TYPE_CHECKING:
     from collections.abc import Generator
+
+_STANDARD_LIBRARY: Final = PrivateNames(
+    "the simulator",
+    PYTHON,
+    Defined("_frozen_importlib", "_find_and_load_unlocked"),
+    Defined("_weakrefset", "WeakSet"),
+    Defined("platform:_Processor", "get"),
+    Defined("selectors:_PollLikeSelector", "register"),
+)
 
 
 _SOCKET_METHODS: Final = (
@@ -131,7 +143,7 @@ def guarded() -> Generator[None]:
     A campaign in another thread waits for this one to end.
 
     Raises:
-        RuntimeError: If asyncio has changed a private name that the simulator needs.
+        RuntimeError: If Python has changed a private name that the simulator needs.
     """
     with _campaigns, ExitStack() as undo:
         if not _installed:
@@ -146,6 +158,7 @@ def guarded() -> Generator[None]:
 
 
 def _install(patches: Patches) -> None:
+    _STANDARD_LIBRARY.check()
     install_proxies(patches)
     time_and_random.install(patches)
     patch_locks(patches, _note_holder)

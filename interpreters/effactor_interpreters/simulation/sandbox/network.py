@@ -22,6 +22,7 @@ from effactor_interpreters.simulation.internals.current import is_simulated
 from effactor_interpreters.simulation.internals.patches import Patches
 from effactor_interpreters.simulation.sandbox import sockets
 from effactor_interpreters.simulation.sandbox.escapes import escape
+from effactor_interpreters.simulation.sandbox.sockets import OVERRIDDEN
 from effactor_interpreters.simulation.sandbox.threads.calls import ThreadWait
 
 if TYPE_CHECKING:
@@ -174,6 +175,7 @@ class _Poll(dict[int, int]):
 
 def install(patches: Patches) -> None:
     """Make sockets in memory and look names up there, where a simulation runs."""
+    OVERRIDDEN.check()
 
     def replace(module: Any, name: str, simulated: Callable[..., Any]) -> None:
         def call(open_network: Callable[[], sockets.Network], /, *args: Any, **kwargs: Any) -> Any:

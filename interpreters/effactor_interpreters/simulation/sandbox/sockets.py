@@ -8,6 +8,8 @@ part of a packet, or the clock has moved since they were sent. A blocking call i
 suspends that thread. On the loop's thread it is refused if it has to wait, unless a real server
 can answer it at once.
 
+`MemorySocket` overrides the private method by which a `socket` closes. `network.install` checks it.
+
 Invariants:
 
 * No `MemorySocket` has a real file descriptor, so nothing leaves the process but through a
@@ -48,6 +50,7 @@ from socket import AF_INET, AF_INET6, SO_RCVBUF, SO_SNDBUF, SOCK_STREAM, SOL_SOC
 from typing import TYPE_CHECKING, Any, Final, Protocol
 from weakref import WeakValueDictionary
 
+from effactor._internal.private_names import PYTHON, PrivateNames, Used
 from effactor_interpreters.simulation.events.events import SCENARIO
 from effactor_interpreters.simulation.internals.asyncio_internals import (
     abandon_transport,
@@ -71,6 +74,9 @@ if TYPE_CHECKING:
     from effactor_interpreters.simulation.world.participants import Participants
     from effactor_interpreters.simulation.world.record import RunRecord
     from effactor_interpreters.simulation.world.scheduling import EventScheduler
+
+OVERRIDDEN: Final = PrivateNames("the simulator", PYTHON, Used("socket:socket", "_real_close"))
+
 
 AF_UNIX: Final[int] = getattr(socket, "AF_UNIX", -2)
 

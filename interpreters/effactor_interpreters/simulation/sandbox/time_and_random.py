@@ -3,6 +3,9 @@
 `time`'s functions are replaced, and so are `now`, `utcnow` and `today` in the classes of `datetime`
 themselves. So all modules of a process read one clock, and all other threads read the real one.
 
+This uses private names of `random`, which `install` checks, and those of `uuid` that this Python
+has.
+
 Rejected:
 
 * The library time-machine: it moves the clock of all threads, and leaves `time.monotonic` real.
@@ -23,6 +26,7 @@ from functools import lru_cache, partial
 from hashlib import sha512
 from typing import TYPE_CHECKING, Any, Final
 
+from effactor._internal.private_names import PYTHON, Defined, PrivateNames, Used
 from effactor_interpreters.simulation.internals.patches import Patches, added
 from effactor_interpreters.simulation.sandbox.threads.scheduler import (
     SimulatedThreads,
@@ -34,6 +38,11 @@ from effactor_interpreters.simulation.world.randomness import current_randomness
 if TYPE_CHECKING:
     from effactor_interpreters.simulation.world.actor_clocks import Clocks
     from effactor_interpreters.simulation.world.randomness import Randomness
+
+_RANDOM: Final = PrivateNames(
+    "the simulator", PYTHON, Defined("random", "_inst"), Used("random:SystemRandom", "_urandom")
+)
+
 
 _REAL_NOW: Final = vars(dt.datetime)["now"]
 _WALL: Final = getattr(time, "CLOCK_REALTIME", 0)
@@ -49,6 +58,7 @@ def _nanoseconds(clocks: Clocks) -> int:
 
 def install(patches: Patches) -> None:
     """Put all clocks on virtual time and draw from the seed, where a simulation runs."""
+    _RANDOM.check()
     patches.put_inside(current_clocks, time, "time", partial(_of_machine, clock=_WALL))
     patches.put_inside(current_clocks, time, "time_ns", partial(_of_machine_ns, clock=_WALL))
     for name in ("monotonic", "perf_counter", "process_time", "thread_time"):
@@ -114,7 +124,7 @@ _MULTICAST: Final = 1 << 40
 _SEED_BITS: Final = 256
 """Drawn for a generator that would take its seed from the operating system."""
 
-_generator: Any = random._inst  # noqa: SLF001  # pyright: ignore[reportPrivateUsage]
+_generator: Any = vars(random).get("_inst")  # If it is missing, `install` says so.
 _seed_generator: Any = Generator.seed
 
 

@@ -3,6 +3,9 @@
 Holt, "Some Deadlock Properties of Computer Systems", 1972: a circle in it is the deadlock, and
 all others wait for those on it. Nothing is recorded for that while programs run: what a program
 holds, such as permits, is what it would still give back at its end, and that is on its stack.
+
+It reads the private owner of a lock of anyio, which is not checked: without it, the report of a
+deadlock does not say who holds that lock.
 """
 
 from __future__ import annotations

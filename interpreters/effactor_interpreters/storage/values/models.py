@@ -3,6 +3,9 @@
 A model is stored field by field, as a dataclass is. Only a field whose type has no other encoding
 is left to pydantic's serializer and validators, and only if it comes back equal.
 
+It knows two private base classes of pydantic's URLs by name. Not each release has them, so they are
+not checked: without them, a URL is not known as one.
+
 Rejected: `model_dump` and `model_validate` of the whole model. They mask secrets, drop private and
 excluded fields, turn a subclass in a field into its base and a tuple in `Any` into a list, and run
 validators again, which need not be idempotent.

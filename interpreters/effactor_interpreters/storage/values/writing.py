@@ -220,7 +220,7 @@ class ValueWriter:
 
 def is_mapped(cls: type[Any]) -> bool:
     """Tell whether SQLAlchemy or Django maps a class to a table. It may be a dataclass, too."""
-    return "_sa_class_manager" in vars(cls) or _is_of_djangos_orm(cls)
+    return "__mapper__" in vars(cls) or _is_of_djangos_orm(cls)
 
 
 def _is_of_djangos_orm(cls: type[Any]) -> bool:

@@ -13,6 +13,7 @@ That is the oracle of Line-Up (Burckhardt et al., PLDI 2010). From the top:
 * `pair_race`, `child_process`: the race of one pair, with a copy of the process for each run
 * `findings`, `ledger`: one finding for each cause; what has been tried
 * `report`, `fixes`, `summary`: a finding as text; its usual fix; the table at the end
+* `private_names`: the check of the private names of other libraries
 
 The oracle, which needs no pytest
 

@@ -6,6 +6,8 @@ with a single connection for one pool in each request. Django has a connection f
 
 A fixture that shares a session replaces the dependency that would commit it. So the twins commit
 after a success. That is a guess, which `pair_race` checks against what the request did in its test.
+
+A twin copies private attributes of its session, as far as a release has them.
 """
 
 from __future__ import annotations
@@ -14,7 +16,7 @@ import asyncio
 import sys
 from collections.abc import Awaitable, Callable, Coroutine, Iterable
 from concurrent.futures import Future
-from functools import partial, reduce
+from functools import partial
 from http import HTTPStatus
 from itertools import count
 from types import new_class
@@ -34,13 +36,6 @@ from effactor_interpreters.testing.races.shared_connections import (
     sqlalchemy_sessions,
 )
 
-_PRIVATE_NAMES: Final = {
-    "sqlalchemy.orm.session": "_sessions",
-    "sqlalchemy.pool.base": "_ConnectionRecord",
-    "django.db": "connections._connections",
-}
-"""What is needed here or in the simulator, by the module that has it."""
-
 _SESSION_OPTIONS: Final = frozenset(
     ("autoflush", "expire_on_commit", "info", "binds", "future", "_Session__binds", "_query_cls")
 )
@@ -48,17 +43,6 @@ _SESSION_OPTIONS: Final = frozenset(
 
 _OF_ALL_TWINS: Final = frozenset(("__class__", "engine", "dialect"))
 """Reading these must not connect: asynchronous code does so outside of SQLAlchemy's greenlets."""
-
-
-def missing_private_name() -> str:
-    """Say which name a library that is loaded lacks; empty if there is none."""
-    for module, name in _PRIVATE_NAMES.items():
-        if module in sys.modules:
-            try:
-                reduce(getattr, name.split("."), sys.modules[module])
-            except AttributeError:
-                return f"effactor needs {module}.{name}, which the installed release does not have"
-    return ""
 
 
 class _OwnObjects:

@@ -62,11 +62,11 @@ from effactor_interpreters.testing.races.operations import changes_between
 from effactor_interpreters.testing.races.outcomes import Outcome
 from effactor_interpreters.testing.races.own_connections import (
     forget_twins,
-    missing_private_name,
     separate_requests,
     with_own_connections,
 )
 from effactor_interpreters.testing.races.pairs import Pair, PairName, Start
+from effactor_interpreters.testing.races.private_names import missing_private_name
 from effactor_interpreters.testing.races.recording import RecordedRequest, State
 from effactor_interpreters.testing.races.report import (
     FoundRun,

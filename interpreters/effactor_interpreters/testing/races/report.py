@@ -1,4 +1,7 @@
-"""A finding of `pytest --races` as text: the requests, what differs, why, the fix, and a test."""
+"""A finding of `pytest --races` as text: the requests, what differs, why, the fix, and a test.
+
+`private_names` checks the private names of pytest that this uses.
+"""
 
 from __future__ import annotations
 

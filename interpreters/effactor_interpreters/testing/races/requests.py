@@ -2,6 +2,9 @@
 
 Each test client of Starlette, FastAPI, Flask and Django ends in one of the methods that are wrapped
 here. So no client is involved when a request is sent again.
+
+`private_names` checks the private names of the test clients of Django and its REST framework that
+this uses.
 """
 
 # ruff: noqa: SLF001 - Django's test client has no public names for its handlers' parts

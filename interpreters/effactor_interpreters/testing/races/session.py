@@ -8,6 +8,8 @@ The tables and files of the test must still exist then. So children also get the
 a `tearDown`, and before SQLAlchemy drops a table of a server. And they wait longer while the test's
 transaction has changes, whose locks they would need.
 
+`private_names` checks the private names of pytest and unittest that this uses.
+
 Invariants:
 
 * The databases end as the test left them, also after Ctrl-C, and if a child dies.
@@ -67,6 +69,7 @@ from effactor_interpreters.testing.races.pairs import (
     pairs_across_tests,
     pairs_in_test,
 )
+from effactor_interpreters.testing.races.private_names import check_test_runners
 from effactor_interpreters.testing.races.recording import RecordedRequest, Recorder
 from effactor_interpreters.testing.races.report import ReportOptions, routes_in_words, test_for
 from effactor_interpreters.testing.races.shared_connections import (
@@ -134,6 +137,10 @@ class RaceSession:
                 "--races sends requests again in a copy of this process, which needs os.fork; on "
                 "Windows, run pytest in WSL or in a Linux container"
             )
+        try:
+            check_test_runners()
+        except RuntimeError as error:
+            raise pytest.UsageError(f"--races: {error}") from None
         try:
             accepted = [read_accepted(line) for line in config.getini("effactor_accepted_races")]
         except ValueError as error:
@@ -276,7 +283,7 @@ class RaceSession:
         with ExitStack() as undo:
             self._running = test
             undo.callback(setattr, self, "_running", None)
-            if isinstance(case, unittest.TestCase) and hasattr(case, "_callTearDown"):
+            if isinstance(case, unittest.TestCase):
                 tear_down = getattr(case, "_callTearDown")  # noqa: B009 - it has no stub
 
                 def race_first() -> None:

@@ -3,6 +3,8 @@
 Such a connection may be in a transaction that the test rolls back. On Postgres, the rows are then
 read through that connection, and the requests are raced after the rollback.
 
+`private_names` checks the private names of SQLAlchemy that this uses.
+
 Rejected: making these tests commit. The flush after each also deletes what migrations have
 inserted, so later tests would have other results.
 """

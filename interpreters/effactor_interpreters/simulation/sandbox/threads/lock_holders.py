@@ -1,4 +1,7 @@
-"""`LockHolders`: who holds which lock of `threading`, inside and outside of the simulation."""
+"""`LockHolders`: who holds which lock of `threading`, inside and outside of the simulation.
+
+It calls private methods of `RLock`, which `locks.install` checks.
+"""
 
 # ruff: noqa: SLF001 - an `RLock` has no public way to be released whole
 from __future__ import annotations

@@ -7,6 +7,8 @@ module or by a pool of connections, works like any other.
 Threads that were started before the simulation run freely, and may release a lock or notify a
 condition. Only where one of them might, real time passes before the wait becomes virtual.
 
+This module and `lock_holders` use private names of `threading`, which `install` checks.
+
 Invariants:
 
 * A thread of the simulation never blocks in C on a lock that a suspended one holds.
@@ -35,6 +37,7 @@ from types import MethodType
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 from weakref import ref
 
+from effactor._internal.private_names import PYTHON, Defined, PrivateNames, Used
 from effactor_interpreters.fibers.source_lines import is_users
 from effactor_interpreters.simulation.internals.patches import Patches
 from effactor_interpreters.simulation.sandbox.threads.calls import ThreadWait
@@ -47,6 +50,20 @@ if TYPE_CHECKING:
 
     from effactor_interpreters.simulation.sandbox.threads.lock_holders import AnyLock, LockHolders
     from effactor_interpreters.simulation.sandbox.threads.scheduler import SimulatedThreads
+
+_THREADING: Final = PrivateNames(
+    "the simulator",
+    PYTHON,
+    Used("threading:Condition", "_lock"),
+    Used("threading:Condition", "_waiters"),
+    Used("threading:Condition", "_is_owned"),
+    Used("threading:Condition", "_release_save"),
+    Used("threading:Condition", "_acquire_restore"),
+    Used("threading:Condition", "_time"),
+    Defined("_thread:RLock", "_is_owned"),
+    Defined("_thread:RLock", "_release_save"),
+)
+
 
 AnyCondition: TypeAlias = Any
 """A `Condition`. Its private methods have no types."""
@@ -283,6 +300,7 @@ def install(patches: Patches) -> None:
     Args:
         patches: Remembers what was there; the clocks of `time` have been replaced already.
     """
+    _THREADING.check()
     for kind in _REAL_ACQUIRE:
         patches.put_in_c_class(kind, "acquire", _acquire)
         patches.put_in_c_class(kind, "__enter__", _ENTER)

@@ -1,5 +1,8 @@
 """Let `ThreadPoolExecutor` and the workers of anyio give their functions to the simulation.
 
+This reads private attributes of executors and futures, which `install` checks. `drivers.anyio`
+checks the private method of a worker.
+
 Rejected:
 
 * Replacing anyio's `run_sync`: its releases differ. Their workers are alike, and run their own code
@@ -18,6 +21,7 @@ from functools import partial
 from socket import getaddrinfo, getnameinfo
 from typing import TYPE_CHECKING, Any, Final, NoReturn
 
+from effactor._internal.private_names import PYTHON, PrivateNames, Used
 from effactor_interpreters.simulation.internals.patches import Patches
 from effactor_interpreters.simulation.sandbox.threads import started_threads
 from effactor_interpreters.simulation.sandbox.threads.calls import SimulatedPool, ThreadWait
@@ -28,6 +32,22 @@ if TYPE_CHECKING:
 
     from effactor_interpreters.simulation.sandbox.threads.handover import Job
     from effactor_interpreters.simulation.sandbox.threads.scheduler import SimulatedThreads
+
+_EXECUTOR: Final = "concurrent.futures.thread:ThreadPoolExecutor"
+if sys.version_info >= (3, 14):
+    _OF_INITIALIZERS = [Used(_EXECUTOR, "_create_worker_context")]
+else:
+    _OF_INITIALIZERS = [Used(_EXECUTOR, "_initializer"), Used(_EXECUTOR, "_initargs")]
+_FUTURES: Final = PrivateNames(
+    "the simulator",
+    PYTHON,
+    Used("concurrent.futures._base:Future", "_done_callbacks"),
+    Used(_EXECUTOR, "_max_workers"),
+    Used(_EXECUTOR, "_shutdown"),
+    Used(_EXECUTOR, "_thread_name_prefix"),
+    *_OF_INITIALIZERS,
+)
+
 
 _DEFAULT_WORKERS: Final = 32
 """Of the loop's own executor: live, their number depends on the machine."""
@@ -145,6 +165,7 @@ class _WorkerQueue:
 
 def install(patches: Patches) -> None:
     """Let the simulation run the calls of thread pools, where one runs."""
+    _FUTURES.check()
     real_submit = ThreadPoolExecutor.submit
     real_shutdown = ThreadPoolExecutor.shutdown
     real_start = threading.Thread.start

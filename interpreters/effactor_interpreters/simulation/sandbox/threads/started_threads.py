@@ -1,5 +1,7 @@
 """`threading.Thread` in a simulation: a pool with one call.
 
+This sets private attributes of a thread, which `install` checks.
+
 Invariants:
 
 * An exception that ends a thread is a finding, like that of a task which nobody awaits.
@@ -11,10 +13,12 @@ Invariants:
 
 from __future__ import annotations
 
+import sys
 import threading
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
+from effactor._internal.private_names import PYTHON, Defined, PrivateNames, Used
 from effactor_interpreters.simulation.sandbox.threads.calls import SimulatedPool, ThreadWait
 from effactor_interpreters.simulation.sandbox.threads.handover import LockstepThread, RunEnded
 from effactor_interpreters.simulation.sandbox.threads.scheduler import current_threads
@@ -23,10 +27,29 @@ if TYPE_CHECKING:
     from effactor_interpreters.simulation.internals.patches import Patches
     from effactor_interpreters.simulation.sandbox.threads.scheduler import SimulatedThreads
 
+# By this a thread knows that it has ended.
+if sys.version_info >= (3, 14):
+    _END = "_os_thread_handle"
+elif sys.version_info >= (3, 13):
+    _END = "_handle"
+else:
+    _END = "_is_stopped"
+_THREADING: Final = PrivateNames(
+    "the simulator",
+    PYTHON,
+    Defined("threading", "_active"),
+    Used("threading:Thread", "_ident"),
+    Used("threading:Thread", "_native_id"),
+    Used("threading:Thread", "_started"),
+    Used("threading:Thread", "_target"),
+    Used("threading:Thread", _END),
+)
+
+
 AnyThread: TypeAlias = Any
 """A `Thread`. Its private attributes have no types, and depend on the version of Python."""
 
-_BY_IDENT: Final[dict[int, threading.Thread]] = vars(threading)["_active"]
+_BY_IDENT: Final[dict[int, threading.Thread]] = vars(threading).get("_active", {})
 """The table in which `current_thread` looks."""
 
 
@@ -82,6 +105,7 @@ def _run(threads: SimulatedThreads, thread: AnyThread, pool: SimulatedPool) -> N
 
 def install(patches: Patches) -> None:
     """Let the simulation answer for the threads that were started in it."""
+    _THREADING.check()
     real_join = threading.Thread.join
     real_is_alive = threading.Thread.is_alive
 
