@@ -61,6 +61,9 @@ test-python: venv ## the same on another Python, such as VERSION=3.13
 test-floors: venv servers ## test each extra with the oldest releases that pyproject.toml allows
 	.ci/test-floors $(PYTEST_ARGS)
 
+test-newest: venv servers ## test the newest releases of the libraries whose private names effactor uses
+	.ci/test-newest $(PYTEST_ARGS)
+
 test-dist: venv ## build the wheel and the sdist, and try each in an empty environment
 	python .ci/distributions.py
 
@@ -137,11 +140,12 @@ campaign-docs: setup servers bench-resolves ## the examples, all pages in a brow
 	$(MAKE) VENV=.venv-demo CUSTOMERS=60 LEASE=3 \
 		$(addprefix demo-,agents streams tickets redis kafka postgres database temporal)
 
-campaign-versions: ## Python 3.12 to 3.14, and the lowest versions of the dependencies
+campaign-versions: ## Python 3.12 to 3.14, and the oldest and the newest releases of the dependencies
 	$(MAKE) test-python VERSION=3.12
 	$(MAKE) test-python VERSION=3.13
 	$(MAKE) test-python VERSION=3.14
 	$(MAKE) test-floors
+	$(MAKE) test-newest
 
 # -- Demos
 
