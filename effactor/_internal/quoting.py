@@ -29,6 +29,8 @@ REDACTED: Final = "[redacted]"
 """Stands for what a pattern has matched."""
 
 _redaction: ContextVar[Callable[[str], str] | None] = ContextVar("redact", default=None)
+"""What hides secrets in a text. `without` sets it, for the pages of runs and for `explore`.
+`redacting` and `redacted` read it."""
 
 
 def redacting() -> bool:
@@ -97,6 +99,8 @@ def _has_identity(value: object) -> bool:
 
 
 _shared: ContextVar[SharedObjects | None] = ContextVar("effactor_shared", default=None)
+"""The objects that are quoted by their names. `naming` sets it, for the values of a store. The
+functions of this module that quote read it."""
 
 
 @contextmanager

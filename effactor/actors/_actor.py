@@ -204,7 +204,8 @@ class Actor(Generic[M_contra]):
     # `super().__init__()`.
     __slots__ = ("_cell",)
 
-    # Marks this class, so that its hooks, which do nothing, do not count as overridden.
+    # Only this class has it in its own namespace. `Behavior` and its builder, which cannot import
+    # the class, look for it, so that its hooks, which do nothing, do not count as overridden.
     __effactor_root__: ClassVar[bool] = True
 
     keep_children: ClassVar[bool] = False
@@ -215,10 +216,14 @@ class Actor(Generic[M_contra]):
     """Whether its messages must come in envelopes, for `self.context.message`. None finds out
     from the names that its methods use; say True where only a function elsewhere reads it."""
 
+    # The dispatch table of the class. `__init_subclass__` sets it, and the runtime reads it.
     __effactor_behavior__: ClassVar[Behavior]
     _cell: HasContext
 
+    # The options of the class statement. `__init_subclass__` sets them, and `spawn` reads them.
     __effactor_props__: ClassVar[Props] = DEFAULT
+    # The name under which states are stored. `__init_subclass__` sets it. Persistence reads it, as
+    # does all that treats a persistent actor differently: the outbox, hosts and durable runs.
     __effactor_persistent__: ClassVar[str | None] = None
 
     @override

@@ -207,6 +207,7 @@ def _related(one: type[Any], other: type[Any]) -> bool:
 
 
 _TAKES = "__effactor_takes__"
+"""An attribute of a method that was given to `become`. Only `taken` sets and reads it."""
 
 
 def check_become(handlers: tuple[Callable[[Any], Any], ...]) -> None:

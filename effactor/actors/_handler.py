@@ -29,6 +29,9 @@ Fn = TypeVar("Fn", bound=Callable[..., Any])
 S = TypeVar("S")
 
 _MARK = "__effactor_handles__"
+"""The attribute of a method that holds its `HandlerMark`. `@handler` sets it, and it is read
+when the `Behavior` of a class is built."""
+
 _ABSENT: Final[Any] = object()
 
 

@@ -10,6 +10,7 @@ from typing import Final
 from effactor.actors._errors import HandlerFailed
 
 _MARK: Final = "__effactor_undeclared__"
+"""An attribute of an exception. `unwrapped` sets it, and `is_undeclared_failure` reads it."""
 
 
 def unwrapped(error: Exception) -> Exception:

@@ -95,7 +95,10 @@ class AgentActor(Actor[Assignment[In, Out]], Generic[In, Out]):
     `exponential(0.1) & recurs(3)`; a number stands for so many times, at once; None for never.
     In a durable run, a retry skips the checkpoints that have succeeded."""
 
-    __effactor_runs_tasks__: ClassVar[bool] = True  # read by supervision
+    # Marks agents. Supervision reads it, to give a failed task a strategy of its own.
+    __effactor_runs_tasks__: ClassVar[bool] = True
+    # Whether `execute` is a plain `def`. `__init_subclass__` sets it. `_execution` reads it, and so
+    # does the check of a dispatcher.
     __effactor_may_block__: ClassVar[bool] = False
 
     @override

@@ -184,4 +184,7 @@ def _far_span(task_id: str, agent_path: str, run_id: str, outlet: Outlet) -> Tas
 CURRENT: Final[ContextVar[TaskSpan | None]] = ContextVar("effactor_task", default=None)
 """The task that an agent's code works on, also in its asyncio tasks; None without a listener.
 
-The context variables are those of the agent, which does one task at a time."""
+The context variables are those of the agent, which does one task at a time.
+
+An agent sets it for each task that somebody follows, and reads it to send that task's events.
+"""

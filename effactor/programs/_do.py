@@ -60,7 +60,9 @@ def program(function: Callable[P, Do[A, E, F]]) -> Callable[P, Program[A, E, F]]
     def make_block(*args: P.args, **kwargs: P.kwargs) -> Program[A, E, F]:
         return Block(body, args, kwargs)
 
-    # Pickle and `Durable` know only the decorated function, and find its body by this attribute.
+    # Pickle, `Durable` and the tools for tests know only the decorated function. They read this
+    # attribute to tell it from other functions, and to find its body. Besides `@program`, only the
+    # crash sweep sets it.
     vars(make_block)["__effactor_program__"] = body
     return make_block
 

@@ -295,7 +295,11 @@ class KeyScope:
 
 
 current_scope: Final[ContextVar[KeyScope | None]] = ContextVar("effactor_scope", default=None)
-"""That of the running code; None if it has no key."""
+"""That of the running code; None if it has no key.
+
+`KeyScope.entered` and the state machine of a durable run set it. `step_key` and `checkpoint`
+read it, as does all that behaves differently in a step or in a workflow's body.
+"""
 
 PROGRAM_BODY: Final = KeyScope(KeyedWork("", str, None))
 """Marks the code of a durable workflow, which is no step."""
@@ -322,7 +326,8 @@ IN_HANDLER: Final = RunningCall()
 """Marks the code of actors. It is never changed."""
 
 current_call: Final[ContextVar[RunningCall | None]] = ContextVar("effactor_call", default=None)
-"""The runtime sets it for each call and each actor. The functions below read it."""
+"""The runtime sets it for each call and each actor. The functions below read it, and so does
+the step of a `@transaction`."""
 
 
 @asynccontextmanager

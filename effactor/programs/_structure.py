@@ -52,7 +52,8 @@ _REPR_NODES = 60
 _program_class: list[type[Any]] = []  # holds `Program`, as soon as that is defined
 
 on_build: ContextVar[Callable[[object], None] | None] = ContextVar("effactor_build", default=None)
-"""Is called with each new node. Durable and simulated runs set it, to notice discarded programs."""
+"""Is called with each new node, by the constructor that `slotted` makes. Durable and simulated
+runs set it, to notice discarded programs."""
 
 
 def register_program_class(cls: type[Any]) -> None:

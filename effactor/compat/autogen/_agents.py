@@ -47,6 +47,8 @@ _SEND: Final = opmap["SEND"]
 """The instruction behind each `await`, also those of `async with` and `async for`."""
 
 _MARK: Final = "__effactor_engine_handler__"
+"""The attribute of a method that holds its `AgentHandler`. The decorators of handlers set it,
+and it is read when the handlers of a class are collected."""
 
 
 @final

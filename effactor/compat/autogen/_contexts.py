@@ -74,9 +74,14 @@ class CancellationToken(envelope.CancellationToken):
 HANDLING: Final[ContextVar[autogen.AgentId | None]] = ContextVar(
     "effactor_engine_handling", default=None
 )
+"""The agent whose handler runs. Its actor sets it when it starts, and the handlers inherit it.
+`agent_id` and `DefaultTopicId` read it."""
+
 _BUILDING: Final[ContextVar[tuple[autogen.AgentEngine, autogen.AgentId] | None]] = ContextVar(
     "effactor_engine_building", default=None
 )
+"""The engine and the id of the agent that a factory is making. `populate_context` sets it, and
+the other methods of its class read it."""
 
 
 @also_spelled(message_channel="topic_id")

@@ -25,7 +25,10 @@ if TYPE_CHECKING:
 
 
 HANDLED: Final[ContextVar[EventAttempt | None]] = ContextVar("effactor_handled", default=None)
-"""The latest unit that this task has received, or the one within which it was started."""
+"""The latest unit that this task has received, or the one within which it was started.
+
+Each attempt sets it. Tables and sends read it, to find the attempt that they belong to.
+"""
 
 
 class EventAttempt:

@@ -40,6 +40,7 @@ class _Trial(NamedTuple):
 _trials: ContextVar[dict[tuple[Union, int], _Trial] | None] = ContextVar(
     "effactor_trials", default=None
 )
+"""Only `Union._fitting` sets and reads it."""
 
 
 class Union(Shape):

@@ -45,7 +45,9 @@ if TYPE_CHECKING:
     from effactor_interpreters.fibers.durable_branches import Ruling
     from effactor_interpreters.fibers.fiber import Fiber
 
-_MARK: Final = "__effactor_judged__"  # only a judge sets and reads this attribute of an exception
+_MARK: Final = "__effactor_judged__"
+"""The attribute of an exception that holds its `_Mark`. Only a judge sets and reads it."""
+
 _NUMBERS: Final = count()
 
 _Standing = Literal["foreseen", "caught", "raised again", "let go"]

@@ -178,6 +178,7 @@ class _Replaced(NamedTuple):
 
 
 _REPLACED: Final[ContextVar[_Replaced | None]] = ContextVar("replaced_by_event", default=None)
+"""What `enter_values` has replaced. That sets it, and `leave_values` reads and clears it."""
 
 
 def enter_values(values: Carried) -> None:

@@ -41,6 +41,7 @@ def together(message: str, defects: Sequence[BaseException]) -> BaseException:
 _MAX_NOTES: Final = 20
 _ACTOR_AND_VERB: Final = re.compile(r"in \S+: \w+ ")
 _REPORTED: Final = "__effactor_reported__"
+"""An attribute of an exception. `reported` sets it, and `_forget_reported` reads it."""
 
 
 def note(defect: BaseException, text: str) -> None:

@@ -24,6 +24,7 @@ from effactor_interpreters.hosts.messages import CellProxy, MessageLink, follow
 from effactor_interpreters.hosts.watchdog import Watchdog
 from effactor_interpreters.runtime.actors.finding import receiver
 from effactor_interpreters.runtime.handling.dispatchers import dispatchers_of
+from effactor_interpreters.runtime.state.hosts import link_of
 from effactor_interpreters.runtime.state.replies import settle
 from effactor_interpreters.runtime.topics.system_topics import topics_of
 
@@ -237,7 +238,7 @@ class ToHost(MessageLink):
             path = path.rpartition("/")[0]
             ancestor = self.system.cells.get(path)
             if ancestor is not None:
-                link = getattr(ancestor.actor, "__effactor_link__", None)
+                link = link_of(ancestor.actor)
         return CellProxy(link or self, ref).ref
 
     @override

@@ -29,6 +29,8 @@ ClassTable: TypeAlias = dict[int, object]
 
 _CLOUDPICKLE: Final = imported("a dispatcher of hosts", "cloudpickle", "cloudpickle", "processes")
 _LOADING: Final[ContextVar[Copier]] = ContextVar("effactor_copier")
+"""The copier that unpickles now. `Copier.load` sets it. The functions that rebuild refs,
+classes and errors read it, because pickle passes them no context."""
 
 
 class Copier:

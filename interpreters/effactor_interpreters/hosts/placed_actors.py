@@ -156,7 +156,9 @@ class ActorProxy(Actor[Any]):
     """The actor at home whose object is on a host. Its subclasses have the names of the actors."""
 
     envelopes: ClassVar[bool | None] = True
-    __effactor_placed__: ClassVar[type[Any]]  # the class of the object; `Actor` until it is known
+    # The class of the object; `Actor` until it is known. `proxy_class` sets it. The runtime and the
+    # mailbox on Redis read it, to know a proxy and what it stands for.
+    __effactor_placed__: ClassVar[type[Any]]
 
     def __init__(
         self,
@@ -174,11 +176,6 @@ class ActorProxy(Actor[Any]):
         self.link: ToHost | None = None  # while it has an object
         self._mode: HowToStop = "now"  # how its children stop
         self._loss_reason = "the host has ended"
-
-    @property
-    def __effactor_link__(self) -> ToHost | None:
-        """The link that the simulator ends when the actor crashes."""
-        return self.link
 
     @property
     def _own(self) -> Cell:
@@ -300,7 +297,7 @@ class ActorProxy(Actor[Any]):
         finally:
             self._leave()
 
-    def __effactor_stop_children__(self, mode: HowToStop, *, at_once: bool = False) -> None:
+    def stop_children(self, mode: HowToStop, *, at_once: bool = False) -> None:
         """Learn how the children on the host are to stop, or that they must not finish."""
         self._mode = mode
         link = self.link

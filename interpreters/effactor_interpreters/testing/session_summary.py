@@ -70,6 +70,7 @@ def out_of_reach(findings: Mapping[str, Finding]) -> Iterator[str]:
 
 
 _counts: ContextVar[Counter[str] | None] = ContextVar("hits", default=None)
+"""The counts of the test that runs. `collected` sets it, and `note` reads it."""
 
 
 @contextmanager

@@ -80,6 +80,7 @@ class TransactionStep:
         supplied: How many of its first parameters the function gets from the step.
     """
 
+    # What the user calls. `decorated` sets it, and `answer_keys` reads it to find a test's answer.
     __effactor_decorated__: object = None
 
     def __init__(self, decorator: str, function: Callable[..., Any], supplied: int) -> None:
@@ -97,7 +98,8 @@ class TransactionStep:
         step: Any = self  # a subclass can be called
         make_step = functools.wraps(self._function)(builder_of_calls(step, self._refuse_if_inner))
         vars(make_step)["__signature__"] = self.__signature__
-        # Pickle, Temporal and `sim.answer` know only the decorated function.
+        # Pickle and Temporal know only the decorated function. `_load` and the catalog of steps
+        # find the step by this attribute.
         vars(make_step)["__effactor_step__"] = self
         self.__effactor_decorated__ = make_step
         return make_step

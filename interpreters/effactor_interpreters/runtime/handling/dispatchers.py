@@ -50,7 +50,11 @@ _FREE_THREADS: Final = 200  # they mostly wait for a network, so the number of c
 handled_in_thread: ContextVar[MessageEnvelope | None] = ContextVar(
     "effactor_handled_in_thread", default=None
 )
-"""The envelope of the message that this thread handles."""
+"""The envelope of the message that this thread handles.
+
+A dispatcher sets it around a handler. `context.message` reads it, and so does the simulator, to
+know who sends.
+"""
 
 
 def outside_threads() -> Context | None:

@@ -33,6 +33,7 @@ if TYPE_CHECKING:
 CLOSED_TO_ALL: Final = "accepts no more messages from outside, because the system is shutting down"
 
 # The system of a handler. It is in the handler's context, so the tasks that it starts inherit it.
+# The gate and `context_inside` set it, and `ShutdownGate.is_inside` reads it.
 _INSIDE: ContextVar[System | None] = ContextVar("effactor_inside", default=None)
 
 

@@ -21,6 +21,7 @@ from effactor_interpreters.runtime.lifecycle.join import when_stopped
 from effactor_interpreters.runtime.state import replies
 from effactor_interpreters.runtime.state.cell import Cell
 from effactor_interpreters.runtime.state.handler_outcomes import as_raised, is_fatal
+from effactor_interpreters.runtime.state.hosts import as_placed
 from effactor_interpreters.runtime.state.mailbox import ClosedMailbox, MessageQueue, inbox_at_server
 from effactor_interpreters.runtime.state.replies import settle
 from effactor_interpreters.runtime.state.stash import take_stashed, take_user_messages
@@ -328,9 +329,9 @@ def end_back_off(cell: Cell) -> None:
 
 def _interrupt_stop(cell: Cell, request: StopRequest) -> None:
     """Cancel what a stop under way waits for: the actor's handlers, and those of its children."""
-    stop_on_host = _host_stop_of(cell)
-    if stop_on_host is not None:
-        stop_on_host("now", at_once=cell.extras.in_last_hooks and not cell.system.closing)
+    placed = as_placed(cell.actor)
+    if placed is not None:
+        placed.stop_children("now", at_once=cell.extras.in_last_hooks and not cell.system.closing)
     for child in list(cell.children.values()):
         if child.state != IDLE or not cell.system.closing:  # a shutdown stops idle ones in order
             cell.system.world.deliver(child, request, urgent=True)
@@ -340,14 +341,9 @@ def _interrupt_stop(cell: Cell, request: StopRequest) -> None:
 
 def stop_children_on_host(cell: Cell, mode: HowToStop) -> None:
     """If the actor's object is on a host, tell the host to stop the children there."""
-    stop_on_host = _host_stop_of(cell)
-    if stop_on_host is not None:
-        stop_on_host(mode)
-
-
-def _host_stop_of(cell: Cell) -> Callable[..., object] | None:
-    # Only the proxy of an actor on a host has this method.
-    return getattr(cell.actor, "__effactor_stop_children__", None)
+    placed = as_placed(cell.actor)
+    if placed is not None:
+        placed.stop_children(mode)
 
 
 def close(cell: Cell, reason: str) -> None:

@@ -31,6 +31,8 @@ _COMPLETE_PICKLERS: Final = frozenset(
 )
 """The packages whose methods for pickling leave out nothing of a value."""
 _OF_LOAD_STATE: Final = "__effactor_of_load_state__"
+"""An attribute of an exception. `reset` sets it, and a durable run reads it through
+`is_of_load_state`."""
 
 
 def is_of_load_state(error: object) -> bool:

@@ -50,6 +50,9 @@ ACTS_FOR: Final[ContextVar[MessageEnvelope | Routing | None]] = ContextVar(
 """Tells a task which handler has created it: the handler's envelope, or else its router.
 
 It is set only for handlers that may overlap others, or whose events somebody follows.
+
+`receiving`, routers and pools set it. A new envelope reads it to find its cause, and so do
+`current_envelope` and the mailbox.
 """
 
 EventPosition: TypeAlias = tuple[int, int, Any]

@@ -44,6 +44,8 @@ class SendCollector(Protocol):
 
 
 HELD_SENDS: Final[ContextVar[SendCollector | None]] = ContextVar("effactor_held", default=None)
+"""Who collects the messages that the running code sends. `holding` sets it, and `System.drain`
+clears it for the actors that it runs. Each way to send or publish reads it."""
 
 
 @contextmanager

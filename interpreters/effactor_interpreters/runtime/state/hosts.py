@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from typing import TYPE_CHECKING, Any, NamedTuple, Protocol, TypeAlias
+from typing import TYPE_CHECKING, Any, NamedTuple, Protocol, TypeAlias, cast
 
 from effactor._internal.arguments import Duration, count, in_seconds
 from effactor_interpreters.runtime.state.system import System
@@ -11,6 +11,8 @@ from effactor_interpreters.runtime.state.system import System
 if TYPE_CHECKING:
     from collections.abc import Callable
     from pickle import PickleBuffer
+
+    from effactor.actors._ref import HowToStop
 
 
 Buffer: TypeAlias = "bytes | bytearray | PickleBuffer"
@@ -62,6 +64,29 @@ class Placement(Protocol):
 
     async def wait(self) -> None:
         """Wait until the hosts have ended, with their exit hooks."""
+
+
+class PlacedActor(Protocol):
+    """The proxy of an actor whose object is on a host."""
+
+    link: Any
+    """The `ToHost` of the package `hosts`, while it has an object; else None."""
+
+    def stop_children(self, mode: HowToStop, *, at_once: bool = False) -> None:
+        """Learn how the children on the host are to stop, or that they must not finish."""
+
+
+def as_placed(actor: object) -> PlacedActor | None:
+    """Return an actor if it is such a proxy; else None."""
+    if hasattr(actor, "__effactor_placed__"):
+        return cast("PlacedActor", actor)
+    return None
+
+
+def link_of(actor: object) -> Any:
+    """Return the link to the host that has the object of an actor; None if no host has it."""
+    placed = as_placed(actor)
+    return None if placed is None else placed.link
 
 
 class Hosts(ABC):

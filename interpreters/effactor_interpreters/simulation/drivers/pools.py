@@ -76,6 +76,8 @@ class OwnPools:
 
 
 _of_reset: Final[ContextVar[OwnPools | None]] = ContextVar("pools of reset", default=None)
+"""The pools of the `async def` reset that runs. `with_own_pools` sets it. `PerRun` and
+`is_in_reset` read it."""
 
 
 def is_in_reset() -> bool:

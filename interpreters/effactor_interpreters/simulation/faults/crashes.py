@@ -12,6 +12,7 @@ from effactor_interpreters.runtime.actors.spawning import revive
 from effactor_interpreters.runtime.lifecycle.crashes import EndObservers, crash
 from effactor_interpreters.runtime.lifecycle.start_and_stop import activation_of
 from effactor_interpreters.runtime.state.envelope import MessageEnvelope, item_of
+from effactor_interpreters.runtime.state.hosts import link_of
 from effactor_interpreters.runtime.state.mailbox import stopped_error
 from effactor_interpreters.runtime.state.system_messages import START
 from effactor_interpreters.runtime.turns.turn import STOPPED
@@ -113,7 +114,7 @@ class Crashes:
             self._record.used(process(each.front.ref.path))
         # Read before the crash, which stops these actors.
         in_hand = [envelope for each in family for envelope in _in_hand(each)]
-        links = [getattr(each.actor, "__effactor_link__", None) for each in family]
+        links = [link_of(each.actor) for each in family]
         self.parked += crash(cell)
         # An actor on a host has a link to it, which goes down with the actor.
         for link in filter(None, links):

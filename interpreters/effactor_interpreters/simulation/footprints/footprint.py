@@ -40,7 +40,10 @@ LOOK: Final[Object] = ("look",)
 """A look at dead letters or at the list of all actors: what is still under way may change them."""
 
 on_behalf_of: ContextVar[str] = ContextVar("effactor_on_behalf_of", default=SCENARIO)
-"""Path of the actor or program that a callback or task runs for."""
+"""Path of the actor or program that a callback or task runs for.
+
+It is set in the context of each cell that a system adds. The recorder of footprints reads it.
+"""
 
 
 def process(path: str) -> Object:

@@ -21,6 +21,7 @@ from effactor_interpreters.runtime.actors.configured import ConfiguredCell
 from effactor_interpreters.runtime.handling.dispatchers import handled_in_thread
 from effactor_interpreters.runtime.handling.shared_commits import shares_commits
 from effactor_interpreters.runtime.state.envelope import MessageEnvelope, item_of, unpack_item
+from effactor_interpreters.runtime.state.hosts import link_of
 from effactor_interpreters.runtime.state.loop_checks import elsewhere
 from effactor_interpreters.runtime.state.replies import FiberWait, Wait
 from effactor_interpreters.runtime.state.system_messages import (
@@ -190,7 +191,7 @@ class MessageDelivery:
         if replica is not None and replica is not participants.replica_of(cell.system):
             return True
         sender = dict[str, Any].get(cell.system.cells, source)  # which records no read of the name
-        return sender is not None and getattr(sender.actor, "__effactor_link__", None) is not None
+        return sender is not None and link_of(sender.actor) is not None
 
     # ------------------------------------------------------------ stops
 

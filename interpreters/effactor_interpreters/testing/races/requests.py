@@ -56,7 +56,10 @@ _WIDTH: Final = 100
 _NO_RESPONSE: Final = Response(int(HTTPStatus.INTERNAL_SERVER_ERROR))
 
 _is_inside: Final = ContextVar("effactor_request", default=False)
-"""Whether an application is handling a request: one that is mounted in it gets the same again."""
+"""Whether an application is handling a request: one that is mounted in it gets the same again.
+
+`_inside` sets it, and `_is_of_interest` reads it.
+"""
 
 
 class Content(NamedTuple):
