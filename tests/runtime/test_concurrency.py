@@ -17,12 +17,14 @@ from effactor import (
     ActorRef,
     ActorSystem,
     AfterMessage,
+    Deadlock,
     Directive,
     Do,
     MemoryMailbox,
     Message,
     Middleware,
     OneForOneStrategy,
+    Program,
     SendOptions,
     StopPolicy,
     Terminated,
@@ -39,7 +41,7 @@ from effactor import (
 )
 from effactor.actors import CancellationToken, become, stash, unstash_all
 from effactor.actors._spawn_options import Props
-from effactor.errors import ActorStopped, AskCancelled, AskTimeout, Deadlock, MailboxFull
+from effactor.errors import ActorStopped, AskCancelled, AskTimeout, MailboxFull
 from effactor.interpreters import explore
 from effactor_interpreters.runtime.system.actor_system import system_of
 
@@ -1339,3 +1341,20 @@ def test_in_every_order_stops_restarts_and_self_asks_come_to_an_end() -> None:
 
     verdict = explore(scenario, scaled(60), seed=SEED, max_delay=100)
     assert verdict.ok, verdict.failure and verdict.failure.explain()
+
+
+@pytest.mark.parametrize("through_another", [False, True])
+async def test_a_program_that_has_waited_before_closes_the_circle_of_all_handlers(
+    system: ActorSystem, through_another: bool
+) -> None:
+    class Relay(Actor):
+        def on_receive(self, route: tuple[ActorRef[Any], ...]) -> Program[Any, Any]:
+            if not route:
+                return pure("arrived")
+            return free_sleep(0.01).then(free_ask(route[0], route[1:]))
+
+    two = await system.spawn(Relay, "two", concurrency=2)
+    other = await system.spawn(Relay, "other")
+    route = (two, other, two) if through_another else (two, two)
+    with pytest.raises(Deadlock, match="the end of one of its handlers"):
+        await two.ask(route)

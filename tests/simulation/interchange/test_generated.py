@@ -105,6 +105,13 @@ ONCE_MISSED: Final = {
         (Work((Ask("b", Work((Ask("b", Work((Ask("b"),), "async")),), "async")),)),),
         b=Kind(concurrency=2),
     ),
+    "a program closes a second circle after its first Deadlock": Scenario(
+        (
+            Work((Ask("a", Work((Ask("b", Work((Ask("a"),), "async")),), "program")),)),
+            Work((Tell("a", Work((Ask("a"), Ask("a")), "program")),)),
+        ),
+        a=Kind(concurrency=2),
+    ),
     "a spawn is interrupted after its actor has started": Scenario(
         (Work((Both("race", (Sleep(0),), (TellChild(kind=Kind(has_hooks=True)),)),)),)
     ),
