@@ -9,16 +9,17 @@ from gc import get_referents
 from types import AsyncGeneratorType, CoroutineType, FrameType, GeneratorType
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
-import effactor._internal.quoting as a_module_of_effactor
+import effactor._internal as a_package_of_effactor
 import effactor_interpreters
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
 
-_OWN_FILES: Final = (a_module_of_effactor.__file__, effactor_interpreters.__file__)
+# `effactor` itself is a face, which interpreters must not import.
+_OWN_ENTRIES: Final = (a_package_of_effactor.__path__[0], effactor_interpreters.__file__)
 
-OWN_FOLDERS: Final = tuple(os.path.dirname(file) + os.sep for file in _OWN_FILES)  # noqa: PTH120 - pathlib loads slowly
+OWN_FOLDERS: Final = tuple(os.path.dirname(path) + os.sep for path in _OWN_ENTRIES)  # noqa: PTH120 - pathlib loads slowly
 """The folders of effactor's own code. Reports leave their frames out, and show the user's."""
 
 
