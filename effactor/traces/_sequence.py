@@ -8,6 +8,7 @@ Two runs have the same lanes, and their equal steps stand in the same row.
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from difflib import SequenceMatcher
 from itertools import zip_longest
@@ -80,10 +81,28 @@ def changes_of(step: DiagramStep, twin: DiagramStep | None) -> str:
     return "".join(lines)
 
 
+def choose_lanes(ends: Sequence[set[str]], most: int, *, needed: int = 0) -> set[str]:
+    """Choose who gets a lane: those in the first *needed* steps, and then the busiest.
+
+    Args:
+        ends: Who takes part in each step. Among equally busy ones, the earlier step wins.
+        most: How many lanes there is room for.
+    """
+    counts = Counter(lane for both in ends for lane in both)
+    # An arrow needs both its ends, so it ranks as the less busy one does.
+    others = sorted(ends[needed:], key=lambda both: -min(counts[lane] for lane in both))
+    lanes: set[str] = set()
+    for both in (*ends[:needed], *others):
+        if len(lanes | both) <= most:
+            lanes |= both
+    return lanes
+
+
 def trace_html(records: Sequence[TraceRecord]) -> str:
     """Draw the first records of a trace, as an element for any page."""
     steps = keyed(steps_of(records[:_RECORDS]))
-    lanes = _lanes_of(list(steps.values()))[:_LANES_ALONE]
+    chosen = choose_lanes([{key.source, key.target} for key in steps], _LANES_ALONE)
+    lanes = [lane for lane in _lanes_of(list(steps.values())) if lane in chosen]
     picture = _SequenceDiagram([DrawnRun(steps)], steps.keys(), lanes).html()
     if len(records) > _RECORDS:
         picture += f'<p class="key">{len(records) - _RECORDS} more are not drawn</p>'
@@ -95,10 +114,14 @@ def runs_html(runs: Sequence[DrawnRun]) -> str:
     failing = runs[0].steps
     passing = runs[-1].steps
     steps = passing | failing
-    lanes: set[str] = set()
     shown = {key for key, step in failing.items() if step.number or step.kind == "crash"}
     limit = len(shown) + _ROWS
-    for key in _by_importance(failing, passing):
+    important = _by_importance(failing, passing)
+    ends = [{key.source, key.target} for key in important[:limit]]
+    # The numbered steps need their lanes, and so does the nearest other one.
+    numbered = sum(1 for step in failing.values() if step.number)
+    lanes = choose_lanes(ends, _LANES, needed=numbered + 1)
+    for key in important:
         more = lanes | {steps[key].source, steps[key].target}
         if len(more) <= _LANES and (key in shown or len(shown) < limit):
             shown.add(key)
@@ -298,9 +321,9 @@ def _arrow(source: int, target: int, kind: str, text: str) -> str:
 
 
 def _reply(step: DiagramStep, twin: DiagramStep | None, source: int, target: int) -> str:
-    """Draw the reply to a step. `None` says nothing, unless the other run has another reply."""
+    """Draw the reply to a step; also `None`, or an ask would look like a tell."""
     other = twin.reply if twin else None
-    if step.reply is None or (step.reply.head == "None" and other in (None, step.reply)):
+    if step.reply is None:
         return ""
     text = compared(step.reply, other, 50, names=True)
     return _arrow(source, target, "reply", f"<em>fails:</em> {text}" if step.is_failure else text)

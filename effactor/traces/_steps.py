@@ -7,9 +7,8 @@ an ask is one row with its reply, unless time passes between them.
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Hashable, Iterable, Sequence
 from dataclasses import dataclass, field
-from typing import Final, Literal, NamedTuple, TypeAlias
+from typing import TYPE_CHECKING, Final, Literal, NamedTuple, TypeAlias
 
 from effactor._internal.quoting import class_of
 from effactor.programs import Call
@@ -18,12 +17,34 @@ from effactor.traces._formats import ARROWS, label
 from effactor.traces._record import TraceRecord, sentence
 from effactor.traces._snapshot import ValueChange, ValueSnapshot, snapshot_of, words
 
+if TYPE_CHECKING:
+    from collections.abc import Callable, Hashable, Iterable, Sequence
+
 OUTSIDE: Final = "outside"
 """The lane of the functions that `free_call` calls."""
 
 StepKind: TypeAlias = Literal[
-    "ask", "tell", "reply", "call", "read", "write", "statement", "wait", "timer", "note", "crash"
+    "ask",
+    "tell",
+    "reply",
+    "call",
+    "read",
+    "write",
+    "statement",
+    "wait",
+    "timer",
+    "note",
+    "crash",
+    "acquire",
+    "release",
 ]
+
+StepDetail: TypeAlias = Literal["", "timeout", "deadlock", "reply", "held"]
+"""What a step is besides its kind.
+
+A timer may be a `timeout`. A note may say that a database has found a `deadlock`. A wait may be for
+a `reply` of its target, or for something that is `held` by its target.
+"""
 
 
 class SourceLine(NamedTuple):
@@ -52,8 +73,10 @@ class DiagramStep:
         record: The number of its record in the trace; 0 if it has none.
         shape: What identifies it in another run, in which its values may differ.
         branch: Which branch of its source has sent it, such as `branch 2`; empty for none.
+        client: For whom its source has acted, if that has overlapping handlers; else empty.
         resource: The actor or variable that it uses; empty if it cannot conflict with others.
         places: Where its variable is in memory, because those of two objects may have one name.
+        stack: For the use of a variable, the places of the user's calls, the outermost first.
         is_failure: Whether its reply is a failure.
         is_late: Whether it was still on its way when a timer fired.
         number: Its number among the steps that explain a failure; 0 if it is not one of them.
@@ -67,9 +90,12 @@ class DiagramStep:
     record: int = 0
     shape: str = ""
     branch: str = ""
+    client: str = ""
+    detail: StepDetail = ""
     resource: str = ""
     places: frozenset[Hashable] = frozenset()
     line: SourceLine | None = None
+    stack: tuple[str, ...] = ()
     reply: ValueSnapshot | None = None
     is_failure: bool = False
     is_late: bool = False
@@ -91,6 +117,7 @@ class StepKey(NamedTuple):
     target: str
     shape: str
     branch: str
+    client: str
     occurrence: int
 
 
@@ -104,7 +131,7 @@ def keyed(steps: Iterable[DiagramStep]) -> KeyedSteps:
     found: KeyedSteps = {}
     for step in steps:
         shape = step.shape or step.label.head
-        key = StepKey(step.kind, step.source, step.target, shape, step.branch, 0)
+        key = StepKey(step.kind, step.source, step.target, shape, step.branch, step.client, 0)
         counts[key] += 1
         found[key._replace(occurrence=counts[key])] = step
     return found
@@ -171,7 +198,7 @@ class StepList:
             case "call" if issubclass(class_of(record.subject), Call):
                 step.kind = "call"
                 step.target = OUTSIDE
-                step.label = _snapshot_of_call(record.subject)
+                step.label = snapshot_of_call(record.subject)
             case "crash":
                 step.kind = "crash"
                 step.source = target
@@ -186,7 +213,8 @@ class StepList:
         return step
 
 
-def _snapshot_of_call(call: Call[object]) -> ValueSnapshot:
+def snapshot_of_call(call: Call[object]) -> ValueSnapshot:
+    """Make the label of a call."""
     parts = {f"[{index}]": snapshot_of(value) for index, value in enumerate(call.args)}
     parts |= {f".{name}": snapshot_of(value) for name, value in dict(call.kwargs).items()}
     return ValueSnapshot(f"{name_of_function(call.function)}(", parts, ")")

@@ -12,6 +12,7 @@ import pytest
 from failure_kinds import Card, Debit, failure_of, two_buyers, two_payments
 from typing_extensions import override
 
+from effactor import free_call
 from effactor._internal.quoting import without
 from effactor.errors import AskFailed
 from effactor.traces._record import TraceRecord
@@ -130,20 +131,17 @@ def test_an_equal_message_to_another_actor_is_not_sent_again() -> None:
 def test_a_timeout_is_not_blamed_on_an_ask_that_has_its_reply() -> None:
     look = ask("buy", "look", writes=False)
     reply = step("reply", "shop", "buy", "1")
-    timer = step("timer", "buy", "buy", "timeout expires")
+    timer = replace(step("timer", "buy", "buy", "timeout expires"), detail="timeout")
     failure = failure_of(two_buyers)
     assert story_of(failure, keyed([look, timer]), keyed([look])) is not None
     assert story_of(failure, keyed([look, reply, timer]), keyed([look, reply])) is None
 
 
 def test_a_step_that_a_program_takes_twice_is_not_blamed_on_the_crash() -> None:
-    steps = [
-        step("call", "the run", "outside", "log()"),
-        step("crash", "the run", "the run", "The process dies"),
-        step("call", "the run", "outside", "log()"),
-    ]
-    assert story_of_crash(steps, ["the step `call log()` ran twice, the second time"]) is not None
-    assert story_of_crash(steps, ["the step `Send()` ran twice, the second time"]) is None
+    call = TraceRecord(1, "call", "/run", "/run", free_call(len, "a"))
+    steps = steps_of([call, TraceRecord(2, "crash", "/run", "/run"), replace(call, step=3)])
+    assert story_of_crash(steps, [free_call(len, "a")]) is not None
+    assert story_of_crash(steps, [free_call(sorted, "a")]) is None
 
 
 def test_a_value_that_raises_when_it_is_copied_is_shown_by_its_class() -> None:

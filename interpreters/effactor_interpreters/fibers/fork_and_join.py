@@ -5,7 +5,6 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final, final
 
-from effactor.actors._errors import Deadlock
 from effactor.programs._errors import FiberInterrupted
 from effactor.programs._exits import Died, Exit, FailedWith, Interrupted, Succeeded
 from effactor.programs._fork_and_join import Fiber as ForkHandle
@@ -14,6 +13,7 @@ from effactor.programs._names import name_of
 from effactor.programs._program import Fork
 from effactor.programs._resources import Finalize
 from effactor.streams._forks import AwaitFork, StartFork
+from effactor_interpreters.fibers.endless_waits import EndlessWait, deadlock_of
 from effactor_interpreters.fibers.exception_notes import lost, together
 from effactor_interpreters.fibers.frames import begin_part, innermost_waits
 from effactor_interpreters.fibers.outcomes import SUSPENDED
@@ -156,7 +156,7 @@ def _fork_to_wait_for(handle: ForkHandle[Any, Any], fiber: Fiber) -> Forked:
     ancestor: Fiber | None = fiber
     while ancestor is not None:
         if ancestor is forked.fiber:
-            raise Deadlock((f"the fork {forked.name} waits for its own end",), cycle=False)
+            raise deadlock_of([EndlessWait(f"the fork {forked.name}", "its own end")], cycle=False)
         ancestor = ancestor.parent
     return forked
 

@@ -25,6 +25,7 @@ from effactor_interpreters.simulation.choices.token import Recording, decode
 from effactor_interpreters.simulation.errors import BadToken, NonDeterminism, Violation
 from effactor_interpreters.simulation.exploration.explore import Failure, explore, failure_of
 from effactor_interpreters.simulation.exploration.replay import replay_checked
+from effactor_interpreters.simulation.reports.explain import text_report
 from effactor_interpreters.simulation.scenario.arguments import (
     as_scenario,
     check_count,
@@ -37,7 +38,6 @@ from effactor_interpreters.testing.regressions import KeptToken, kept
 from effactor_interpreters.testing.scenarios import scenario_of
 from effactor_interpreters.testing.server_options import without_passwords
 from effactor_interpreters.testing.session_summary import Finding, ProgressLine
-from effactor_interpreters.testing.shared_loops import SharedLoopWatch
 from effactor_interpreters.testing.time_limit import TimeLimit
 
 if TYPE_CHECKING:
@@ -46,6 +46,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.simulation.exploration.explore import Verdict
     from effactor_interpreters.simulation.scenario.run import Run
     from effactor_interpreters.testing.server_options import ServerOptions
+    from effactor_interpreters.testing.shared_loops import SharedLoopWatch
 
 
 _NOWHERE: Final = os.fdopen(os.open(os.devnull, os.O_WRONLY), "w", encoding="utf-8", closefd=False)
@@ -404,11 +405,8 @@ def _story(item: pytest.Function, failure: Failure, page: Path | None) -> str:
         shown = page.relative_to(folder) if page.is_relative_to(folder) else page
         command = f"  page:    {shown}\n{command}"
     writer = item.config.get_terminal_writer()
-    told = failure.explain(writer.fullwidth if writer.hasmarkup else None)
-    # A function, because `re` would take the backslashes of a text as escapes.
-    text, count = re.subn(r"^  replay:.*$", lambda _: command, told, count=1, flags=re.MULTILINE)
-    found, gap, story = (text if count else f"{text}\n{command}").partition("\n\n")
-    return writer.markup(found, red=True) + gap + story
+    report = text_report(failure, writer.fullwidth if writer.hasmarkup else None)
+    return f"{writer.markup(report.error, red=True)}\n\n{report.story}\n{command}"
 
 
 def _of_users(traceback: TracebackType | None) -> TracebackType | None:

@@ -16,12 +16,13 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Protocol, TypeAlias, cast
 from weakref import WeakKeyDictionary, ref
 
-from effactor.actors._errors import Deadlock
+from effactor_interpreters.fibers.endless_waits import AwaitedReply, EndlessWait, deadlock_of
 from effactor_interpreters.runtime.state.parts import Part
 from effactor_interpreters.runtime.state.replies import (
     ROOM_OF,
     TAKING,
     FiberWait,
+    WaitReason,
     subject,
     when_settled,
 )
@@ -29,6 +30,7 @@ from effactor_interpreters.runtime.state.runs import ProgramRun
 from effactor_interpreters.runtime.turns.current_task import current_tasks
 
 if TYPE_CHECKING:
+    from effactor.actors._errors import Deadlock
     from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.runtime.state.replies import Link, Reply
     from effactor_interpreters.runtime.state.system import System
@@ -77,7 +79,7 @@ def hangs_on_items(asker: Cell, target: Cell) -> bool:
 
 def _describe_cycle(asker: Party, target: Party, message: object) -> Deadlock | None:
     """Follow the circle link by link, and describe it; None if it is none after all."""
-    waiting = [wait_in_words(asker, target, message)]
+    waiting = [wait_between(asker, target, message)]
     has_full_mailbox = message is ROOM_OF
     cell = target
     while cell is not asker:
@@ -86,16 +88,22 @@ def _describe_cycle(asker: Party, target: Party, message: object) -> Deadlock | 
             return None
         if not isinstance(cell, Outsider):  # which handles no messages
             cell.system.world.record_state_read(cell)
-        waiting.append(wait_in_words(cell, link.target, link.message))
+        waiting.append(wait_between(cell, link.target, link.message))
         if link.message is ROOM_OF:
             has_full_mailbox = True
         cell = link.target
-    return Deadlock(tuple(waiting), full=has_full_mailbox)
+    return deadlock_of(waiting, full=has_full_mailbox)
 
 
-def wait_in_words(who: Party, whom: Party, about: object) -> str:
-    """Write one sentence of a `Deadlock`."""
-    return f"{who.full_path} waits for {whom.full_path} ({subject(about)})"
+def wait_between(who: Party, whom: Party, about: object) -> EndlessWait:
+    """Describe one wait of a circle."""
+    what = f"{whom.full_path} ({subject(about)})"
+    return EndlessWait(who.full_path, what, reply=awaited_reply(whom, about))
+
+
+def awaited_reply(whom: Party, about: object) -> AwaitedReply | None:
+    """Name the reply that a wait is for; None if it is for something else, such as a start."""
+    return None if isinstance(about, WaitReason) else AwaitedReply(whom.full_path, subject(about))
 
 
 class _TaskLike(Protocol):

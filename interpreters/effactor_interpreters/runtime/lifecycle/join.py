@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Final
 
-from effactor.actors._errors import Deadlock
+from effactor_interpreters.fibers.endless_waits import EndlessWait, deadlock_of
 from effactor_interpreters.runtime.state.cell import Cell
 from effactor_interpreters.runtime.state.replies import END_OF, Callback, Reply, new_reply, outcome
 from effactor_interpreters.runtime.turns.turn import STOPPED
@@ -16,6 +16,7 @@ from effactor_interpreters.runtime.turns.turn import STOPPED
 if TYPE_CHECKING:
     from collections.abc import Callable
 
+    from effactor.actors._errors import Deadlock
     from effactor_interpreters.fibers.fiber import Fiber
 
 
@@ -59,7 +60,7 @@ def call_when_stopped(
 def joins_itself(cell: Cell) -> Deadlock:
     """Make the error of a handler that waits for the end of its own actor."""
     path = cell.full_path
-    return Deadlock((f"{path} waits for the end of {path}, itself",), cycle=False)
+    return deadlock_of([EndlessWait(path, f"the end of {path}, itself")], cycle=False)
 
 
 def begin_join(cell: Cell, fiber: Fiber | None) -> Any:

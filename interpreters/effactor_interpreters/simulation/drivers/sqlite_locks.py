@@ -33,7 +33,6 @@ from effactor_interpreters.simulation.drivers.sqlite_attempts import (
     waiting_for,
 )
 from effactor_interpreters.simulation.events.events import short
-from effactor_interpreters.simulation.internals.patches import Patches
 from effactor_interpreters.simulation.sandbox.body_frames import USES_CONNECTION
 from effactor_interpreters.simulation.sandbox.io_of_bodies import refuse_in_body
 from effactor_interpreters.simulation.sandbox.threads.calls import ThreadWait
@@ -41,6 +40,7 @@ from effactor_interpreters.simulation.sandbox.threads.scheduler import current_t
 from effactor_interpreters.simulation.sandbox.threads.sqlite_uses import SqliteUser
 from effactor_interpreters.simulation.servers.connections import current_connections
 from effactor_interpreters.simulation.servers.requests import (
+    RESUMED,
     DatabaseRequest,
     RequestOutcome,
     RequestRole,
@@ -52,6 +52,7 @@ from effactor_interpreters.simulation.world.record import current_record
 from effactor_interpreters.storage.sqlite_files import IN_MEMORY, FileConnection
 
 if TYPE_CHECKING:
+    from effactor_interpreters.simulation.internals.patches import Patches
     from effactor_interpreters.simulation.sandbox.threads.calls import Expectation
     from effactor_interpreters.simulation.sandbox.threads.scheduler import SimulatedThreads
     from effactor_interpreters.simulation.servers.connections import OpenConnections
@@ -107,7 +108,7 @@ class _SqliteStep:
         try:
             result = self._execute(statement)
         except sqlite3.Error as error:
-            self._note("failed", f"failed: {short_error(self._sql, str(error))}")
+            self._note(RequestOutcome.failed(short_error(self._sql, str(error))))
             raise
         else:
             self._threads.sqlite.holders[id(self._connection)] = self._sender
@@ -130,9 +131,9 @@ class _SqliteStep:
         connections.check_sql("SQLite", self._sql, "a statement")
         connections.has_lasting_data = connections.has_lasting_data or has_file(self._connection)
 
-    def _note(self, kind: str, text: str) -> None:
+    def _note(self, outcome: RequestOutcome) -> None:
         if self._is_shown:
-            self._connections.record.note("io", self._sender, PATH, RequestOutcome(kind, text))
+            self._connections.record.note("io", self._sender, PATH, outcome)
 
     def _execute(self, statement: Statement) -> object:
         uses_timeout = first_word(self._sql) == "PRAGMA" and "busy_timeout" in self._sql.lower()
@@ -145,15 +146,16 @@ class _SqliteStep:
             statement = unless_partly_done(self._connection, self._name, statement)
         with suppress(DatabaseLocked):
             return attempt(self._connection, statement)
-        self._note("waits", f"waits for the lock of {self._holders()}")
+        self._note(self._describe_wait())
         result = self._attempt_until(time.monotonic() + seconds, statement)
-        self._note("resumed", "waits no more")
+        self._note(RESUMED)
         return result
 
-    def _holders(self) -> str:
+    def _describe_wait(self) -> RequestOutcome:
         holders = self._threads.sqlite.holders
-        others = [short(path) for key, path in holders.items() if key != id(self._connection)]
-        return " or ".join(dict.fromkeys(others)) or "another connection"
+        others = dict.fromkeys(path for key, path in holders.items() if key != id(self._connection))
+        names = " or ".join(map(short, others)) or "another connection"
+        return RequestOutcome("waits", f"waits for the lock of {names}", tuple(others))
 
     def _attempt_until(self, deadline: float, statement: Statement) -> object:
         while self._wait_for_release(deadline - time.monotonic()):

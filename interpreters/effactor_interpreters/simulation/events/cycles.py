@@ -15,12 +15,12 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, NamedTuple, cast
 
-from effactor.actors._errors import Deadlock
+from effactor_interpreters.fibers.endless_waits import EndlessWait, deadlock_of, waits_of
 from effactor_interpreters.runtime.asking.deadlocks import (
     Asked,
     Party,
     fail_with_deadlock,
-    wait_in_words,
+    wait_between,
 )
 from effactor_interpreters.runtime.state.cell import Cell
 from effactor_interpreters.runtime.state.replies import ROOM_OF
@@ -28,6 +28,7 @@ from effactor_interpreters.runtime.state.replies import ROOM_OF
 if TYPE_CHECKING:
     from collections.abc import Callable
 
+    from effactor.actors._errors import Deadlock
     from effactor_interpreters.runtime.state.replies import Link, Reply
 
 
@@ -71,11 +72,11 @@ class Victim:
 
 
 class _Wait(NamedTuple):
-    """One wait in a circle, with its sentence in the error."""
+    """One wait in a circle, with its description for the error."""
 
     cell: Cell
     link: Link
-    sentence: str
+    description: EndlessWait
 
 
 class VictimSearch:
@@ -90,14 +91,14 @@ class VictimSearch:
         """List them, for an *asker* that begins to wait for *target*; the asker comes first."""
         self._circle.members.append(asker)
         self._victims.append(Victim(self._circle, asker, target, deadlock))
-        self._add_chain(target, asker, deadlock.waiting[0])
+        self._add_chain(target, asker, waits_of(deadlock)[0])
         return self._victims
 
-    def _add_chain(self, first: Cell, end: Cell, closing: str) -> None:
+    def _add_chain(self, first: Cell, end: Cell, closing: EndlessWait) -> None:
         """Add the victims from *first* up to *end*, which waits for *first* as *closing* says."""
         waits = self._waits_between(first, end)
         self._circle.members += [wait.cell for wait in waits if type(wait.link) is not Asked]
-        sentences = (*(wait.sentence for wait in waits), closing)
+        circle = (*(wait.description for wait in waits), closing)
         is_full = any(wait.link.message is ROOM_OF for wait in waits)
         for number, (cell, link, _) in reversed(list(enumerate(waits))):
             if type(link) is Asked:  # from an actor to the last of its handlers, which is no ask
@@ -106,14 +107,14 @@ class VictimSearch:
             reply: object = getattr(link, "stream", link)  # the wait for an item is no reply object
             if not self._is_just_sent(reply) or link in self._circle.outlasted:
                 return
-            deadlock = Deadlock(sentences[number:] + sentences[:number], full=is_full)
+            deadlock = deadlock_of(circle[number:] + circle[:number], full=is_full)
             self._victims.append(Victim(self._circle, cell, link.target, deadlock))
 
     def _add_other_handlers(self, actor: Cell, link: Link) -> None:
         assert actor.own_router is not None
         for handler in actor.own_router.busy:
             if handler not in self._circle.members:
-                self._add_chain(handler, actor, wait_in_words(actor, handler, link.message))
+                self._add_chain(handler, actor, wait_between(actor, handler, link.message))
 
     def _waits_between(self, first: Cell, end: Cell) -> list[_Wait]:
         """Follow the links; return none unless they lead to *end* through actors alone."""
@@ -126,6 +127,6 @@ class VictimSearch:
             link = party.link()
             if link is None:
                 return []
-            waits.append(_Wait(party, link, wait_in_words(party, link.target, link.message)))
+            waits.append(_Wait(party, link, wait_between(party, link.target, link.message)))
             party = link.target
         return waits

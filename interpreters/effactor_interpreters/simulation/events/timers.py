@@ -46,6 +46,11 @@ MOST_OFFERED: Final = 32
 _DEADLINE: Final = attrgetter("when", "seq")
 
 
+def is_timeout(what: str) -> bool:
+    """Tell whether a timer may limit a wait. Its words are all that the runtime says about it."""
+    return what.startswith(("timeout", "time limit", TIMEOUT))
+
+
 def ending(what: str, source: str = "", *, past: bool = False) -> str:
     """Say that the time of a timer is over.
 

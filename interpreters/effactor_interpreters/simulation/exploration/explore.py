@@ -3,23 +3,21 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
 from pathlib import Path
 from time import perf_counter
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 from typing_extensions import override
 
 from effactor._internal.arguments import Duration, check_callable, to_seconds
 from effactor._internal.quoting import Redact, quoted, without
-from effactor.faults._budget import Faults
 from effactor.programs._errors import Livelock
 from effactor.programs._names import shown
-from effactor.programs._program import Program
 from effactor.traces._formats import for_notebooks
 from effactor.traces._html import page
+from effactor_interpreters.fibers.endless_waits import waits_of
 from effactor_interpreters.fibers.synchronous import SECOND
 from effactor_interpreters.simulation.choices.conditions import (
     CALM,
@@ -35,7 +33,6 @@ from effactor_interpreters.simulation.choices.script import unnumbered
 from effactor_interpreters.simulation.choices.servers import real_servers
 from effactor_interpreters.simulation.errors import NonDeterminism, Violation
 from effactor_interpreters.simulation.events.events import short
-from effactor_interpreters.simulation.events.in_flight import Delivery
 from effactor_interpreters.simulation.events.timers import TIMEOUT
 from effactor_interpreters.simulation.exploration.interruption import SearchInterrupted
 from effactor_interpreters.simulation.exploration.reduction import reduced
@@ -49,8 +46,7 @@ from effactor_interpreters.simulation.reports.failure_page import (
     failure_element,
     title_of,
 )
-from effactor_interpreters.simulation.reports.observed_steps import ObservedRun
-from effactor_interpreters.simulation.reports.statement_order import without_details
+from effactor_interpreters.simulation.reports.statement_order import StatementCause, without_details
 from effactor_interpreters.simulation.sandbox.guard import guarded
 from effactor_interpreters.simulation.scenario.arguments import (
     as_scenario,
@@ -58,9 +54,17 @@ from effactor_interpreters.simulation.scenario.arguments import (
     check_seed,
     scenario_name,
 )
-from effactor_interpreters.simulation.scenario.recording import TimerName
 from effactor_interpreters.simulation.scenario.run import MAX_STEPS, Run, Scenario
 from effactor_interpreters.simulation.servers.interleaving import NEVER_INTERLEAVED, Interleaving
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterator, Sequence
+
+    from effactor.faults._budget import Faults
+    from effactor.programs._program import Program
+    from effactor_interpreters.simulation.events.in_flight import Delivery
+    from effactor_interpreters.simulation.reports.observed_steps import ObservedRun
+    from effactor_interpreters.simulation.scenario.recording import TimerName
 
 _NAMED: Final = 3
 """Timers that a verdict names."""
@@ -92,7 +96,8 @@ class Failure(FailureFacts):
         fault_steps: Numbers of the trace records of these faults.
         conditions: The conditions of the search, in words.
         reruns: Number of runs that were needed to reduce the failure.
-        conflict: The conflicting accesses to the same state, in words; empty if unknown.
+        conflict: The two statements to a database whose order decides the failure, in words; empty
+            if there are none.
         died: Background tasks that failed without being awaited, in words.
         late: Messages that arrived after a timer had fired, each with the number of the timer's
             record.
@@ -204,9 +209,23 @@ def failure_of(run: Run[Any], scenario: Program[Any, Any] | Callable[..., Any]) 
         clients=run.clients,
         servers=run.servers,
         details=FailureDetails(
-            has_cancellation=run.recorded.has_cancellation,
+            has_cancellation=bool(run.recorded.cancelled_at),
             has_late_event=run.recorded.has_late_event,
+            waits=waits_of(run.error),
         ),
+    )
+
+
+def with_cause(failure: Failure, cause: StatementCause | None) -> Failure:
+    """Add the two statements that decide a failure, if they are known."""
+    if cause is None:
+        return failure
+    return replace(
+        failure,
+        conflict=cause.sentence(),
+        cause_steps=cause.steps,
+        passing_token=cause.passing_token,
+        details=replace(failure.details, statements=cause.statements),
     )
 
 
@@ -470,9 +489,11 @@ def _failure(request: SearchRequest, found: SearchOutcome) -> Failure | None:
         return None
     again = partial(observe, request.trials.scenario, finding.run.servers, request.trials.max_steps)
     failure = failure_of(finding.run, request.trials.scenario)
+    keeps_order = request.trials.conditions.order == "asyncio"
+    has_uneven_sleep = keeps_order and finding.run.recorded.has_reordered_sleep
     failure = replace(
         failure,
-        details=replace(failure.details, variable=finding.variable, statements=finding.statements),
+        details=replace(failure.details, has_uneven_sleep=has_uneven_sleep),
         schedule=found.runs,
         schedules=request.schedules,
         strategy=request.strategy,
@@ -480,14 +501,13 @@ def _failure(request: SearchRequest, found: SearchOutcome) -> Failure | None:
         relevant=finding.relevant,
         passing=finding.passing.lines,
         passing_token=finding.passing.token,
-        conflict=finding.conflict,
-        cause_steps=finding.cause_steps,
         conditions=tuple(request.trials.conditions.in_words()),
         reruns=finding.reruns,
         runs_in_asyncio_order=finding.runs_in_asyncio_order,
         is_cut_short=finding.is_cut_short,
         observe=again,
     )
+    failure = with_cause(failure, finding.cause)
     # Only a run that was explained is known to repeat; those of a livelock are long.
     if not finding.relevant or isinstance(failure.error, Livelock | NonDeterminism):
         return failure
@@ -497,8 +517,9 @@ def _failure(request: SearchRequest, found: SearchOutcome) -> Failure | None:
         return failure
     if story is None:
         return failure
+    lines = "" if story.interruption is None else story.interruption.lines()
     is_of_messages = all(step.kind in {"ask", "tell"} for step in story.steps)
-    details = replace(failure.details, is_race_of_messages=is_of_messages)
+    details = replace(failure.details, race_lines=lines, is_race_of_messages=is_of_messages)
     return replace(failure, race=story.sentence(), details=details)
 
 

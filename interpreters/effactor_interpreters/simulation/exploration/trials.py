@@ -11,9 +11,7 @@ from typing import TYPE_CHECKING, Any
 from effactor.programs._errors import Livelock
 from effactor_interpreters.simulation.choices.conditions import CALM, Conditions
 from effactor_interpreters.simulation.choices.script import FollowingChoices, default
-from effactor_interpreters.simulation.errors import NonDeterminism
 from effactor_interpreters.simulation.exploration.audit import difference
-from effactor_interpreters.simulation.reports.conflicts import conflict_of
 from effactor_interpreters.simulation.reports.statement_order import (
     statement_cause,
     with_statements,
@@ -34,7 +32,8 @@ if TYPE_CHECKING:
 
     from effactor.programs._program import Program
     from effactor_interpreters.simulation.choices.script import Chooser, Script
-    from effactor_interpreters.simulation.reports.facts import RacingStatement
+    from effactor_interpreters.simulation.errors import NonDeterminism
+    from effactor_interpreters.simulation.reports.statement_order import StatementCause
     from effactor_interpreters.simulation.scenario.simulation import Simulation
     from effactor_interpreters.simulation.strategies.strategy import Strategy
 
@@ -50,10 +49,7 @@ class ReducedRun:
             can be removed.
         relevant: The numbers of the records that the failure depends on.
         passing: The nearest run that passes.
-        conflict: The conflict that made it fail, in words; empty if that is not known.
-        cause_steps: The numbers of the records of the two statements that `conflict` names.
-        variable: The place that `conflict` names, if it is about one.
-        statements: The two statements that it names, if it is about these.
+        cause: The two statements whose order decides the failure; None if that is not what does.
         runs_in_asyncio_order: If the run has an order of tasks that asyncio does not produce, how
             many runs in asyncio's order found no failure. Else 0.
     """
@@ -63,10 +59,7 @@ class ReducedRun:
     is_cut_short: bool = False
     relevant: tuple[int, ...] = ()
     passing: Contrast = NO_CONTRAST
-    conflict: str = ""
-    cause_steps: tuple[int, ...] = ()
-    variable: str = ""
-    statements: tuple[RacingStatement, ...] = ()
+    cause: StatementCause | None = None
     runs_in_asyncio_order: int = 0
 
 
@@ -199,21 +192,9 @@ class Trials:
             cause = statement_cause(failing, rerun)
             # If no two statements are the cause, the report finds it in the run that passes.
             passing = contrast(failing, neighbor, deadline=None if cause is None else deadline)
-            reduced = replace(reduced, passing=passing)
-            if cause is not None:
-                shown = tuple(sorted({*reduced.relevant, *cause.steps}))
-                reduced = replace(reduced, passing=passing._replace(token=cause.passing_token))
-                return replace(
-                    reduced,
-                    relevant=shown,
-                    conflict=cause.sentence,
-                    cause_steps=cause.steps,
-                    statements=cause.statements,
-                )
-            conflict = conflict_of(failing, rerun)
-            if conflict is None:
-                return reduced
-            return replace(reduced, conflict=conflict.sentence, variable=conflict.place)
+            steps = () if cause is None else cause.steps
+            shown = tuple(sorted({*reduced.relevant, *steps}))
+            return replace(reduced, relevant=shown, passing=passing, cause=cause)
 
 
 @contextmanager

@@ -18,15 +18,16 @@ from typing import TYPE_CHECKING, Final
 from effactor._internal.fields import brief
 from effactor.actors._errors import Deadlock
 from effactor.traces._record import TraceRecord
+from effactor.traces._sequence import choose_lanes
 from effactor.traces._snapshot import snapshot_of
 from effactor.traces._trace import Trace
 from effactor_interpreters.simulation.choices.conditions import plural
-from effactor_interpreters.simulation.events.events import short
+from effactor_interpreters.simulation.events.events import SCENARIO, short
 from effactor_interpreters.simulation.events.timers import ending
 from effactor_interpreters.simulation.servers.requests import DatabaseRequest
 
 if TYPE_CHECKING:
-    from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+    from collections.abc import Collection, Iterable, Mapping, Sequence
 
     from effactor_interpreters.simulation.reports.facts import FailureFacts
 
@@ -151,10 +152,6 @@ def _rounds(looks: Sequence[int], at: int, fewest: int) -> tuple[int, int]:
     return 1, 1
 
 
-# The sentences of `Deadlock.waiting`: the error holds texts only, so that it can be pickled.
-_WAITS: Final = re.compile(r"/[^/ ]+(/\S+) waits for /[^/ ]+(/\S+) \((\w+)\)")
-
-
 class _Words(str):
     """Stands for a message in a diagram, with words of its own."""
 
@@ -197,16 +194,28 @@ def with_untraced(failure: FailureFacts, drawn: Iterable[TraceRecord]) -> tuple[
         # Before somebody receives this error, which ends the circle.
         told = (i for i, r in enumerate(found) if r.kind == "failure" and r.subject is error)
         at = next(told, len(found))
-        found[at:at] = _circle(error, found[at - 1].time if at else 0.0, added)
+        found[at:at] = _circle(failure, found[at - 1].time if at else 0.0, added)
     return tuple(found)
 
 
-def _circle(error: Deadlock, at: float, added: int) -> Iterator[TraceRecord]:
+def _circle(failure: FailureFacts, at: float, added: int) -> tuple[TraceRecord, ...]:
     """Draw who waits for whose reply."""
-    waits = filter(None, map(_WAITS.fullmatch, error.waiting))
-    for number, found in enumerate(waits, added + 1):
-        who, whom, what = found.groups()
-        yield TraceRecord(-number, "tell", who, whom, _Words(f"waits ({what})"), at)
+    records: list[TraceRecord] = []
+    for wait in failure.details.waits:
+        if wait.reply is not None:
+            number = added + len(records) + 1
+            who = path_of(wait.who)
+            whom = path_of(wait.reply.actor)
+            words = _Words(f"waits ({wait.reply.message})")
+            records.append(TraceRecord(-number, "tell", who, whom, words, at))
+    return renamed(records, failure.clients)
+
+
+def path_of(name: str) -> str:
+    """Find the path in a trace of somebody who is named in a deadlock."""
+    if name.startswith("/"):
+        return re.sub("^/[^/]+", "", name)  # without the name of the system
+    return SCENARIO if name == short(SCENARIO) else f"/{name}"
 
 
 _ALIKE: Final = re.compile(
@@ -300,7 +309,10 @@ def sequence(trace: Trace, marks: Mapping[int, str], outcome: str, room: int = D
     margin = max((len(time) + 1 for time in _clock(near).values()), default=0)  # for the clock
     free = room - margin
     # More than the usual columns only where each can be wide, with room for remarks beside them.
-    kept = _columns(near, max(min(_COLUMNS, free // _GAP), (free - _BESIDE) // _WIDE_GAP))
+    columns = max(min(_COLUMNS, free // _GAP), (free - _BESIDE) // _WIDE_GAP)
+    # `_near` begins with the marked records and the last one.
+    anchors = sum(record.step in marks or record is folded.records[-1] for record in near)
+    kept = choose_lanes([{each.source, each.target} for each in near], columns, needed=anchors)
     numbers = {record.step: number for number, record in enumerate(events)}
     near.sort(key=lambda record: numbers[record.step])
     paths = dict.fromkeys(path for record in near for path in (record.source, record.target))
@@ -328,7 +340,7 @@ def sequence(trace: Trace, marks: Mapping[int, str], outcome: str, room: int = D
         lines += _left_out(numbers[record.step] - after, "earlier" if after == 0 else "other")
         is_arrow = record.kind in ARROWS and record.source != record.target
         space = abs(place[record.source] - place[record.target]) - _ARROW_ENDS if is_arrow else free
-        text = label(record) if is_arrow else note(record)
+        text = label(record) if is_arrow else f"* {note(record)}"
         distinct = _distinct(record, near, space) if is_arrow else None
         drawn = _event(record, distinct or text, place, width, free)
         event = clock.get(record.step, "").ljust(margin) + drawn[:free]
@@ -378,16 +390,6 @@ def _near(records: Sequence[TraceRecord], marks: Mapping[int, str]) -> list[Trac
     return [records[i] for i in chosen]
 
 
-def _columns(records: Sequence[TraceRecord], most: int) -> set[str]:
-    """Choose who gets a column, by what is to be drawn, the most important first."""
-    kept: set[str] = set()
-    for record in records:
-        both = kept | {record.source, record.target}
-        if len(both) <= most:  # an arrow needs both its ends
-            kept = both
-    return kept
-
-
 def _left_out(count: int, which: str) -> list[str]:
     return [f"... {plural(count, f'{which} event')}"] if count else []
 
@@ -417,7 +419,12 @@ def _event(record: TraceRecord, text: str, place: dict[str, int], width: int, ro
     high = max(source, target)
     words = _on_arrow(text, high - low - _ARROW_ENDS)
     arrow = f"{words:-^{high - low - 2}}"
-    row[low + 1 : high] = f"-{arrow[:-1]}>" if source < target else f"<{arrow[1:]}-"
+    # The reply to an ask is left out if nothing depends on it, so the ask has a head of its own.
+    if record.kind == "ask":
+        drawn = f"{arrow[:-1]}>>" if source < target else f"<<{arrow[1:]}"
+    else:
+        drawn = f"-{arrow[:-1]}>" if source < target else f"<{arrow[1:]}-"
+    row[low + 1 : high] = drawn
     return "".join(row)
 
 
@@ -456,19 +463,20 @@ def label(record: TraceRecord) -> str:
 
 
 def note(record: TraceRecord) -> str:
-    """Say what happened to one participant, as text that begins with a star."""
+    """Say what happened to one participant."""
     if record.kind == "timer":
-        return f"* {ending(record.subject)}"
+        return ending(record.subject)
     if record.kind in {"crash", "begin"}:
-        return "* crashes" if record.kind == "crash" else "* begins"
+        return "crashes" if record.kind == "crash" else "begins"
     if record.kind in {"fault", "io", "wake"}:
-        return f"* {record.subject or 'continues'}"
+        return str(record.subject or "continues")
     if record.kind == "failure":
-        return f"* fails with {brief(record.subject)}"
+        return f"fails with {brief(record.subject)}"
     if record.kind == "restart":
-        return f"* restarts after {type(record.subject).__name__}"
-    text = label(record)
-    return f"* {text}" if text.startswith(record.kind) else f"* {record.kind} {text}"
+        return f"restarts after {type(record.subject).__name__}"
+    if record.kind in {"start", "started", "stop"}:
+        return label(record)
+    return f"{record.kind} {label(record)}"
 
 
 def _cut(text: str, width: int) -> str:

@@ -8,7 +8,7 @@ import sys
 from pathlib import Path
 from shutil import get_terminal_size
 from textwrap import wrap
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from effactor._internal.fields import brief
 from effactor._internal.quoting import one_line, text_of
@@ -46,8 +46,6 @@ SWEEP: Final = "crash_sweep"
 
 def first(record: TraceRecord, other: TraceRecord) -> str:
     """Say that one event happens before another one."""
-    if other.kind == "io" and " was cancelled " in str(other.subject):  # by `cancel_anywhere`
-        return str(other.subject).replace(" was ", " is not ", 1)
     if (record.kind, record.source, record.target) == (other.kind, other.source, other.target):
         this, that = map(str if record.kind == "io" else brief, (record.subject, other.subject))
         return f"{_happening(record)}, not {'the other one' if this == that else that}"
@@ -62,7 +60,7 @@ def _happening(record: TraceRecord) -> str:
     subject = brief(record.subject)
     match record.kind:
         case "begin" | "wake":
-            return f"{target} {note(record).removeprefix('* ')}"
+            return f"{target} {note(record)}"
         case "timer":
             return ending(record.subject, source)
         case "ask" | "tell":
@@ -87,11 +85,24 @@ _DEVIATIONS: Final = 8  # that are listed
 _CAUSES: Final = 2  # deviations that stand for the cause
 _ERROR_LINES: Final = 8  # of a finding, at least
 _REPORT_LINES: Final = 24  # of a finding, at most
-_REPLAY: Final = "  replay:  "
+_REPLAYED: Final = "replayed from its token"
 _LABEL: Final = re.compile(r" *(\w+: +)?")
 _NARROWEST: Final = 40  # characters
 _SCREEN: Final = 80  # lines
 _LINE: Final = 400  # characters
+
+
+class TextReport(NamedTuple):
+    """The parts of a report, each of which may have several lines.
+
+    Attributes:
+        story: How the failure came about.
+        replay: The line that replays it; empty if no single run shows it.
+    """
+
+    error: str
+    story: str
+    replay: str
 
 
 def explain(failure: FailureFacts, width: int | None = None) -> str:
@@ -105,24 +116,33 @@ def explain(failure: FailureFacts, width: int | None = None) -> str:
     Returns:
         The text.
     """
+    report = text_report(failure, width)
+    return f"{report.error}\n\n{report.story}\n{report.replay}".removesuffix("\n")
+
+
+def text_report(
+    failure: FailureFacts, width: int | None = None, origin: str = _REPLAYED
+) -> TextReport:
+    """Write the parts of `explain`. *origin* says where a run is from that no search has found."""
     if width is None and (sys.stdout.isatty() or os.environ.get("COLUMNS")):
         width = get_terminal_size().columns
     failure = with_clients(failure)
     error = failure.error
     said = [*_finding(error).splitlines(), *_notes(error)]
     never = _never(failure)
-    story = [f"  {never}"] if never else _story(failure, width)
-    # The error gets the lines of the screen that the story leaves, less the gap and the dots.
-    room = min(_REPORT_LINES, max(_ERROR_LINES, _SCREEN - 2 - len(story)))
+    story = [f"  {never}"] if never else _story(failure, width, origin)
+    # The error gets the lines of the screen that the story leaves, less gap, dots and replay.
+    room = min(_REPORT_LINES, max(_ERROR_LINES, _SCREEN - 3 - len(story)))
     lines = [one_line(line, _LINE) for line in said[:room]]
     lines += ["..."] if len(said) > room else []
-    return "\n".join([*_fitted(lines, width), "", *_fitted(story, width)])
+    replay = "" if never else _replay(failure)
+    return TextReport("\n".join(_fitted(lines, width)), "\n".join(_fitted(story, width)), replay)
 
 
 def _fitted(lines: Iterable[str], width: int | None) -> Iterator[str]:
     """Wrap lines that are too long."""
     for line in lines:
-        if width is None or len(line) <= width or line.startswith(_REPLAY):
+        if width is None or len(line) <= width:
             yield line
         else:
             label = _LABEL.match(line)
@@ -131,13 +151,15 @@ def _fitted(lines: Iterable[str], width: int | None) -> Iterator[str]:
             yield from wrap(line, max(width, _NARROWEST), subsequent_indent=indent)
 
 
-def _story(failure: FailureFacts, width: int | None) -> list[str]:
-    """Say how the failure came about, and how to replay it."""
+def _story(failure: FailureFacts, width: int | None, origin: str) -> list[str]:
+    """Say how the failure came about."""
     error = failure.error
     lines = [f"  weak:    {weakness}" for weakness in weaknesses(failure)]
     causes = dict.fromkeys(filter(None, [one_line(failure.race, _LINE), *_causes(failure)]))
     lines += [f"  cause:   {cause}" for cause in causes or _last_deviation(failure)]
-    lines.append(f"  {_how(failure)}" + (":" if failure.deviations else ""))
+    if failure.details.race_lines:
+        lines.append(f"  lines:   {one_line(failure.details.race_lines, _LINE)}")
+    lines.append(f"  {_how(failure, origin)}" + (":" if failure.deviations else ""))
     lines += [f"    {one_line(text, _LINE)}" for text in failure.deviations[:_DEVIATIONS]]
     if len(failure.deviations) > _DEVIATIONS:
         lines.append(f"    ... and {len(failure.deviations) - _DEVIATIONS} more")
@@ -158,9 +180,13 @@ def _story(failure: FailureFacts, width: int | None) -> list[str]:
     lines += ["", *([f"  raised:  {where}"] if where else [])]
     for number, line in enumerate(failure.passing):
         lines.append(f"  {'         ' if number else 'passes:  '}{one_line(line, _LINE)}")
+    return lines
+
+
+def _replay(failure: FailureFacts) -> str:
     call = f"{SWEEP}(..., token=" if failure.strategy == SWEEP else f"replay({failure.scenario}, "
     servers = ", servers=..., reset=..." if failure.servers else ""
-    return [*lines, _REPLAY + (failure.command or f'{call}"{failure.token}"{servers})')]
+    return "  replay:  " + (failure.command or f'{call}"{failure.token}"{servers})')
 
 
 def mermaid_of(failure: FailureFacts) -> str:
@@ -239,12 +265,12 @@ def _never(failure: FailureFacts) -> str:
     return f"it never happened in {runs} ({_search(failure, failure.conditions)})"
 
 
-def _how(failure: FailureFacts) -> str:
+def _how(failure: FailureFacts, origin: str = _REPLAYED) -> str:
     if failure.strategy == SWEEP:
         return f"found by run {failure.schedule:,} of the crash sweep"
     if not failure.schedule:
         said = _counted(failure)
-        return f"replayed from its token: {said or 'it fails in the default order'}"
+        return f"{origin}: {said or 'it fails in the default order'}"
     found = f"found by schedule {failure.schedule:,} of {failure.schedules:,}"
     # Usual conditions are left out: only the others may be needed for the failure.
     unusual = [each for each in failure.conditions if each not in USUAL]
@@ -274,7 +300,7 @@ def _hint(failure: FailureFacts) -> list[str]:
     hints: list[str] = []
     if failure.details.has_late_event:
         hints.append("if your system is never so late, explore with a smaller max_delay")
-    elif "order asyncio" in failure.conditions and any("sleep of" in t for t in failure.deviations):
+    elif failure.details.has_uneven_sleep:
         hints.append("a sleep stands for work, whose length varies; jitter=0 makes sleeps exact")
     if failure.is_cut_short:
         hints.append("shrinking reached its time limit, so some of these may not be needed")

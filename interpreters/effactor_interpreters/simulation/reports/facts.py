@@ -7,6 +7,7 @@ from typing import Any, NamedTuple
 
 from effactor.traces._record import TraceRecord
 from effactor.traces._trace import Trace
+from effactor_interpreters.fibers.endless_waits import EndlessWait
 from effactor_interpreters.simulation.choices.servers import NO_SERVERS, RealServers
 
 
@@ -14,10 +15,12 @@ class RacingStatement(NamedTuple):
     """One of the two statements whose order decides a failure.
 
     Attributes:
+        sender: Who has sent it, without the first slash.
         text: Its short form; for a commit, that of the write which it makes visible.
         is_commit: Whether it is a commit, and *text* that of its write.
     """
 
+    sender: str
     text: str
     is_commit: bool
 
@@ -32,17 +35,21 @@ class FailureDetails:
     """What the sentences of a failure were made from, so that no report has to parse them.
 
     Attributes:
-        variable: The place that `conflict` names, such as `rows['balance']`; empty for none.
         statements: The two statements that `conflict` names, in their order; empty for none.
         has_cancellation: Whether a deviation is a cancellation of `cancel_anywhere`.
         has_late_event: Whether a deviation has made an event late.
+        has_uneven_sleep: Whether a deviation is about a sleep, although asyncio's order was kept.
+        waits: Who waits for what, if the error is a `Deadlock`.
+        race_lines: The lines of the check and the act that `race` names; empty for other races.
         is_race_of_messages: Whether the steps that `race` names are all messages to an actor.
     """
 
-    variable: str = ""
     statements: tuple[RacingStatement, ...] = ()
     has_cancellation: bool = False
     has_late_event: bool = False
+    has_uneven_sleep: bool = False
+    waits: tuple[EndlessWait, ...] = ()
+    race_lines: str = ""
     is_race_of_messages: bool = False
 
 

@@ -12,7 +12,11 @@ from effactor.traces._sequence import DrawnRun, badge, changes_of, compared, dur
 from effactor_interpreters.simulation.errors import Violation
 from effactor_interpreters.simulation.reports import explain
 from effactor_interpreters.simulation.reports.diagram import with_clients
-from effactor_interpreters.simulation.reports.observed_steps import ObservedRun, steps_of_runs
+from effactor_interpreters.simulation.reports.observed_steps import (
+    ObservedRun,
+    ProcessDeath,
+    steps_of_runs,
+)
 from effactor_interpreters.simulation.reports.story import (
     Mention,
     Participant,
@@ -21,10 +25,10 @@ from effactor_interpreters.simulation.reports.story import (
     story_of,
     story_of_crash,
 )
-from effactor_interpreters.simulation.sandbox.call_sites import place
+from effactor_interpreters.simulation.sandbox.call_sites import raising_line
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Sequence
 
     from effactor.traces._steps import DiagramStep, KeyedSteps
     from effactor_interpreters.simulation.reports.facts import FailureFacts
@@ -47,6 +51,7 @@ class ComparedRuns(NamedTuple):
         failure: With the texts of the repeated run, and with the names that people know.
         passing: Empty if no passing run is known.
         is_repeated: Whether the run has failed in the same way again.
+        deaths: The crashes, if it is a failure of a crash sweep.
     """
 
     failure: FailureFacts
@@ -54,6 +59,7 @@ class ComparedRuns(NamedTuple):
     passing: KeyedSteps
     is_repeated: bool
     story: Story | None
+    deaths: Sequence[ProcessDeath]
 
 
 def compare_runs(failure: FailureFacts, observe: Callable[[str], ObservedRun]) -> ComparedRuns:
@@ -73,10 +79,10 @@ def compare_runs(failure: FailureFacts, observe: Callable[[str], ObservedRun]) -
     failing, *others = steps_of_runs(runs)
     passing = others[0] if others else {}
     if again.is_swept:
-        story = story_of_crash(list(failing.values()), failure.deviations)
+        story = story_of_crash(list(failing.values()), again.repeated)
     else:
         story = story_of(failure, failing, passing) if is_repeated else None
-    return ComparedRuns(failure, failing, passing, is_repeated, story)
+    return ComparedRuns(failure, failing, passing, is_repeated, story, again.deaths)
 
 
 def title_of(error: BaseException) -> str:
@@ -94,7 +100,7 @@ def failure_element(runs: ComparedRuns) -> str:
         step.number = number
         if (twin := twins[step]) is not None:
             twin.number = number
-    _add_remarks(failure, twins)
+    _add_remarks(twins, runs.deaths)
     sentence = "".join(map(_part, _capitalized(story)))
     rows = "".join(_story_row(step, twins[step]) for step in story.steps)
     trace = replace(failure.trace, records=failure.trace.records[:_RECORDS])
@@ -143,14 +149,18 @@ def _story_of_search(failure: FailureFacts, steps: KeyedSteps) -> Story:
     return Story([explain.summary(failure)], ordered[:_NUMBERED])
 
 
-def _add_remarks(failure: FailureFacts, twins: dict[DiagramStep, DiagramStep | None]) -> None:
-    deaths = [text.partition(" died ")[2] for text in failure.deviations if "process died " in text]
+def _add_remarks(
+    twins: dict[DiagramStep, DiagramStep | None], deaths: Sequence[ProcessDeath]
+) -> None:
+    crashes = [step for step in twins if step.kind == "crash"]
+    for step, death in zip(crashes, deaths, strict=False):
+        step.remark = death.point.replace("`", "")
+        if death.downtime:
+            step.remark += f", and was down for {death.downtime:,} s"
     are_timers_alike = True  # after a timer that only this run has, others may be mismatched
     for step, twin in twins.items():
         are_timers_alike &= step.kind != "timer" or twin is not None
-        if step.kind == "crash" and deaths:
-            step.remark = deaths.pop(0).replace("`", "").removesuffix(", and was down for 0 s")
-        elif step.kind == "timer" and are_timers_alike and twin and step.time > twin.time:
+        if step.kind == "timer" and are_timers_alike and twin and step.time > twin.time:
             step.remark = f"{duration(step.time - twin.time)} late"
 
 
@@ -199,8 +209,8 @@ def _drawn(runs: ComparedRuns) -> list[DrawnRun]:
     error = runs.failure.error
     has_crash = any(step.kind == "crash" for step in runs.failing.values())
     is_swept = runs.failure.strategy == explain.SWEEP and has_crash
-    where = "" if isinstance(error, Violation) else place(error)
-    where = "" if where.endswith(": ") else where  # compiled code has no source
+    line = None if isinstance(error, Violation) else raising_line(error)
+    where = f"{line.place}: {line.text}" if line and line.text else ""  # compiled code has no text
     title = "✗ With the crash" if is_swept else "✗ This run fails"
     end = f"✗ {one_line(where or title_of(error), 300)}"
     if not runs.is_repeated:

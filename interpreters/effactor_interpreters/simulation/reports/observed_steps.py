@@ -6,7 +6,6 @@ databases, and what is no event of the trace: waits, late messages and dead lett
 
 from __future__ import annotations
 
-import re
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from effactor.actors._errors import Deadlock
@@ -20,9 +19,10 @@ from effactor.traces._steps import (
     keyed,
     lane_of,
 )
+from effactor_interpreters.fibers.endless_waits import waits_of
 from effactor_interpreters.simulation.events.events import SCENARIO
-from effactor_interpreters.simulation.events.timers import ending
-from effactor_interpreters.simulation.reports.diagram import with_names
+from effactor_interpreters.simulation.events.timers import ending, is_timeout
+from effactor_interpreters.simulation.reports.diagram import path_of, with_names
 from effactor_interpreters.simulation.reports.observer import (
     LockUse,
     ObservedEntry,
@@ -61,9 +61,13 @@ _DRAWN: Final = frozenset(
         "fault",
     ]
 )
-_WAIT: Final = re.compile(r"(?P<who>.+?) waits for (?P<what>.+?)(?: \(held by (?P<holder>.+)\))?")
-_REPLY: Final = re.compile(r"/[^/ ]+(?P<actor>/\S+) \((?P<message>\w+)\)")
-_LOCK_OF: Final = "waits for the lock of "
+
+
+class ProcessDeath(NamedTuple):
+    """A crash of a sweep: its point in words, and the seconds until the next process began."""
+
+    point: str
+    downtime: float
 
 
 class ObservedRun(NamedTuple):
@@ -73,6 +77,8 @@ class ObservedRun(NamedTuple):
         error: Why it has failed; None if it has passed.
         deviations: How it differs from the default order, or from a run without a crash.
         is_swept: Whether it is a trial of a crash sweep.
+        deaths: The crashes of that trial.
+        repeated: The operations of its steps that ran before and after a crash.
     """
 
     run: Run[Any]
@@ -80,6 +86,8 @@ class ObservedRun(NamedTuple):
     error: BaseException | None
     deviations: Sequence[str]
     is_swept: bool = False
+    deaths: Sequence[ProcessDeath] = ()
+    repeated: Sequence[object] = ()
 
 
 def steps_of_runs(runs: Sequence[ObservedRun]) -> list[KeyedSteps]:
@@ -123,10 +131,11 @@ def _identity(use: VariableUse) -> Hashable:
 def _shared_variables(run: ObservedRun, uses: Sequence[VariableUse]) -> dict[Hashable, str]:
     """Name the variables that several use, and that one of them writes."""
     clients = run.run.clients
-    users: dict[Hashable, set[str]] = {}
+    users: dict[Hashable, set[Hashable]] = {}
     written: dict[Hashable, str] = {}
     for use in () if run.is_swept else uses:
-        users.setdefault(_identity(use), set()).add(clients.get(use.path, use.path))
+        user = (clients.get(use.path, use.path), use.client)
+        users.setdefault(_identity(use), set()).add(user)
         if use.place.writes:
             written.setdefault(_identity(use), use.place.text)
     return {place: name for place, name in written.items() if len(users[place]) > 1}
@@ -137,7 +146,8 @@ def _checked_variables(run: ObservedRun) -> set[str]:
     owners = {id(use.place.owner) for use in _all_uses(run) if use.path == SCENARIO}
     # What a called function writes is drawn with its call.
     callers = {record.source for record in run.run.trace if record.kind == "call"}
-    writes = (use for use in _variable_uses(run) if use.place.writes and use.path not in callers)
+    of_tasks = (use for use in _variable_uses(run) if not use.client)
+    writes = (use for use in of_tasks if use.place.writes and use.path not in callers)
     return {use.place.text for use in writes if id(use.place.owner) in owners and not run.is_swept}
 
 
@@ -202,12 +212,15 @@ class _StepMaker:
             return
         step.line = entry.line
         step.branch = entry.branch
+        step.client = entry.client and self._lane(entry.client)
         step.changes = list(entry.changes)
         if record.kind == "call":
             self._calls[record.source] = step
         elif record.kind == "timer":
             what, _, run = str(record.subject).partition(" of the run ")
             step.label = words(ending(what.replace(" to /", " to ")))
+            if is_timeout(what):
+                step.detail = "timeout"
             if run:
                 step.source = self._lane(DURABLE_RUN + run)
                 step.target = step.source
@@ -228,14 +241,16 @@ class _StepMaker:
             step.label = words(subject.label)
             step.shape = subject.shape
             return
-        text = with_names(str(subject), self._names)
-        step.label = words(text)
-        if isinstance(subject, RequestOutcome) and subject.kind == "waits":
+        step.label = words(with_names(str(subject), self._names))
+        if not isinstance(subject, RequestOutcome):
+            return
+        if subject.kind == "waits":
             step.kind = "wait"
-            holder = text.removeprefix(_LOCK_OF)
-            if any(other.source == holder for other in self._list.steps):
-                step.target = holder
-        elif text.startswith("failed: deadlock"):
+            holders = [self._lane(path) for path in subject.holders]
+            if len(holders) == 1 and any(each.source == holders[0] for each in self._list.steps):
+                step.target = holders[0]
+        elif subject.is_deadlock:
+            step.detail = "deadlock"
             self._add_closing_wait()
 
     def _add_closing_wait(self) -> None:
@@ -254,7 +269,8 @@ class _StepMaker:
         behind = [step.source for step in waits if step.target == last.source]
         if len(behind) == 1 and not any(step.target in behind for step in waits):
             (holder,) = behind
-            wait = DiagramStep("wait", last.source, holder, words(_LOCK_OF + holder), last.time)
+            label = words(f"waits for the lock of {holder}")
+            wait = DiagramStep("wait", last.source, holder, label, last.time)
             wait.line = last.line
             steps.insert(index + 1, wait)
 
@@ -287,13 +303,14 @@ class _StepMaker:
                 self._add_lock(use)
             elif _identity(use) in self._variables and id(use) in self._uses:
                 self._add_variable(use, self._variables[_identity(use)])
-            elif use.path in self._calls:
+            elif use.path in self._calls and not use.client:
                 self._calls[use.path].changes += changes_between(use.old, use.new, use.place.text)
 
     def _add_lock(self, use: LockUse) -> None:
         if self._has_locks:
             label = words(f"{use.verb} {use.lock}")
-            step = DiagramStep("write", self._lane(use.path), _LOCKS, label, self._time)
+            step = DiagramStep(use.verb, self._lane(use.path), _LOCKS, label, self._time)
+            step.shape = use.lock
             step.line = use.line
             self._list.steps.append(step)
 
@@ -301,9 +318,11 @@ class _StepMaker:
         kind: StepKind = "write" if use.place.writes else "read"
         step = DiagramStep(kind, self._lane(use.path), VARIABLES, words(f"{kind} {name}"))
         step.time = self._time
+        step.client = use.client and self._lane(use.client)
         step.resource = name
         step.places = frozenset([_identity(use)])
         step.line = use.line
+        step.stack = use.stack
         step.reply = None if use.place.writes else use.old
         step.changes = list(changes_between(use.old, use.new, name))
         # One line may use a variable several times, as an increment does.
@@ -315,24 +334,27 @@ class _StepMaker:
         self._list.steps.append(step)
 
     def _add_waits(self, error: Deadlock) -> None:
-        """Add who waits for whom. The error holds texts only, so that it can be pickled."""
+        """Add who waits for whom."""
         observer = self._observed.observer
-        for wait in filter(None, map(_WAIT.fullmatch, error.waiting)):
-            path = _path_of(wait["who"])
-            what = re.sub(r" at \S+:\d+$", "", wait["what"])
-            holder = _path_of(wait["holder"].partition(" and ")[0]) if wait["holder"] else path
-            reply = _REPLY.fullmatch(what)
-            if reply is not None:
-                holder = reply["actor"]
-                what = f"the reply to {reply['message']}"
-            lock = observer.awaited_locks.get(path)
-            what = f"the lock {lock}" if lock else with_names(what, self._names)
-            label = words(f"waits for {what}")
-            step = DiagramStep("wait", self._lane(path), self._lane(holder), label, self._time)
-            if holder == path and any(other.source == what for other in self._list.steps):
-                step.target = what  # a task that it awaits
+        for wait in waits_of(error):
+            path = path_of(wait.name)
+            what = with_names(wait.what, self._names)
+            if wait.reply is not None:
+                what = f"the reply to {wait.reply.message}"
+            if lock := observer.awaited_locks.get(path):
+                what = f"the lock {lock}"
+            lane = self._lane(path)
+            step = DiagramStep("wait", lane, lane, words(f"waits for {what}"), self._time)
             step.line = observer.last_line(path)
-            step.remark = "held by " + step.target if wait["holder"] else ""
+            if wait.reply is not None:
+                step.detail = "reply"
+                step.target = self._lane(path_of(wait.reply.actor))
+            elif wait.holders:
+                step.detail = "held"
+                step.target = self._lane(path_of(wait.holders[0]))
+                step.remark = f"held by {step.target}"
+            elif any(other.source == what for other in self._list.steps):
+                step.target = what  # a task that it awaits
             self._list.steps.append(step)
 
     def _without_idle_timers(self) -> list[DiagramStep]:
@@ -342,10 +364,3 @@ class _StepMaker:
         if self._observed.is_swept:
             active.discard(lane_of(SCENARIO))
         return [s for s in steps if s.kind != "timer" or s.source in active or s.line is not None]
-
-
-def _path_of(name: str) -> str:
-    """Find the path of somebody in the text of a deadlock."""
-    if name.startswith("/"):
-        return re.sub("^/[^/]+", "", name)
-    return SCENARIO if name == lane_of(SCENARIO) else f"/{name}"

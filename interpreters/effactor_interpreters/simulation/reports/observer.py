@@ -20,9 +20,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from inspect import CO_ASYNC_GENERATOR, CO_COROUTINE, CO_GENERATOR, getattr_static
 from types import CodeType, FrameType
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
-
-from typing_extensions import override
+from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, Self
 
 from effactor import actors, programs
 from effactor._internal.declared import declared_fields
@@ -37,11 +35,10 @@ from effactor.traces._snapshot import (
     snapshot_of_fields,
     words,
 )
-from effactor.traces._steps import SourceLine
-from effactor_interpreters.fibers.source_lines import frames_of, is_users
+from effactor_interpreters.fibers.source_lines import frames_of, is_users, line_of
 from effactor_interpreters.simulation.events.events import Firing, MessageArrival, TakingFromInbox
 from effactor_interpreters.simulation.events.turns import branch_in
-from effactor_interpreters.simulation.reports.accesses import Accesses, MemoryPlace, places
+from effactor_interpreters.simulation.reports.accesses import MemoryPlace, instructions, places
 from effactor_interpreters.simulation.reports.statement_lines import (
     is_written_by_user,
     source_line,
@@ -55,6 +52,8 @@ from effactor_interpreters.simulation.world.record import RecordEntry
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
+    from effactor.traces._steps import SourceLine
+    from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.simulation.stepping.simulated_world import SimulatedWorld
 
 _WORK: Final = 100_000  # parts of values that are copied; that takes about a second
@@ -76,11 +75,18 @@ _ASSIGNED: Final = re.compile(r"(?:self\.)?(\w+)(?::[^=]+)? = ")
 
 @dataclass(slots=True)
 class VariableUse:
-    """A task or program reads or writes a variable. *new* is *old* for a read."""
+    """A task or program reads or writes a variable. *new* is *old* for a read.
+
+    Attributes:
+        client: See `ObservedEntry`.
+        stack: See `DiagramStep`.
+    """
 
     path: str
+    client: str
     place: MemoryPlace
     line: SourceLine
+    stack: tuple[str, ...]
     old: ValueSnapshot
     new: ValueSnapshot
 
@@ -89,7 +95,7 @@ class LockUse(NamedTuple):
     """A task or handler acquires or releases a lock of asyncio."""
 
     path: str
-    verb: str
+    verb: Literal["acquire", "release"]
     lock: str
     line: SourceLine | None
 
@@ -103,6 +109,8 @@ class ObservedEntry:
         value: Its subject at that time.
         line: Where the user's code has caused it.
         branch: Which branch of its sender has sent its message; empty for none.
+        client: If one of several overlapping handlers has sent its message, the path of whose
+            message that handler handles. Else empty.
         changes: What has changed in the actor that has handled it.
         uses: What has happened between it and the next entry.
     """
@@ -111,6 +119,7 @@ class ObservedEntry:
     value: ValueSnapshot | None = None
     line: SourceLine | None = None
     branch: str = ""
+    client: str = ""
     changes: list[ValueChange] = field(default_factory=list[ValueChange])
     uses: list[VariableUse | LockUse] = field(default_factory=list[VariableUse | LockUse])
 
@@ -120,6 +129,7 @@ class _CallSite(NamedTuple):
 
     events: int
     line: SourceLine
+    client: str
 
 
 class _ActiveActor(NamedTuple):
@@ -135,16 +145,17 @@ class _OpenWrite(NamedTuple):
     frame: FrameType
 
 
-class StepObserver(Accesses):
-    """Observes the simulated run in its `with` block.
+class StepObserver:
+    """Observes the simulated run in its `with` block; another tracer pauses meanwhile.
 
     Attributes:
+        is_complete: Whether the limit of its work was not reached.
         entries: By the number of the record; 0 has what precedes the first one.
         awaited_locks: The lock that each task has waited for last, by its path.
     """
 
     def __init__(self) -> None:
-        super().__init__()
+        self.is_complete: bool = True
         self.entries: dict[int, ObservedEntry] = {0: ObservedEntry()}
         self.awaited_locks: dict[str, str] = {}
         self._latest = self.entries[0]
@@ -152,33 +163,49 @@ class StepObserver(Accesses):
         self._sites: dict[str, list[_CallSite]] = {}  # by the path of the caller
         self._built: dict[int, tuple[object, SourceLine]] = {}  # by `id` of the first item
         self._handled: dict[str, ObservedEntry] = {}  # the latest message of each actor
+        self._senders: dict[str, str] = {}  # of these messages, until their handlers begin
+        self._clients: dict[Cell, str] = {}  # by the overlapping handler
+        self._calls: Counter[CodeType] = Counter()
+        self._scopes: dict[tuple[CodeType, str], CodeType] = {}
         self._active: _ActiveActor | None = None
         self._write: _OpenWrite | None = None
         self._hidden: dict[int, object] = {}  # the values of hidden fields, by their `id`
         self._locks: dict[asyncio.Lock, str] = {}
         self._lock_names: Counter[str] = Counter()
 
-    @override
-    def __exit__(self, *error: object) -> None:
-        super().__exit__(*error)
+    def __enter__(self) -> Self:
+        """Begin."""
+        self._before = sys.gettrace()
+        # Python 3.12 looks at this when the tracer is set.
+        sys._getframe().f_trace_opcodes = True  # noqa: SLF001  # pyright: ignore[reportPrivateUsage]
+        sys.settrace(self._called)
+        return self
+
+    def __exit__(self, *_error: object) -> None:
+        """Let the tracer from before resume."""
+        sys.settrace(self._before)
         self._end_write()
         self._end_turn()
 
     def _stops(self) -> bool:
         """End the tracing if it has taken too much work."""
         if self._work > _WORK:
-            self.is_complete: bool = False
+            self.is_complete = False
             sys.settrace(None)
         return not self.is_complete
 
-    def last_line(self, path: str, events: int = sys.maxsize) -> SourceLine | None:
-        """Find where somebody has last called a library, before the event with that number."""
+    def last_line(self, path: str) -> SourceLine | None:
+        """Find where somebody has last called a library."""
+        site = self._last_site(path, sys.maxsize)
+        return None if site is None else site.line
+
+    def _last_site(self, path: str, events: int) -> _CallSite | None:
+        """The same, before the event with that number."""
         sites = reversed(self._sites.get(path, ()))
-        return next((site.line for site in sites if site.events < events), None)
+        return next((site for site in sites if site.events < events), None)
 
     # ------------------------------------------------------------ calls
 
-    @override
     def _called(self, frame: FrameType, _event: str, _arg: object) -> Any:
         code = frame.f_code
         world = current_world.get()
@@ -187,8 +214,9 @@ class StepObserver(Accesses):
         if self._stops():
             return None
         if is_written_by_user(code):
+            self._note_client(world, frame)
             self._enter(world, frame)
-            return super()._called(frame, _event, _arg)
+            return self._trace_instructions(frame)
         caller = frame.f_back
         if caller is not None and is_written_by_user(caller.f_code) and _is_senders(caller, world):
             self._note_site(world, frame, source_line(caller))
@@ -207,10 +235,34 @@ class StepObserver(Accesses):
             return self._acquiring
         return None
 
+    def _trace_instructions(self, frame: FrameType) -> Any:
+        if frame.f_trace == self._executed:
+            return frame.f_trace  # a coroutine resumes
+        code = frame.f_code
+        self._calls[code] += 1
+        # A variable of a closure has no object that owns it, so the function that defines it stands
+        # for the owner, also in the functions nested in that one.
+        self._scopes.update(((code, name), code) for name in code.co_cellvars)
+        for inner in code.co_consts:
+            for name in getattr(inner, "co_freevars", ()):
+                if (code, name) in self._scopes:
+                    self._scopes[inner, name] = self._scopes[code, name]
+        frame.f_trace_lines = False
+        frame.f_trace = self._executed
+        frame.f_trace_opcodes = True
+        return frame.f_trace
+
+    def _executed(self, frame: FrameType, event: str, _arg: object) -> Any:
+        if event == "opcode":
+            found = instructions(frame.f_code).get(frame.f_lasti)
+            if found is not None:
+                self._note_access(frame, *found)
+        return self._executed
+
     def _note_site(self, world: SimulatedWorld, frame: FrameType, line: SourceLine) -> None:
         self._work += 1
         self._sites.setdefault(world.participants.sender(), []).append(
-            _CallSite(world.counters.events, line)
+            _CallSite(world.counters.events, line, self._client(world))
         )
         if frame.f_code in _BUILDERS:
             subject = frame.f_locals[_BUILDERS[frame.f_code]]
@@ -226,7 +278,8 @@ class StepObserver(Accesses):
         number = event.order[1] if isinstance(event, MessageArrival | Firing) else sys.maxsize
         if isinstance(event, TakingFromInbox):
             number += 1  # it has the number of the event before it
-        line = self.last_line(given["source"], number)
+        site = self._last_site(given["source"], number)
+        line = None if site is None else site.line
         if isinstance(subject, DatabaseRequest):
             line = statement_line(_stack_of(world, subject.sender)) or line
         if line is None or given["source"] in world.participants.clients.durable_steps:
@@ -236,6 +289,9 @@ class StepObserver(Accesses):
         self._latest = ObservedEntry(world.participants.clients.names, self._copy(subject), line)
         if isinstance(event, MessageArrival):
             self._latest.branch = branch_in(event.key)
+            self._latest.client = "" if site is None else site.client
+            if given["kind"] in _CAUSES_CHANGES:
+                self._senders[given["target"]] = given["source"]
         self.entries[len(world.record.entries) + 1] = self._latest
         if given["kind"] in _CAUSES_CHANGES:
             self._end_turn()
@@ -245,6 +301,22 @@ class StepObserver(Accesses):
         snapshot = snapshot_of(value)
         self._work += snapshot.size
         return snapshot
+
+    # ------------------------------------------------------------ overlapping handlers
+
+    def _note_client(self, world: SimulatedWorld, frame: FrameType) -> None:
+        """Learn whose message an overlapping handler has taken, if a frame is its beginning."""
+        handler = _overlapping_handler(world)
+        if handler is None or handler.ref.path not in self._senders:
+            return
+        # A frame that resumes has its tracer already, and a helper has a caller of the user's.
+        if frame.f_trace is None and len(_users_stack(frame)) == 1:
+            self._clients[handler] = self._senders.pop(handler.ref.path)
+
+    def _client(self, world: SimulatedWorld) -> str:
+        """Return for whom the overlapping handler works that runs; empty if none runs."""
+        handler = _overlapping_handler(world)
+        return "" if handler is None else self._clients.get(handler, "")
 
     # ------------------------------------------------------------ the state of actors
 
@@ -284,8 +356,7 @@ class StepObserver(Accesses):
 
     # ------------------------------------------------------------ variables
 
-    @override
-    def add(self, frame: FrameType, node: ast.expr, operation: str) -> None:
+    def _note_access(self, frame: FrameType, node: ast.expr, operation: str) -> None:
         self._end_write()
         world = current_world.get()
         if world is None or world.record.has_ended:
@@ -294,17 +365,20 @@ class StepObserver(Accesses):
         if self._active is not None and self._active.path != path:
             self._end_turn()
         self._work += 1
-        if self._stops() or world.participants.cell_at(path) is not None or _is_setting_up(frame):
+        if self._stops() or _is_setting_up(frame):
             return
+        client = self._client(world)
+        if world.participants.cell_at(path) is not None and not client:
+            return  # its handlers take turns, so what they change is drawn with their messages
         found: list[MemoryPlace] = []
         with suppress(AttributeError, LookupError):  # the place of the expression is unknown
             found.extend(places(frame, node, operation, self._scopes))
         # `if not items` reads a variable and its items, and `d[key] = 1` an item and all items.
         is_of_items = len(found) > 1 and isinstance(node, ast.Name | ast.Attribute)
         for place in found if is_of_items else found[:1]:
-            self._note_use(path, place, frame)
+            self._note_use(path, client, place, frame)
 
-    def _note_use(self, path: str, place: MemoryPlace, frame: FrameType) -> None:
+    def _note_use(self, path: str, client: str, place: MemoryPlace, frame: FrameType) -> None:
         value = _value_at(place, frame)
         if id(place.owner) in self._hidden or _is_hidden(place):
             # What is inside of a hidden value is hidden too. Numbers and texts have no inside, and
@@ -318,7 +392,7 @@ class StepObserver(Accesses):
         if is_code or is_private:
             return
         old = value if isinstance(value, ValueSnapshot) else self._copy(value)
-        use = VariableUse(path, place, source_line(frame), old, old)
+        use = VariableUse(path, client, place, source_line(frame), _users_stack(frame), old, old)
         self._latest.uses.append(use)
         if place.writes:
             self._write = _OpenWrite(use, frame)
@@ -350,13 +424,21 @@ class StepObserver(Accesses):
                 )
         return self._acquiring
 
-    def _note_lock(self, world: SimulatedWorld, frame: FrameType, verb: str) -> None:
+    def _note_lock(
+        self, world: SimulatedWorld, frame: FrameType, verb: Literal["acquire", "release"]
+    ) -> None:
         lock = frame.f_locals["self"]
         if lock not in self._locks:
             self._name_lock(lock, None)
         path = world.participants.sender()
         self.awaited_locks.pop(path, None)
         self._latest.uses.append(LockUse(path, verb, self._locks[lock], self.last_line(path)))
+
+
+def _overlapping_handler(world: SimulatedWorld) -> Cell | None:
+    """Return the cell of the code that runs, if that is one of several handlers of one actor."""
+    cell = world.participants.current_actor()
+    return cell if cell is not None and cell.front is not cell else None
 
 
 def _add_changes(known: list[ValueChange], more: Iterator[ValueChange]) -> None:
@@ -379,6 +461,14 @@ def _stack_of(world: SimulatedWorld, path: str) -> list[FrameType]:
         if task.effactor_path == path and task is not world.participants.current_task():
             return list(frames_of(task.get_coro()))
     return []
+
+
+def _users_stack(frame: FrameType | None) -> tuple[str, ...]:
+    lines: list[str] = []
+    while frame is not None and is_users(frame.f_code.co_filename):
+        lines.append(line_of(frame))
+        frame = frame.f_back
+    return tuple(reversed(lines))
 
 
 def _is_senders(frame: FrameType, world: SimulatedWorld) -> bool:

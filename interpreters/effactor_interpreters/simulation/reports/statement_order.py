@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol, TypeAlias
 
 from effactor_interpreters.simulation.events.events import SCENARIO, Firing, is_cancellation, short
 from effactor_interpreters.simulation.reports.facts import RacingStatement
+from effactor_interpreters.simulation.sandbox.threads.calls import TransportEvent
 from effactor_interpreters.simulation.scenario.run import EndedRun, has_passed
 from effactor_interpreters.simulation.servers.requests import (
     DATABASES,
@@ -38,12 +39,6 @@ _SENDERS: Final = 6
 """The statements of so many tasks are moved to the end, one task at a time."""
 
 WRITING_STATEMENTS: Final = ("INSERT", "UPDATE", "DELETE", "MERGE")
-
-_TRANSPORT: Final = re.compile(
-    r"^the name lookup|^the thread \S+ (?:began|ended)$"
-    r"| (?:reached|after waiting for) (?:socket\.|Thread\.join|ThreadPoolExecutor\.shutdown)"
-)
-"""The records of how statements get to a server: by name lookups, sockets and threads."""
 
 OTHER_ORDER_PASSES: Final = "; in the other order, nothing goes wrong"
 """Ends the sentence on two statements."""
@@ -103,16 +98,19 @@ class StatementCause(NamedTuple):
     """The two statements whose order decides a failure.
 
     Attributes:
-        sentence: Says it.
         statements: The two, in the order that fails.
         steps: The numbers of their records in the failing run.
         passing_token: The token of a run that has them in the other order, and passes.
     """
 
-    sentence: str
     statements: tuple[RacingStatement, ...]
     steps: tuple[int, ...]
     passing_token: str
+
+    def sentence(self) -> str:
+        """Say it in words."""
+        earlier, later = (f"{each.sender} {each.verb} `{each.text}`" for each in self.statements)
+        return f"{earlier} before {later}{OTHER_ORDER_PASSES}"
 
 
 def _is_ordered(subject: object) -> bool:
@@ -198,13 +196,8 @@ def statement_cause(
         if swap is not None:
             pair = (swap.earlier, swap.later)
             racing = (_as_racing(swap.failing, *pair), _as_racing(swap.failing, *reversed(pair)))
-            earlier, later = (
-                f"{short(each.task)} {statement.verb} `{statement.text}`"
-                for each, statement in zip(pair, racing, strict=True)
-            )
-            sentence = f"{earlier} before {later}{OTHER_ORDER_PASSES}"
             steps = tuple(statements[each].step for each in pair)
-            return StatementCause(sentence, racing, steps, swap.passing.token)
+            return StatementCause(racing, steps, swap.passing.token)
     return None
 
 
@@ -254,15 +247,16 @@ def _as_racing(run: StatementRun, statement: _StatementId, other: _StatementId) 
     """Describe a statement; and of a commit, which says little, the write that conflicts."""
     statements = _statements(run)
     record = statements[statement]
+    sender = short(statement.task)
     if record.subject.role is RequestRole.IMPLICIT_COMMIT:
-        return RacingStatement(record.subject.text, is_commit=True)
+        return RacingStatement(sender, record.subject.text, is_commit=True)
     writes = _committed_by(record, statements.values())
     if not writes:
-        return RacingStatement(record.subject.text, is_commit=False)
+        return RacingStatement(sender, record.subject.text, is_commit=False)
     opposed = _committed_by(statements[other], statements.values()) or [statements[other].subject]
     words = {word for each in opposed for word in _WORD.findall((each.sql or each.text).lower())}
     conflicting = [each for each in writes if written_table(each.text) in words]
-    return RacingStatement((conflicting or writes)[-1].text, is_commit=True)
+    return RacingStatement(sender, (conflicting or writes)[-1].text, is_commit=True)
 
 
 def _committed_by(commit: TraceRecord, records: Iterable[TraceRecord]) -> list[DatabaseRequest]:
@@ -306,7 +300,11 @@ def with_statements(run: Run[Any], relevant: tuple[int, ...]) -> tuple[int, ...]
     shown |= {*run.recorded.deviating_steps, *run.recorded.fault_steps}
     is_relevant = frozenset(relevant)
     for record in run.trace:
-        is_detail = record.kind == "wake" or record.target in DATABASES or _is_transport(record)
+        is_detail = (
+            record.kind == "wake"
+            or record.target in DATABASES
+            or isinstance(record.subject, TransportEvent)
+        )
         if isinstance(record.subject, RequestOutcome) or (
             record.step in is_relevant and not is_detail
         ):
@@ -333,11 +331,11 @@ def is_noise(record: TraceRecord) -> bool:
         return not record.subject.role.is_essential
     if isinstance(record.subject, RequestOutcome):
         return False
-    return record.source in DATABASES or record.target in DATABASES or _is_transport(record)
-
-
-def _is_transport(record: TraceRecord) -> bool:
-    return record.kind == "io" and _TRANSPORT.search(str(record.subject)) is not None
+    return (
+        record.source in DATABASES
+        or record.target in DATABASES
+        or isinstance(record.subject, TransportEvent)
+    )
 
 
 def _empty_transactions(statements: Sequence[TraceRecord]) -> set[int]:

@@ -3,23 +3,31 @@
 The text report and the page both take their sentence from here. Each kind of failure has one
 function, which returns None if the failure is of another kind. A sentence only says what has
 happened, and in which order; where no kind fits, the reports use the words of the search.
+
+Rejected: a second analysis, which traces each read and write and confirms a conflict by further
+runs. Of 52 failures in `benchmarks/actorbugs` it explained 7, and this module explains those too.
 """
 
 from __future__ import annotations
 
 import re
 from itertools import chain, combinations
-from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias
+from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias, cast
 
 from effactor.actors._errors import Deadlock
+from effactor.actors._ref import Ask
+from effactor.actors._sending import AskEphemeral
+from effactor.programs import Call
 from effactor.traces._sequence import duration
+from effactor.traces._snapshot import snapshot_of
+from effactor.traces._steps import snapshot_of_call
 from effactor_interpreters.simulation.reports.accesses import name_in
 from effactor_interpreters.simulation.reports.statement_order import (
     OTHER_ORDER_PASSES,
     WRITING_STATEMENTS,
     written_table,
 )
-from effactor_interpreters.simulation.sandbox.call_sites import place
+from effactor_interpreters.simulation.sandbox.call_sites import raising_line
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Sequence
@@ -34,8 +42,6 @@ _NO_RECORD: Final = (
     0  # the record of a step that is not in the trace, such as the use of a variable
 )
 _COMPARED: Final = 400  # steps on one actor or variable that are compared in pairs
-_TIMEOUTS: Final = ("timeout", "time limit", "a timer")
-"""How the labels of timers begin that limit a wait."""
 
 
 class Mention(NamedTuple):
@@ -54,11 +60,44 @@ class Participant(NamedTuple):
 SentencePart: TypeAlias = str | Mention | Participant
 
 
+class Interruption(NamedTuple):
+    """A check and an act of one sender, with the step of another between them."""
+
+    check: DiagramStep
+    between: DiagramStep
+    act: DiagramStep
+
+    def lines(self) -> str:
+        """Say who was in which lines: `buy#1 at bank.py:10 and bank.py:12, buy#2 at bank.py:10`."""
+        checks = _places(self.check)
+        acts = _places(self.act)
+        others = _places(self.between)
+        if not (checks and acts and others):
+            return ""
+        # The fix belongs into the function that calls both, and not into a getter or setter.
+        parting = (pair for pair in zip(checks, acts, strict=False) if pair[0] != pair[1])
+        check, act = next(parting, (checks[-1], acts[-1]))
+        own = check if check == act else f"{check} and {act}"
+        other = next((place for place in others if place in {check, act}), others[-1])
+        return f"{_who(self.check)} at {own}, {_who(self.between)} at {other}"
+
+
+def _places(step: DiagramStep) -> Sequence[str]:
+    return step.stack or ([step.line.place] if step.line else [])
+
+
+def _who(step: DiagramStep) -> str:
+    if step.client in {"", step.source}:
+        return step.source
+    return f"{step.source} for {step.client}"
+
+
 class Story(NamedTuple):
     """The sentence on a failure, and the steps that explain it."""
 
     parts: Sequence[SentencePart]
     steps: Sequence[DiagramStep] = ()
+    interruption: Interruption | None = None
 
     def sentence(self) -> str:
         """Write the sentence as plain text."""
@@ -108,20 +147,19 @@ class _Likelihood(NamedTuple):
 
     Attributes:
         has_two_sources: Its steps are not those of two branches of one program.
-        is_conflict: It is on the variable that `conflict_of` has confirmed by further runs.
         is_checked: It is on a variable that the failing line looks at.
         is_relevant: The failure depends on both steps.
         changes_outcome: One of them has another reply or effect in the passing run.
     """
 
     has_two_sources: bool
-    is_conflict: bool
     is_checked: bool
     is_relevant: bool
     changes_outcome: bool
 
 
 def _swap(failure: FailureFacts, failing: KeyedSteps, passing: KeyedSteps) -> Story | None:
+    passing = _with_failed_read(failing, passing)
     relevant = {_NO_RECORD, *failure.relevant}
     swaps = [
         pair
@@ -130,16 +168,16 @@ def _swap(failure: FailureFacts, failing: KeyedSteps, passing: KeyedSteps) -> St
     ]
     if not swaps:
         return None
-    _, _, failing_line = place(failure.error).partition(": ")
-    condition, _, _ = failing_line.partition(', "')  # without the message of an assertion
+    line = raising_line(failure.error)
+    code = "" if line is None else line.text
+    condition, _, _ = code.partition(', "')  # without the message of an assertion
     checked = set(re.findall(r"\w+", condition))
 
     def likelihood(pair: tuple[StepKey, StepKey]) -> _Likelihood:
         first = failing[pair[0]]
         is_variable = first.record == _NO_RECORD
         return _Likelihood(
-            has_two_sources=pair[0].source != pair[1].source,
-            is_conflict=is_variable and first.resource == failure.details.variable,
+            has_two_sources=_party(pair[0]) != _party(pair[1]),
             is_checked=is_variable and name_in(first.resource) in checked,
             is_relevant=all(failing[key].record in relevant for key in pair),
             changes_outcome=any(_outcome(failing[key]) != _outcome(passing[key]) for key in pair),
@@ -151,9 +189,9 @@ def _swap(failure: FailureFacts, failing: KeyedSteps, passing: KeyedSteps) -> St
 
     def sender(step: DiagramStep) -> list[SentencePart]:
         """Name who has sent a step. Branches are told apart only if they race with each other."""
-        if early.source == late.source and step.branch:
-            return [f" from {step.branch} of ", Participant(step.source)]
-        return [" from ", Participant(step.source)]
+        if _party(early) == _party(late) and step.branch:
+            return [f" from {step.branch} of ", Participant(_who(step))]
+        return [" from ", Participant(_who(step))]
 
     # The usual race is a check and an act of one sender, with the step of another between them. So
     # the check is shown too, and what the other wrote next.
@@ -161,12 +199,37 @@ def _swap(failure: FailureFacts, failing: KeyedSteps, passing: KeyedSteps) -> St
     writes = (step for step in steps[at + 1 :] if step.changes or step.kind == "write")
     after = next((step for step in writes if sender(step) == sender(early)), None)
     chosen = _in_order([before, early, late, after], steps)
-    parts: list[SentencePart] = [_mention(early, chosen), *sender(early)]
+    first = [_mention(early, chosen), *sender(early)]
+    second = [_mention(late, chosen), *sender(late)]
     if before is None:
-        parts.append(" came before ")
-    else:
-        parts += [" came between ", _mention(before, chosen), " and "]
-    return Story([*parts, _mention(late, chosen), *sender(late)], chosen)
+        return Story([*first, " came before ", *second], chosen)
+    parts = [*first, " came between ", _mention(before, chosen), " and ", *second]
+    return Story(parts, chosen, Interruption(before, early, late))
+
+
+def _party(step: DiagramStep | StepKey) -> object:
+    """Return who has taken a step. Overlapping handlers of one actor can race with each other."""
+    return step.source, step.client
+
+
+def _with_failed_read(failing: KeyedSteps, passing: KeyedSteps) -> KeyedSteps:
+    """Give the passing run the key of a read in the line that has raised.
+
+    `self.items.append(1)` is one write. But if `items` is None, the line ends after its read.
+    """
+    reads = [key for key in failing if key.kind == "read"]
+    if not reads or reads[-1] in passing:
+        return passing
+    read = failing[reads[-1]]
+    for key, step in passing.items():
+        is_twin = (_party(step), step.resource, step.line) == (
+            _party(read),
+            read.resource,
+            read.line,
+        )
+        if is_twin and key not in failing:
+            return {reads[-1] if each == key else each: passing[each] for each in passing}
+    return passing
 
 
 def _outcome(step: DiagramStep) -> object:
@@ -181,7 +244,7 @@ def _swaps(failing: KeyedSteps, passing: KeyedSteps) -> Iterator[tuple[StepKey, 
     start = next((index for index, (a, b) in enumerate(pairs) if a != b), len(failing))
     shared = [key for key in list(failing)[start:] if key in order and failing[key].resource]
     for early, late in combinations(shared[:_COMPARED], 2):
-        is_one_sender = early.source == late.source and early.branch == late.branch
+        is_one_sender = _party(early) == _party(late) and early.branch == late.branch
         if order[early] < order[late] or is_one_sender:
             continue
         if early.kind == late.kind == "read":
@@ -202,7 +265,7 @@ def _late_message(failing: KeyedSteps, passing: KeyedSteps) -> Story | None:
     """Tell of a timeout that only the failing run has, and of what came too late for it."""
     steps = list(failing.values())
     timers = (s for key, s in failing.items() if s.kind == "timer" and key not in passing)
-    timer = next((step for step in timers if step.label.head.startswith(_TIMEOUTS)), None)
+    timer = next((step for step in timers if step.detail == "timeout"), None)
     if timer is None or not passing:
         return None
     at = steps.index(timer)
@@ -251,9 +314,7 @@ def _repetition(first: DiagramStep, later: Iterable[DiagramStep]) -> DiagramStep
 
 def _deadlock(failure: FailureFacts, steps: Sequence[DiagramStep]) -> Story | None:
     """Tell who waits for whom in a circle, and where each has got what another one needs."""
-    is_in_database = any(
-        step.kind == "note" and step.label.head.startswith("failed: deadlock") for step in steps
-    )
+    is_in_database = any(step.detail == "deadlock" for step in steps)
     if not (is_in_database or (isinstance(failure.error, Deadlock) and failure.error.cycle)):
         return None
     circle = _circle([step for step in steps if step.kind == "wait"])
@@ -264,10 +325,9 @@ def _deadlock(failure: FailureFacts, steps: Sequence[DiagramStep]) -> Story | No
     for wait in circle:
         parts += [", and " if wait is circle[-1] else ", "] if parts else []
         parts += [Participant(wait.source), " ", Mention(wait, ""), wait.label.head]
-        # A wait has a remark only if somebody holds what it waits for.
-        if wait.remark:
+        if wait.detail == "held":
             parts += [", which ", Participant(wait.target), " holds"]
-        elif wait.target not in wait.label.head:
+        elif wait.detail == "reply":
             parts += [" from ", Participant(wait.target)]
         earlier = steps[: steps.index(wait)]
         own = [step for step in earlier if step.source == wait.source]
@@ -293,11 +353,10 @@ def _circle(waits: Sequence[DiagramStep]) -> list[DiagramStep]:
 def _held_locks(steps: Iterable[DiagramStep]) -> list[DiagramStep]:
     held: dict[str, DiagramStep] = {}
     for step in steps:
-        verb, _, lock = step.label.head.partition(" ")
-        if step.kind == "write" and verb == "acquire":
-            held[lock] = step
-        elif step.kind == "write" and verb == "release":
-            held.pop(lock, None)
+        if step.kind == "acquire":
+            held[step.shape] = step
+        elif step.kind == "release":
+            held.pop(step.shape, None)
     return list(held.values())
 
 
@@ -340,13 +399,17 @@ def _is_write(step: DiagramStep) -> bool:
 # ---------------------------------------------------------------- crashes
 
 
-def story_of_crash(steps: Sequence[DiagramStep], deviations: Iterable[str]) -> Story | None:
-    """Tell of a step that ran twice, because the process of a crash sweep died."""
-    repeated = " ".join(text.rpartition(" ran twice, ")[0] for text in deviations)
+def story_of_crash(steps: Sequence[DiagramStep], repeated: Iterable[object]) -> Story | None:
+    """Tell of a step that ran twice, because the process of a crash sweep died.
+
+    Args:
+        repeated: The operations that the sweep has seen before and after a crash.
+    """
+    heads = {label.head for label in map(_label_of, repeated) if label is not None}
     for at in (index for index, step in enumerate(steps) if step.kind == "crash"):
         for first in reversed(steps[:at]):
             # A program may take equal steps on purpose, so the sweep must have named this one.
-            if first.kind not in {"call", "ask"} or first.label.head[:_ROOM] not in repeated:
+            if first.kind not in {"call", "ask"} or first.label.head not in heads:
                 continue
             again = _repetition(first, steps[at:])
             if again is not None:
@@ -357,4 +420,13 @@ def story_of_crash(steps: Sequence[DiagramStep], deviations: Iterable[str]) -> S
                 parts += ["; so it ran ", Mention(again, ""), "again"]
                 parts += [f", {duration(downtime)} later"] if downtime else []
                 return Story(parts, [first, steps[at], again])
+    return None
+
+
+def _label_of(operation: object) -> ValueSnapshot | None:
+    """Make the label of the step that performs an operation; None if it is no call or ask."""
+    if isinstance(operation, Call):
+        return snapshot_of_call(cast("Call[object]", operation))
+    if isinstance(operation, Ask | AskEphemeral):
+        return snapshot_of(operation.message)
     return None

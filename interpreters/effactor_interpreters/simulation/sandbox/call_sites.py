@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-import asyncio
 import sys
 import traceback
 from pathlib import Path
-from types import FrameType
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
+from effactor.traces._steps import SourceLine
 from effactor_interpreters.fibers.source_lines import (
     OWN_FOLDERS,
     frames_of,
@@ -16,6 +15,10 @@ from effactor_interpreters.fibers.source_lines import (
     is_users,
     line_of,
 )
+
+if TYPE_CHECKING:
+    import asyncio
+    from types import FrameType
 
 
 def call_site() -> str:
@@ -46,15 +49,17 @@ def waits_at(task: asyncio.Task[Any]) -> str:
     return "at its start" if is_new else f"at {line_of(own[-1])}"
 
 
-def place(error: BaseException) -> str:
-    """Say in which line of the user's code an exception was raised.
-
-    Returns:
-        File, line and its text; empty if no line of the user's had a part in it.
-    """
+def raising_line(error: BaseException) -> SourceLine | None:
+    """Find the line of the user's code that has raised; None if no such line had a part in it."""
     frames = traceback.extract_tb(error.__traceback__)[::-1]
     others = [frame for frame in frames if not is_machinery(frame.filename)]
     own = [frame for frame in others if is_users(frame.filename)]
     for frame in own or others:
-        return f"{Path(frame.filename).name}:{frame.lineno}: {frame.line}"
-    return ""
+        return SourceLine(f"{Path(frame.filename).name}:{frame.lineno}", frame.line or "")
+    return None
+
+
+def place(error: BaseException) -> str:
+    """Write the file, number and text of `raising_line`; empty if there is none."""
+    line = raising_line(error)
+    return "" if line is None else f"{line.place}: {line.text}"

@@ -18,7 +18,11 @@ from effactor_interpreters.runtime.state.handler_outcomes import STASHED
 from effactor_interpreters.runtime.system.child_stream import StartChild
 from effactor_interpreters.runtime.system.operations import OPERATIONS
 from effactor_interpreters.simulation.choices.script import Deviation, Script, identity
-from effactor_interpreters.simulation.events.events import MessageArrival, is_cancellation, short
+from effactor_interpreters.simulation.events.events import (
+    Firing,
+    MessageArrival,
+    short,
+)
 from effactor_interpreters.simulation.servers.interleaving import Interleaving, interleaving_of
 
 if TYPE_CHECKING:
@@ -113,9 +117,17 @@ class RecordedChoices:
         return tuple(each.step for each in self._world.options.deviations)
 
     @property
-    def has_cancellation(self) -> bool:
-        """Whether the run has cancelled a task for `cancel_anywhere`."""
-        return any(is_cancellation(each.event) for each in self._world.options.deviations)
+    def cancelled_at(self) -> dict[int, str]:
+        """Where `cancel_anywhere` has cancelled tasks, by the number of the record."""
+        return self._world.options.cancelled_at
+
+    @property
+    def has_reordered_sleep(self) -> bool:
+        """Whether a sleep has overtaken another event, or was overtaken."""
+        told = self._world.options.told()
+        events = [event for each in told for event in (each.event, each.overtaken)]
+        timers = [event.timer for event in events if isinstance(event, Firing)]
+        return any(timer.is_work or timer.is_pause for timer in timers)
 
     @property
     def has_late_event(self) -> bool:

@@ -41,6 +41,7 @@ from effactor_interpreters.simulation.events.events import short
 from effactor_interpreters.simulation.internals.current import moved_to
 from effactor_interpreters.simulation.sandbox.sockets import MemorySocket
 from effactor_interpreters.simulation.servers.requests import (
+    RESUMED,
     DatabaseRequest,
     RequestOutcome,
     RequestRole,
@@ -275,18 +276,16 @@ class ServerLink(ABC):
             return f"{client} connected to {self._server.url.kind}"
         return f"the reply to `{self.request.text}` reached {client}"
 
-    def note(self, kind: str, text: str) -> None:
+    def note(self, outcome: RequestOutcome) -> None:
         """Record what became of its request."""
-        self._server.connections.record.note(
-            "io", self.sender, self.path, RequestOutcome(kind, text)
-        )
+        self._server.connections.record.note("io", self.sender, self.path, outcome)
 
     def deliver(self) -> None:
         """Give the client what the server has sent, if that is complete."""
         if self.is_busy or self.owes_commit:
             return
         for error in self.errors:
-            self.note("failed", f"failed: {error}")
+            self.note(RequestOutcome.failed(error))
         self.errors.clear()
         if self.for_client:
             reply = bytes(self.for_client)
@@ -398,7 +397,7 @@ class RealServer(ABC, Generic[L_co]):
         """Ask the server whether each busy link waits for a later request of another link."""
 
     @abstractmethod
-    def describe_wait(self, link: ServerLink) -> str:
+    def describe_wait(self, link: ServerLink) -> RequestOutcome:
         """Say what a link waits for, as in `waits for the lock of pay#1`."""
 
     def explain_silence(self) -> str:
@@ -475,12 +474,12 @@ class RealServer(ABC, Generic[L_co]):
             link.is_waiting = False
             link.stopped_waiting()
             if link is not acting and not link.errors:
-                link.note("resumed", "waits no more")
+                link.note(RESUMED)
         for link in self.busy_links():
             if not link.is_waiting:
                 link.is_waiting = True
                 link.began_to_wait()
-                link.note("waits", self.describe_wait(link))
+                link.note(self.describe_wait(link))
 
     def resumed_among_several(self) -> None:
         """Learn that several requests have waited, and that some of them have ended."""

@@ -53,7 +53,7 @@ from effactor_interpreters.simulation.servers.links import (
     ServerLink,
     connect_to,
 )
-from effactor_interpreters.simulation.servers.requests import RequestRole
+from effactor_interpreters.simulation.servers.requests import RequestOutcome, RequestRole
 from effactor_interpreters.simulation.servers.sql_text import (
     is_routine,
     may_change_rows,
@@ -566,10 +566,11 @@ class PostgresServer(RealServer[PostgresLink]):
         )
 
     @override
-    def describe_wait(self, link: ServerLink) -> str:
+    def describe_wait(self, link: ServerLink) -> RequestOutcome:
         pids = self._blockers[link.pid] if isinstance(link, PostgresLink) else []
-        holders = [short(other.sender) for other in self.links if other.pid in pids]
-        return f"waits for the lock of {' and '.join(holders)}"
+        holders = tuple(other.sender for other in self.links if other.pid in pids)
+        names = " and ".join(map(short, holders))
+        return RequestOutcome("waits", f"waits for the lock of {names}", holders)
 
     @override
     def resumed_among_several(self) -> None:

@@ -43,7 +43,7 @@ from effactor_interpreters.simulation.servers.redis_messages import (
     ReplyReader,
     commands_in,
 )
-from effactor_interpreters.simulation.servers.requests import RequestRole
+from effactor_interpreters.simulation.servers.requests import RequestOutcome, RequestRole
 
 if TYPE_CHECKING:
     import socket
@@ -344,5 +344,5 @@ class RedisServer(RealServer[RedisLink]):
         return set(_BLOCKED.findall(self.watcher.call(b"CLIENT", b"LIST", b"ID", *ids))) == set(ids)
 
     @override
-    def describe_wait(self, link: ServerLink) -> str:
-        return "waits for data in Redis"
+    def describe_wait(self, link: ServerLink) -> RequestOutcome:
+        return RequestOutcome("waits", "waits for data in Redis")

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from dataclasses import dataclass, field
 from enum import Enum, auto
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, Literal
 
 from typing_extensions import override
 
@@ -103,11 +103,28 @@ class RequestOutcome:
     Attributes:
         kind: Which of these it is.
         text: The words for it; they may differ between runs.
+        holders: The paths of those who may hold the lock that the request waits for.
+        error: Why it has failed, in the words of the server.
     """
 
-    kind: str
+    kind: Literal["waits", "resumed", "failed"]
     text: str = field(compare=False)
+    holders: tuple[str, ...] = field(default=(), compare=False, repr=False)
+    error: str = field(default="", compare=False, repr=False)
+
+    @classmethod
+    def failed(cls, error: str) -> RequestOutcome:
+        """Make one from the words of the server."""
+        return cls("failed", f"failed: {error}", error=error)
+
+    @property
+    def is_deadlock(self) -> bool:
+        """Whether Postgres has ended the request to break a deadlock."""
+        return self.error.startswith("deadlock")
 
     @override
     def __str__(self) -> str:
         return self.text
+
+
+RESUMED: Final = RequestOutcome("resumed", "waits no more")

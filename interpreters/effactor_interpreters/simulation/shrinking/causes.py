@@ -24,8 +24,8 @@ from effactor._internal.quoting import one_line
 from effactor.actors._errors import Deadlock
 from effactor.programs._errors import Livelock
 from effactor.programs._program import Program
-from effactor.traces._record import TraceRecord
 from effactor.traces._snapshot import snapshot_of
+from effactor_interpreters.fibers.endless_waits import waits_of
 from effactor_interpreters.simulation.choices.script import Chooser, FollowingChoices, Script
 from effactor_interpreters.simulation.errors import Violation
 from effactor_interpreters.simulation.events.events import (
@@ -45,6 +45,7 @@ from effactor_interpreters.simulation.world.record import current_record
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 
+    from effactor.traces._record import TraceRecord
     from effactor.traces._trace import Trace
     from effactor_interpreters.simulation.scenario.run import Run
 
@@ -146,7 +147,7 @@ def _roots(failing: Run[Any], watching: _FootprintsWithRecords) -> Iterable[int]
     steps = watching.steps
     about: set[Object] = {process(path) for path in watching.looked_at}
     if isinstance(failing.error, Deadlock):
-        who = [sentence.split(" waits for ")[0] for sentence in failing.error.waiting]
+        who = [wait.name for wait in waits_of(failing.error)]
         written = {each for step in steps for each in step.footprint.writes if each[0] == "process"}
         about |= {each for each in written if any(name.endswith(each[1]) for name in who)}
     error = failing.error
@@ -293,7 +294,9 @@ def _told(failing: Run[Any], passing: Run[Any]) -> Iterator[str]:
         messages = _first_difference(failing, passing, lambda record: record.kind in _MESSAGES)
         if messages is not None and _compete(*messages, failing.clients):
             here, there = messages
-    if here.kind not in {"crash", "fault"}:
+    if where := failing.recorded.cancelled_at.get(here.step):
+        yield one_line(f"if {short(here.source)} is not cancelled {where}", _WIDTH)
+    elif here.kind not in {"crash", "fault"}:
         yield one_line(f"if {first(there, here)}", _WIDTH)
     # The first reply that differs, of those that both runs have.
     replies = dict(_outcomes(passing.trace))

@@ -122,7 +122,8 @@ class Options:
         reach: Which `max_delay` the timers need.
         left_out: The rules of thumb by which orders or outcomes were not offered, in words.
         cancellable: The tasks of `cancel_anywhere`, by the event that cancels each.
-        moments: How often such an event was offered.
+        cancelled_at: Where each task waited that was cancelled, by the number of the record.
+        moments: How often a cancellation was offered.
         horizon: The same in the first run of the exploration; 0 if that is not known.
         injector: Decides about faults; None while there are none.
         until: Virtual time, in nanoseconds, after which no timer may fire.
@@ -152,6 +153,7 @@ class Options:
         self.injector: FaultInjector | None = None
         self.until: int = sys.maxsize
         self.cancellable: dict[SimulatedEvent, Any] = {}
+        self.cancelled_at: dict[int, str] = {}
         self.moments: int = 0
         self.horizon: int = 0
         self._tape = tape
@@ -410,7 +412,9 @@ class Options:
                 Departure(self._record.next_number, event, options[0], passed, *place)
             )
             if type(event) is Arrival and event in self.cancellable:  # it overtakes nothing
-                event.subject += f" {waits_at(self.cancellable.pop(event))}"
+                where = waits_at(self.cancellable.pop(event))
+                self.cancelled_at[self._record.next_number] = where
+                event.subject += f" {where}"
                 # The stepper removes each arrival that happens from this list.
                 self._arrivals.append(event)
                 return event

@@ -20,12 +20,14 @@ from effactor.coordination._queue import QueueDone, QueueJoin
 from effactor.coordination._semaphore import SemaphoreAcquire, SemaphoreRelease
 from effactor.programs._program import Always, FlatMap
 from effactor_interpreters.fibers.coordination import WaitInLine
+from effactor_interpreters.fibers.endless_waits import EndlessWait, deadlock_of, waiter_name
 from effactor_interpreters.fibers.fork_and_join import ForkWait
 from effactor_interpreters.fibers.frames import ENSURE, branches_of
 from effactor_interpreters.fibers.source_lines import frames_of, is_users, line_of
+from effactor_interpreters.runtime.asking.deadlocks import awaited_reply
 from effactor_interpreters.runtime.handling.task_fallback import TaskDriver
 from effactor_interpreters.runtime.state.envelope import unpack_item
-from effactor_interpreters.runtime.state.replies import ROOM_OF, ProgramWait
+from effactor_interpreters.runtime.state.replies import ROOM_OF, FiberWait, ProgramWait, Wait
 from effactor_interpreters.simulation.events.events import SCENARIO, short
 from effactor_interpreters.simulation.internals.asyncio_internals import (
     awaited_by,
@@ -61,6 +63,7 @@ class AsyncioWait:
     """What somebody awaits.
 
     Attributes:
+        line: The line of the user's code that waits; empty if there is none.
         holder: Path of the task or handler that holds the lock it waits for; empty if it is
             something else.
         tasks: The tasks that it waits for.
@@ -68,7 +71,7 @@ class AsyncioWait:
     """
 
     def __init__(self, suspended: Any, future: Any) -> None:
-        self._place: str = ""
+        self.line: str = ""
         self._thing: str = ""
         self.holder: str = ""
         self.calls: list[ThreadCall] = []
@@ -78,7 +81,7 @@ class AsyncioWait:
         # library's frames.
         for frame in frames_of(suspended):
             if is_users(frame.f_code.co_filename):
-                self._place = f" at {line_of(frame)}"
+                self.line = line_of(frame)
                 continue
             owner = frame.f_locals.get("self")
             self.tasks += _tasks_in([*frame.f_locals.values(), tasks_of_group(owner)])
@@ -99,11 +102,12 @@ class AsyncioWait:
         """Whether it is neither for a task nor for a lock, a queue or the like."""
         return not (self._thing or self.tasks)
 
-    def describe(self) -> str:
-        """Say it in words, with the line of the user's code."""
+    @property
+    def what(self) -> str:
+        """It in words."""
         tasks = ", ".join(short(task.effactor_path) for task in dict.fromkeys(self.tasks))
         calls = ", ".join(call.name for call in self.calls)
-        return f"{self._thing or tasks or calls or 'a future that never completes'}{self._place}"
+        return self._thing or tasks or calls or "a future that never completes"
 
 
 def _tasks_in(values: Iterable[Any]) -> list[SimulatedTask[Any]]:
@@ -113,10 +117,6 @@ def _tasks_in(values: Iterable[Any]) -> list[SimulatedTask[Any]]:
         several: Any = value if type(value) in {set, list, tuple} else (value,)
         found += [each for each in several if isinstance(each, SimulatedTask)]
     return [task for task in found if hasattr(task, "effactor_path") and not task.done()]
-
-
-_SHOWN: Final = 3
-"""So many holders are named in a sentence."""
 
 
 @dataclass(slots=True, eq=False)
@@ -138,7 +138,7 @@ class WaitingNode:
     @property
     def name(self) -> str:
         """Its name in sentences."""
-        return f"{self.who} ({self.where})" if self.where else self.who
+        return waiter_name(self.who, self.where)
 
 
 class WaitForGraph:
@@ -256,28 +256,35 @@ class WaitForGraph:
             return list(error.args[1][:-1])
         return []
 
-    def sentence(self, waiter: WaitingNode) -> str:
+    def describe(self, waiter: WaitingNode) -> EndlessWait:
         """Say what a waiter waits for, and who holds it."""
-        names = list(dict.fromkeys(holder.name for holder in self.holders(waiter)))
-        said = f"{waiter.name} waits for {waiter.waited.describe()}"
-        if len(names) > _SHOWN:
-            names[_SHOWN:] = [f"{len(names) - _SHOWN} more"]
-        return f"{said} (held by {' and '.join(names)})" if names else said
+        holders = tuple(dict.fromkeys(holder.name for holder in self.holders(waiter)))
+        return _described(waiter.who, waiter.waited)._replace(branch=waiter.where, holders=holders)
 
-    def chain(self, path: str) -> list[str]:
+    def chain(self, path: str) -> list[EndlessWait]:
         """Say for what a task waits, for what that waits, and so on."""
         found = [self._of_path[path]]
         for waiter in found:
             found += [each for each in self._before(waiter) if each not in found]
-        return [self.sentence(waiter) for waiter in found if waiter.waited is not None]
+        return [self.describe(waiter) for waiter in found if waiter.waited is not None]
 
-    def about_threads(self) -> list[str]:
+    def about_threads(self) -> list[EndlessWait]:
         """Say for what each call in a thread waits."""
-        return [self.sentence(waiter) for waiter in self._of_call.values()]
+        return [self.describe(waiter) for waiter in self._of_call.values()]
 
-    def about(self, who: str) -> list[str]:
+    def about(self, who: str) -> list[EndlessWait]:
         """Say for what an actor or run waits that somebody holds."""
-        return [self.sentence(w) for w in self._waiters if w.who == who and self.holders(w)]
+        return [self.describe(w) for w in self._waiters if w.who == who and self.holders(w)]
+
+
+def _described(who: str, waited: Any) -> EndlessWait:
+    if isinstance(waited, AsyncioWait | ThreadWait):
+        return EndlessWait(who, waited.what, line=waited.line)
+    wait = EndlessWait(who, waited.describe())
+    pending = waited.fiber.pending if isinstance(waited, ProgramWait) else waited
+    if isinstance(pending, Wait | FiberWait) and pending.target is not None:
+        return wait._replace(reply=awaited_reply(pending.target, pending.message))
+    return wait
 
 
 def _on_stack(fiber: Fiber) -> tuple[tuple[CoordinationHandle, ...], list[Fiber]]:
@@ -350,23 +357,23 @@ def deadlock(
     circle = graph.circle()
     if not (is_any_waiting or circle):  # A thread may wait for more work, as a task may.
         return None
-    told = dict.fromkeys(map(graph.sentence, circle))
+    told: list[EndlessWait | str] = [*map(graph.describe, circle)]
     told_of = {waiter.who for waiter in circle}
     for who, waited, driver in blocked:
         if who not in told_of:
             what = waited if driver is None else _awaited(driver)
-            sentence = f"{who} waits for {what.describe()}"
-            told.update(dict.fromkeys(graph.about(who) or [sentence]))
+            told += graph.about(who) or [_described(who, what)]
     if is_task:
-        told.update(dict.fromkeys(graph.chain(SCENARIO)))
-    told.update(dict.fromkeys(graph.about_threads()))
-    told.update(dict.fromkeys(_stashes(systems)))
+        told += graph.chain(SCENARIO)
+    told += graph.about_threads()
+    told += _stashes(systems)
     for name in [name for system in systems for name in system.coordination.awaited_signals()]:
-        told[f"nobody sends the signal {name!r} (write sim.signal({name!r}, value))"] = None
+        told.append(f"nobody sends the signal {name!r} (write sim.signal({name!r}, value))")
+    distinct = list({str(each): each for each in told}.values())
     holding = any(map(graph.holders, circle))
     full = any(getattr(waiter.waited, "message", None) is ROOM_OF for waiter in circle)
     awaiting = all(isinstance(waiter.waited, AsyncioWait) for waiter in circle)
-    return Deadlock(tuple(told), cycle=bool(circle), holding=holding, full=full, awaiting=awaiting)
+    return deadlock_of(distinct, cycle=bool(circle), holding=holding, full=full, awaiting=awaiting)
 
 
 def cause_in(error: BaseException) -> Deadlock | None:
@@ -393,10 +400,10 @@ def cause_in(error: BaseException) -> Deadlock | None:
     return None
 
 
-def _stashes(systems: Iterable[System]) -> Iterator[str]:
+def _stashes(systems: Iterable[System]) -> Iterator[EndlessWait]:
     """Name the actors that have stashed messages: the others may wait for these."""
     for cell in [cell for system in systems for cell in system.cells.values()]:
         if stashed := cell.extras_if_made and cell.extras_if_made.stashed:
             items = [unpack_item(item)[0] for item in stashed]
             names = ", ".join(dict.fromkeys(type(message).__name__ for message in items))
-            yield f"{cell.full_path} waits for its own unstash_all() ({names})"
+            yield EndlessWait(cell.full_path, f"its own unstash_all() ({names})")

@@ -130,6 +130,12 @@ class Participants:
             sender = next((s.running for s in others if s.running is not None), sender)
         return sender
 
+    def current_actor(self) -> Cell | None:
+        """Return the cell whose code or program runs; None for any other code."""
+        task = self.current_task()
+        acting = task if isinstance(task, Cell) else self._acting()
+        return acting if isinstance(acting, Cell) else None
+
     def acting(self) -> str:
         """Return the path of the actor or run that acts, or to which an event is happening."""
         if self.system is None:

@@ -33,6 +33,7 @@ from effactor_interpreters.runtime.persistence.stores import stores_of
 from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
 from effactor_interpreters.runtime.system.current_system import enter_system
 from effactor_interpreters.simulation.reports.explain import SWEEP
+from effactor_interpreters.simulation.reports.observed_steps import ProcessDeath
 from effactor_interpreters.simulation.scenario import server_setup
 from effactor_interpreters.simulation.scenario.run import run_in
 from effactor_interpreters.simulation.scenario.simulation import perform_anew
@@ -512,11 +513,16 @@ class Execution:
             if isinstance(self.error, LookupError):
                 yield "give each signal a key=; a run may also have timed out during the downtime"
 
+    def deaths(self) -> list[ProcessDeath]:
+        """List the crashes that have happened."""
+        planned = zip(self.crashes, self.trial.crashes, strict=False)
+        return [ProcessDeath(point, crash.downtime) for point, crash in planned]
+
     def _story_of_crashes(self) -> Iterator[str]:
         is_upgraded = self._subject.upgrade is not None
-        for number, text in enumerate(self.crashes):
+        for number, death in enumerate(self.deaths()):
             who = "the next process" if number else "the process"
-            yield f"{who} died {text}, and was down for {self.trial.crashes[number].downtime:,} s"
+            yield f"{who} died {death.point}, and was down for {death.downtime:,} s"
             if number == 0 and is_upgraded:
                 yield "the next process had the code of upgrade="
                 if isinstance(self.error, RunStuck):

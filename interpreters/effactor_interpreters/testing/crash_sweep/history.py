@@ -50,6 +50,7 @@ class RepeatedStep(NamedTuple):
 
     run: str
     text: str
+    operation: object
     has_same_key: bool
 
 
@@ -157,7 +158,9 @@ class TrialHistory:
         if earlier:
             same = [each for each in earlier if each.key == step.key]
             self._unanswered[run].remove((same or earlier)[0])
-            self._repeated.append(RepeatedStep(run, step.text, has_same_key=bool(same)))
+            self._repeated.append(
+                RepeatedStep(run, step.text, step.operation, has_same_key=bool(same))
+            )
 
     async def after_step(
         self, machine: Machine, step: DurableStep, outcome: StepOutcome
@@ -199,6 +202,10 @@ class TrialHistory:
                     "then succeeded, but production would have stopped here"
                 )
                 raise RunStuck(raised.id, reason, raised.position) from raised.live.error
+
+    def repeated_operations(self) -> list[object]:
+        """List the operations of the steps that have run before and after a crash."""
+        return [step.operation for step in self._repeated]
 
     def repetitions(self) -> Iterator[str]:
         """Tell of the steps of a dead process that a later one has started again, or anew."""

@@ -8,7 +8,6 @@ from __future__ import annotations
 import ast
 import inspect
 import re
-from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from functools import cache, partial
 from pathlib import Path
@@ -19,7 +18,7 @@ from zlib import crc32
 
 from effactor._internal.quoting import text_of
 from effactor_interpreters.fibers.source_lines import is_users
-from effactor_interpreters.simulation.exploration.explore import Failure, failure_of
+from effactor_interpreters.simulation.exploration.explore import Failure, failure_of, with_cause
 from effactor_interpreters.simulation.exploration.watching import observe
 from effactor_interpreters.simulation.reports.failure_page import compare_runs
 from effactor_interpreters.simulation.scenario.run import MAX_STEPS, Run
@@ -30,6 +29,8 @@ from effactor_interpreters.testing.races.serial_outcomes import NAMES
 from effactor_interpreters.testing.server_options import without_passwords
 
 if TYPE_CHECKING:
+    from collections.abc import Callable, Iterator, Sequence
+
     import pytest
 
     from effactor.traces._steps import SourceLine
@@ -84,7 +85,8 @@ def finding_in_words(
     lines.append("")
     if failing.error is None:
         return "\n".join([*lines, _labelled("differs", f"{finding.detail}, in some runs")])
-    failure = _with_cause(failure_of(failing, found.scenario), found.cause)
+    # The schedule has the fewest switches, and so needs no shrinking.
+    failure = with_cause(failure_of(failing, found.scenario), found.cause)
     failure = replace(failure, observe=observed, command=options.command)
     failed = _failed_statements(failing) if finding.kind == "error" else []
     lines += _what_differs(failure.error, failed, options.root)
@@ -99,22 +101,9 @@ def _labelled(label: str, text: str) -> str:
     return f"  {label + ':':9}{text}"
 
 
-def _with_cause(failure: Failure, cause: StatementCause | None) -> Failure:
-    """The schedule has the fewest switches, and so needs no shrinking."""
-    if cause is None:
-        return failure
-    return replace(
-        failure,
-        conflict=cause.sentence,
-        cause_steps=cause.steps,
-        passing_token=cause.passing_token,
-        details=replace(failure.details, statements=cause.statements),
-    )
-
-
 def _failed_statements(failing: Run[Any]) -> list[str]:
     outcomes = [each.subject for each in failing.trace if isinstance(each.subject, RequestOutcome)]
-    return [each.text.removeprefix("failed: ") for each in outcomes if each.kind == "failed"]
+    return [each.error for each in outcomes if each.kind == "failed"]
 
 
 def _what_differs(error: BaseException, failed: Sequence[str], root: Path) -> Iterator[str]:

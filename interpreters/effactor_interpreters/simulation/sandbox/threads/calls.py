@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, TypeAlias
+from typing import TYPE_CHECKING, Final, TypeAlias
 
 from effactor_interpreters.simulation.sandbox.call_sites import call_site
 
@@ -18,6 +18,16 @@ if TYPE_CHECKING:
 
 Expectation: TypeAlias = "Callable[[Job], Arrival]"
 """Makes the event in which a thread gets its turn, where that is a request to a database."""
+
+_TRANSPORT: Final = ("socket.", "Thread.join", "ThreadPoolExecutor.shutdown")
+"""The functions in which a thread waits on its way to a server."""
+
+
+class TransportEvent(str):
+    """The subject of an event by which statements get to a server. Reports leave it out."""
+
+    __slots__ = ()
+    __repr__ = str.__str__
 
 
 class ThreadWait:
@@ -60,12 +70,20 @@ class ThreadWait:
         self.site: str = call_site()
         self.has_expired: bool = False
 
+    @property
+    def line(self) -> str:
+        """Its site; empty if that says nothing."""
+        # Without any frame of a user or a library, the site is where `threading` starts a thread.
+        return "" if self.site.startswith("threading.py:") else self.site
+
+    @property
+    def is_transport(self) -> bool:
+        """Whether it is for a socket, or for the end of other threads."""
+        return self.what.startswith(_TRANSPORT)
+
     def describe(self) -> str:
         """Say it in words, with the line."""
-        # Without any frame of a user or a library, the site is where `threading` starts a thread.
-        if self.site.startswith("threading.py:"):
-            return self.what
-        return f"{self.what} at {self.site}"
+        return f"{self.what} at {self.line}" if self.line else self.what
 
     def describe_end(self) -> str:
         """Say that the thread has continued, and where."""
@@ -116,6 +134,7 @@ class ThreadCall:
         outbox: What it has given to the loop in this turn.
         polls: How often it has let others run because it busy-waits.
         expectation: Makes the event by which it begins. With one, it ends without an event.
+        is_lookup: Whether it only looks up a host name.
         is_test: Whether it is a plain test function, which begins and ends without an event.
         is_unwinding: Whether `RunEnded` has been raised in it.
     """
@@ -135,5 +154,13 @@ class ThreadCall:
     outbox: list[Job] = field(default_factory=list["Job"])
     polls: int = 0
     expectation: Expectation | None = None
+    is_lookup: bool = False
     is_test: bool = False
     is_unwinding: bool = False
+
+    def event_subject(self, words: str) -> str:
+        """Make the subject of its next event: it begins, ends, or continues after its wait."""
+        text = f"{self.name} {words}"
+        is_apart = self.path != self.caller
+        is_transport = is_apart if self.wait is None else self.wait.is_transport
+        return TransportEvent(text) if self.is_lookup or is_transport else text

@@ -30,8 +30,8 @@ from itertools import count
 from threading import get_ident
 from typing import TYPE_CHECKING, Final
 
-from effactor.actors._errors import Deadlock
 from effactor.programs._errors import Livelock
+from effactor_interpreters.fibers.endless_waits import EndlessWait, deadlock_of
 from effactor_interpreters.fibers.synchronous import SECOND
 from effactor_interpreters.simulation.errors import EscapedEffect
 from effactor_interpreters.simulation.events.events import SCENARIO, Firing, SimulatedEvent, short
@@ -52,6 +52,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
     from concurrent.futures import Future
 
+    from effactor.actors._errors import Deadlock
     from effactor_interpreters.runtime.state.system import System
     from effactor_interpreters.simulation.events.events import Arrival
     from effactor_interpreters.simulation.events.timers import SimulatedTimer
@@ -187,6 +188,7 @@ class SimulatedThreads:
         if not is_lookup:
             self._record.left_out[_BETWEEN_WAITS] = None
         call = self._add(name, path, pool, job, future)
+        call.is_lookup = is_lookup
         if len(pool.calls) <= pool.size:
             self._admit(call)
 
@@ -253,7 +255,7 @@ class SimulatedThreads:
         if expectation is not None:
             call.event = expectation(happen)
             return
-        ways: dict[str, Job] = {f"{call.name} {words}": happen}
+        ways: dict[str, Job] = {call.event_subject(words): happen}
         call.event = self._scheduler.expect(call.path, call.owner, ways, prompt=False)
 
     def _begin(self, call: ThreadCall) -> None:
@@ -539,14 +541,13 @@ class SimulatedThreads:
             reason = "the event loop is blocked meanwhile; await it instead"
         else:
             reason = "no other thread can end the wait; use the same class of asyncio instead"
-        sentences = [
-            f"{self._participants.sender()} waits at {wait.site} for {wait.what} ({reason})"
+        blocking = f"{self._participants.sender()} waits at {wait.site} for {wait.what} ({reason})"
+        others = [
+            EndlessWait(call.name, call.wait.what, line=call.wait.line)
+            for call in self.calls
+            if call.wait
         ]
-        sentences += [
-            f"{call.name} waits for {call.wait.describe()}" for call in self.calls if call.wait
-        ]
-        error = Deadlock(tuple(sentences), cycle=False)
-        # It is raised into the user's code, which could swallow it.
+        error = deadlock_of([blocking, *others], cycle=False)
         self._record.escaped = self._record.escaped or error
         return error
 

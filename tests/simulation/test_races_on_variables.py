@@ -1,4 +1,4 @@
-"""A failure names the conflict behind it; where the cause is not clear, it names none."""
+"""A failure names the race on a variable, and the lines of its steps."""
 
 from __future__ import annotations
 
@@ -12,8 +12,9 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from benchmarks.actorbugs import atomicity
+from effactor import Actor, free_ask
 from effactor.interpreters import explore, simulate
-from effactor_interpreters.simulation.reports.accesses import Accesses
+from effactor_interpreters.simulation.reports.observer import StepObserver, VariableUse
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
@@ -21,19 +22,26 @@ if TYPE_CHECKING:
     from effactor.interpreters import Simulation
 
 
-def conflict(scenario: Callable[[Simulation], Any]) -> str:
-    """Find the failure of a scenario; in its conflict, write lines of code for their numbers."""
+def cause_of(scenario: Callable[[Simulation], Any]) -> list[str]:
+    """List the lines `cause` and `lines` of a report, with lines of code for their numbers."""
     failure = explore(scenario, 500).failure
     assert failure is not None
-    folder = sys.modules[scenario.__module__].__file__
-    assert folder is not None
+    file = sys.modules[scenario.__module__].__file__
+    assert file is not None
 
     def code(found: re.Match[str]) -> str:
-        path = re.sub(r"[^/]+$", found[1], folder)
-        return f"`{linecache.getline(path, int(found[2])).strip()}`"
+        return f"`{linecache.getline(file, int(found[1])).strip()}`"
 
-    assert failure.conflict in " ".join(failure.explain().split())
-    return re.sub(r"(\w+\.py):(\d+)", code, failure.conflict)
+    said = re.findall(r"^  (?:cause|lines): +(.*)$", failure.explain(400), flags=re.MULTILINE)
+    return [re.sub(r"\w+\.py:(\d+)", code, line) for line in said]
+
+
+def uses_in(scenario: Callable[[Simulation], Any]) -> list[str]:
+    """Name the variable of each use."""
+    with StepObserver() as observer:
+        assert simulate(scenario).ok
+    uses = [use for entry in observer.entries.values() for use in entry.uses]
+    return [use.place.text for use in uses if isinstance(use, VariableUse)]
 
 
 async def both(first: Awaitable[object], second: Callable[[], Awaitable[object]]) -> None:
@@ -121,61 +129,103 @@ async def double_load(_: Simulation) -> None:
     assert loaded == ["page"]
 
 
+class Till(Actor[str], reentrant=True):
+    def __init__(self) -> None:
+        self.sales = 0
+
+    async def on_receive(self, message: str) -> None:
+        sales = self.sales
+        await asyncio.sleep(0)
+        self.sales = sales + 1
+
+
+def lost_sale(sim: Simulation) -> None:
+    till = sim.spawn(Till, "till")
+    sim.run_all([free_ask(till, "sell"), free_ask(till, "sell")])
+    assert sim.actor(till).sales == 2
+
+
 @pytest.mark.search
 @pytest.mark.parametrize(
-    ("scenario", "expected"),
+    ("scenario", "race", "lines"),
     [
         (
             lost_update,
             (
-                "both read Table.rows['balance'] before either wrote it: "
-                'pay#1 at `balance = await table.get("balance")`, '
+                "read Table.rows['balance'] from later#1 came between "
+                "read Table.rows['balance'] and write Table.rows['balance'] from pay#1"
+            ),
+            (
+                'pay#1 at `balance = await table.get("balance")` and '
+                '`await table.put("balance", balance - amount)`, '
                 'later#1 at `balance = await table.get("balance")`'
             ),
         ),
         (
             lost_count,
-            (
-                "both read count before either wrote it: "
-                "add#1 at `count += await one()`, later#1 at `count += await one()`"
-            ),
+            "write count from later#1 came between read count and write count from add#1",
+            "add#1 at `count += await one()`, later#1 at `count += await one()`",
         ),
         (
             closed_meanwhile,
             (
-                "send#1 read Client.line at `if self.line is not None:` and used it at "
-                '`self.line.append("hello")`; later#1 changed it in between, at `await second()`'
+                "write Client.line from later#1 came between "
+                "read Client.line and read Client.line from send#1"
+            ),
+            (
+                "send#1 at `if self.line is not None:` and "
+                '`self.line.append("hello")`, '
+                "later#1 at `self.line = None`"
             ),
         ),
         (
             double_load,
             (
-                "both read cache['page'] before either wrote it: "
-                'load#1 at `if "page" not in cache:`, later#1 at `if "page" not in cache:`'
+                "read cache['page'] from later#1 came between "
+                "read cache['page'] and write cache['page'] from load#1"
+            ),
+            (
+                'load#1 at `if "page" not in cache:` and '
+                '`cache["page"] = 1`, '
+                'later#1 at `if "page" not in cache:`'
+            ),
+        ),
+        (
+            lost_sale,
+            (
+                "read Till.sales from till for ask#2 came between "
+                "read Till.sales and write Till.sales from till for ask#1"
+            ),
+            (
+                "till for ask#1 at `sales = self.sales` and "
+                "`self.sales = sales + 1`, "
+                "till for ask#2 at `sales = self.sales`"
             ),
         ),
         (
             atomicity.lost_update,
+            "Read() from increment#2 came between Read() and Write(1) from increment#1",
             (
-                "both read Cell.value before either wrote it: "
-                "increment#1 at `n = yield from free_ask(counter, Read())`, "
+                "increment#1 at `n = yield from free_ask(counter, Read())` and "
+                "`yield from free_ask(counter, Write(n + 1))`, "
                 "increment#2 at `n = yield from free_ask(counter, Read())`"
             ),
         ),
         (
             atomicity.bank_server,
+            "Read() from bank for ask#2 came between Read() and Write(20) from bank for ask#1",
             (
-                "both read Cell.value before either wrote it: "
-                "bank for Withdraw(5) at `balance = await self.database.ask(Read())`, "
-                "bank for Withdraw(10) at `balance = await self.database.ask(Read())`"
+                "bank for ask#1 at `balance = await self.database.ask(Read())` and "
+                "`await self.database.ask(Write(balance - message.amount))`, "
+                "bank for ask#2 at `balance = await self.database.ask(Read())`"
             ),
         ),
     ],
 )
-def test_the_conflict_is_named_with_the_callers_lines(
-    scenario: Callable[[Simulation], Any], expected: str
+def test_the_race_is_named_once_and_with_its_lines(
+    scenario: Callable[[Simulation], Any], race: str, lines: str
 ) -> None:
-    assert conflict(scenario) == expected
+    assert cause_of(scenario) == [race, lines]
 
 
 async def late(_: Simulation) -> None:
@@ -192,9 +242,13 @@ async def late(_: Simulation) -> None:
 
 
 @pytest.mark.search
-@pytest.mark.parametrize("scenario", [late, atomicity.register_race])
-def test_no_conflict_is_named_that_is_not_the_cause(scenario: Callable[[Simulation], Any]) -> None:
-    assert not conflict(scenario)
+def test_a_lost_update_that_does_no_harm_is_not_named() -> None:
+    assert cause_of(late) == ["write order from later#1 came before write order from visit#1"]
+
+
+@pytest.mark.search
+def test_no_race_is_named_where_the_cause_is_not_clear() -> None:
+    assert cause_of(atomicity.register_race) == []
 
 
 def test_two_calls_of_a_function_do_not_share_its_variables() -> None:
@@ -213,13 +267,9 @@ def test_two_calls_of_a_function_do_not_share_its_variables() -> None:
         for _call in range(calls):
             await count_to(2)
 
-    def places(calls: int) -> set[str]:
-        with Accesses() as accesses:
-            assert simulate(partial(scenario, calls=calls)).ok
-        return {used[0].place.text for used in accesses.by_place()}
-
-    assert "count" in places(1)
-    assert "count" not in places(2)
+    once = uses_in(partial(scenario, calls=1)).count("count")
+    assert once > 0
+    assert uses_in(partial(scenario, calls=2)).count("count") == once
 
 
 @pytest.mark.search
@@ -244,11 +294,10 @@ def test_to_trace_runs_no_code_of_the_users() -> None:
             calls.append("books")
             return {"Emma": 1}
 
-    async def scenario(_: Simulation) -> int:
+    async def scenario(_: Simulation) -> None:
         shelf = Shelf()
-        return shelf.books["Emma"] + len(shelf.books)
+        total = shelf.books["Emma"] + len(shelf.books)
+        assert total == 2
 
-    with Accesses() as accesses:
-        assert simulate(scenario).value == 2
-    assert accesses.by_place()
+    assert uses_in(scenario)
     assert calls == ["books"] * 2
