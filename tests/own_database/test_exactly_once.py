@@ -35,7 +35,10 @@ from sqlalchemy.util import await_only
 from waiting import block_until, until
 
 from effactor import (
+    Actor,
+    ActorSystem,
     Do,
+    SendOptions,
     free_call,
     free_signal,
     free_sleep,
@@ -131,8 +134,9 @@ async def test_inside_of_a_step_each_function_has_its_own_record(bank: Bank, jou
 @on_one
 @pytest.mark.parametrize("loss", [ConnectionError, TimeoutError])
 @pytest.mark.parametrize("cents", [1, 2])
+@pytest.mark.parametrize("by_keyword", [False, True])
 async def test_inside_of_a_step_only_an_equal_call_repeats_one_that_has_had_no_result(
-    bank: Bank, journal: Path, loss: type[Exception], cents: int
+    bank: Bank, journal: Path, loss: type[Exception], cents: int, by_keyword: bool
 ) -> None:
     def lose_answer(_: Session) -> None:
         if loss is ConnectionError:
@@ -143,7 +147,10 @@ async def test_inside_of_a_step_only_an_equal_call_repeats_one_that_has_had_no_r
         at_commit(session, "after_commit", lose_answer)
         return add(session, cents)
 
-    step = bank.transaction(deposit)
+    transaction = bank.transaction(deposit)
+
+    def step(cents: int) -> Program[int]:
+        return transaction(cents=cents) if by_keyword else transaction(cents)
 
     async def deposit_twice() -> int:
         with pytest.raises(loss):
@@ -281,6 +288,35 @@ async def test_a_part_that_the_driver_has_committed_is_not_repeated(
         with pytest.raises(RunStuck, match="has committed a part of its changes"):
             await durable.result("r")
     assert await bank.cents() == 1
+
+
+@on_one
+async def test_a_committed_result_that_cannot_be_read_stops_the_run_whatever_it_catches(
+    bank: Bank, journal: Path
+) -> None:
+    caught = bank.transaction(add)().refine(Exception).attempt()
+    await crash_after_first_step(caught, journal)
+    lost_class = """{"$ok":{"$type":"gone:Receipt"}}"""
+    update = text("UPDATE effactor_transactions SET result = :result")
+    await bank.commit(lambda session: session.execute(update, {"result": lost_class}))
+    with pytest.raises(RunStuck, match="it has committed, but its result cannot be read"):
+        await life(caught, path=journal)
+    assert await bank.cents() == 1
+
+
+@on_one
+async def test_in_a_handler_that_no_durable_run_has_asked_it_has_no_record(bank: Bank) -> None:
+    deposit = bank.transaction(add)
+
+    class Teller(Actor[str]):
+        def on_receive(self, _message: str) -> Program[int]:
+            return deposit()
+
+    async with ActorSystem() as system:
+        teller = await system.spawn(Teller)
+        for _ in range(2):
+            await teller.ask("deposit", options=SendOptions(id="the same"))
+    assert await bank.cents() == 2
 
 
 @on_one

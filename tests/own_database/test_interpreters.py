@@ -7,19 +7,24 @@ import inspect
 import pickle
 import re
 import time
+from types import SimpleNamespace
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from lives import as_main, process, ticking
-from own_database.banks import POSTGRES, SQLITE, Bank, add, on_one, reset
+from lives import as_main, life, process, ticking
+from own_database.banks import POSTGRES, SQLITE, Bank, add, in_a_system, on_one, opened, reset
 from own_database.test_exactly_once import crash_after_first_step
 from sqlalchemy.ext.asyncio import AsyncSession, async_sessionmaker
 from sqlalchemy.orm import Session, sessionmaker
+from waiting import block_until, until
 
-from effactor import Do, gather, program, recurs
+from effactor import Actor, Do, Program, free_ask, free_call, gather, program, race, recurs
 from effactor.errors import RunStuck
-from effactor.interpreters import Simulation, dry_run, explore, simulate
+from effactor.interpreters import Durable, Simulation, dry_run, explore, simulate
+from effactor.programs import step_cancelled
 from effactor.sqlalchemy import prune_transactions, transaction
+from effactor_interpreters.durable.transactions import step as step_module
+from effactor_interpreters.durable.transactions.attempts import ClaimedElsewhere
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -56,6 +61,71 @@ def test_the_step_is_known_by_the_decorated_function(step: Any) -> None:
     )
     assert pickle.loads(pickle.dumps(step(5))) == step(5)
     assert list(inspect.signature(step).parameters) == ["cents"]
+
+
+def test_a_function_that_is_decorated_later_keeps_its_name_and_gets_its_answer() -> None:
+    step = transaction(SESSIONS)(add)
+    assert step.__name__ == "add"
+    assert list(inspect.signature(step).parameters) == ["cents", "account"]
+    assert "77" in str(dry_run(step(5), answers={step: 77}))
+
+
+def test_a_handler_on_a_host_cannot_run_it_for_a_durable_run() -> None:
+    class Teller(Actor[int]):
+        def on_receive(self, cents: int) -> Program[int]:
+            return deposit(cents)
+
+    async def scenario(sim: Simulation) -> None:
+        teller = await sim.system.spawn(Teller, "teller", dispatcher="process")
+        main = as_main(free_ask(teller, 5))
+        async with Durable(sim.system, "shop.db", [main]) as durable:
+            await durable.run(main(), id="r")
+
+    error = simulate(scenario).error
+    assert isinstance(error, RunStuck)
+    assert "a handler on a host cannot run @transaction for a durable run" in str(error)
+
+
+@on_one
+async def test_a_step_waits_for_a_connection_of_a_full_pool_with_growing_pauses(
+    url: str, journal: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    pauses: list[float] = []
+    async with opened(url, pool_size=1, max_overflow=0, pool_timeout=0.01) as bank:
+        await bank.create_tables()
+        only_connection = bank.engine.connect()
+
+        def sleep(seconds: float) -> None:
+            pauses.append(seconds)
+            if len(pauses) == 3:
+                only_connection.close()
+
+        monkeypatch.setattr(step_module, "time", SimpleNamespace(sleep=sleep))
+        assert await life(bank.transaction(add)(), path=journal) == 1
+    assert len(pauses) == 3
+    assert pauses == sorted(pauses)
+
+
+@on_one
+async def test_a_step_that_is_cancelled_in_a_pause_makes_no_further_attempt(
+    url: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    attempts: list[None] = []
+
+    def collide(_session: Session) -> None:
+        attempts.append(None)
+        raise ClaimedElsewhere
+
+    async def has_collided() -> None:
+        await until(lambda: attempts)
+
+    def sleep(_seconds: float) -> None:
+        block_until(step_cancelled)
+
+    monkeypatch.setattr(step_module, "time", SimpleNamespace(sleep=sleep))
+    async with opened(url) as bank:
+        await in_a_system(race(bank.transaction(collide)(), free_call(has_collided)))
+    assert len(attempts) == 1
 
 
 def test_a_local_transaction_says_why_it_cannot_be_pickled() -> None:

@@ -107,12 +107,16 @@ async def test_a_rollback_behind_the_session_is_noticed(bank: Bank, journal: Pat
 
 
 @on_sqlite
-async def test_a_transaction_inside_of_another_is_refused(bank: Bank, journal: Path) -> None:
+@pytest.mark.parametrize("caught", [(), (RuntimeError,)])
+async def test_a_transaction_inside_of_another_is_refused(
+    bank: Bank, journal: Path, caught: tuple[type[Exception], ...]
+) -> None:
     inner = bank.transaction(add)
 
     def deposit(session: Session) -> None:
         add(session)
-        _ = inner()
+        with suppress(*caught):
+            _ = inner()
 
     words = "deposit: nothing was committed, because it has called add, .* takes the session"
     with pytest.raises(RuntimeError, match=words):

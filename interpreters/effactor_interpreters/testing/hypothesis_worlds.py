@@ -6,10 +6,12 @@ order: what Hypothesis shrinks is what a failure does not need.
 
 from __future__ import annotations
 
+from collections.abc import Callable, Coroutine, Generator, Iterable, Sequence
 from contextlib import contextmanager
 from math import fsum
+from random import Random
 from time import perf_counter
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, overload
+from typing import Any, Final, NamedTuple, overload
 
 from hypothesis import control, note
 from hypothesis import strategies as st
@@ -17,6 +19,9 @@ from hypothesis.errors import HypothesisException, StopTest
 from typing_extensions import override
 
 from effactor._internal.arguments import Duration, to_seconds
+from effactor._internal.typevars import A
+from effactor.faults._budget import Faults
+from effactor.programs._program import Program
 from effactor_interpreters.simulation.choices.conditions import (
     CALM,
     JITTER,
@@ -24,6 +29,9 @@ from effactor_interpreters.simulation.choices.conditions import (
     Conditions,
     TaskOrder,
 )
+from effactor_interpreters.simulation.choices.script import Chooser
+from effactor_interpreters.simulation.events.events import SimulatedEvent
+from effactor_interpreters.simulation.events.in_flight import Delivery
 from effactor_interpreters.simulation.exploration.explore import failure_of
 from effactor_interpreters.simulation.exploration.replay import replay
 from effactor_interpreters.simulation.exploration.search_loop import search
@@ -36,20 +44,9 @@ from effactor_interpreters.simulation.scenario.arguments import (
     scenario_name,
 )
 from effactor_interpreters.simulation.scenario.run import MAX_STEPS, Run, Scenario
+from effactor_interpreters.simulation.scenario.simulation import Simulation
 from effactor_interpreters.simulation.strategies.pos import Priorities
 from effactor_interpreters.testing.session_summary import note as note_hits
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Coroutine, Generator, Iterable, Sequence
-    from random import Random
-
-    from effactor._internal.typevars import A
-    from effactor.faults._budget import Faults
-    from effactor.programs._program import Program
-    from effactor_interpreters.simulation.choices.script import Chooser
-    from effactor_interpreters.simulation.events.events import SimulatedEvent
-    from effactor_interpreters.simulation.events.in_flight import Delivery
-    from effactor_interpreters.simulation.scenario.simulation import Simulation
 
 MOST: Final = 2000
 """Numbers that a run draws; then it continues in the default order. Hypothesis has no room for

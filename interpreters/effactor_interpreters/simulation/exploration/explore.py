@@ -3,18 +3,21 @@
 from __future__ import annotations
 
 import math
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
 from pathlib import Path
 from time import perf_counter
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 from typing_extensions import override
 
 from effactor._internal.arguments import Duration, check_callable, to_seconds
 from effactor._internal.quoting import Redact, quoted, without
+from effactor.faults._budget import Faults
 from effactor.programs._errors import Livelock
 from effactor.programs._names import shown
+from effactor.programs._program import Program
 from effactor.traces._formats import for_notebooks
 from effactor.traces._html import page
 from effactor_interpreters.fibers.endless_waits import waits_of
@@ -33,6 +36,7 @@ from effactor_interpreters.simulation.choices.script import unnumbered
 from effactor_interpreters.simulation.choices.servers import real_servers
 from effactor_interpreters.simulation.errors import NonDeterminism, Violation
 from effactor_interpreters.simulation.events.events import short
+from effactor_interpreters.simulation.events.in_flight import Delivery
 from effactor_interpreters.simulation.events.timers import TIMEOUT
 from effactor_interpreters.simulation.exploration.interruption import SearchInterrupted
 from effactor_interpreters.simulation.exploration.reduction import reduced
@@ -46,6 +50,7 @@ from effactor_interpreters.simulation.reports.failure_page import (
     failure_element,
     title_of,
 )
+from effactor_interpreters.simulation.reports.observed_steps import ObservedRun
 from effactor_interpreters.simulation.reports.statement_order import StatementCause, without_details
 from effactor_interpreters.simulation.sandbox.guard import guarded
 from effactor_interpreters.simulation.scenario.arguments import (
@@ -54,17 +59,9 @@ from effactor_interpreters.simulation.scenario.arguments import (
     check_seed,
     scenario_name,
 )
+from effactor_interpreters.simulation.scenario.recording import TimerName
 from effactor_interpreters.simulation.scenario.run import MAX_STEPS, Run, Scenario
 from effactor_interpreters.simulation.servers.interleaving import NEVER_INTERLEAVED, Interleaving
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator, Sequence
-
-    from effactor.faults._budget import Faults
-    from effactor.programs._program import Program
-    from effactor_interpreters.simulation.events.in_flight import Delivery
-    from effactor_interpreters.simulation.reports.observed_steps import ObservedRun
-    from effactor_interpreters.simulation.scenario.recording import TimerName
 
 _NAMED: Final = 3
 """Timers that a verdict names."""

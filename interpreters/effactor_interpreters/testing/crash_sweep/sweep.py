@@ -28,14 +28,20 @@ from effactor._internal.arguments import (
     waiting_time,
 )
 from effactor.programs._errors import RunStuck
+from effactor.programs._program import Program
 from effactor.programs._structure import function_name, is_program
 from effactor.topics._errors import Unencodable
 from effactor.traces._steps import steps_of
 from effactor.traces._trace import Trace
 from effactor_interpreters.durable.client import DurableClient
+from effactor_interpreters.durable.interpreter import Durable
 from effactor_interpreters.durable.performer import LOG
+from effactor_interpreters.durable.programs import AnyFunction
 from effactor_interpreters.durable.step_codec import StepCodec
+from effactor_interpreters.fibers.fiber import Fiber
 from effactor_interpreters.fibers.synchronous import VirtualOwner
+from effactor_interpreters.runtime.system.actor_system import ActorSystem
+from effactor_interpreters.runtime.virtual.registry import Actors
 from effactor_interpreters.simulation.choices.servers import real_servers
 from effactor_interpreters.simulation.errors import BadToken
 from effactor_interpreters.simulation.exploration.explore import Failure, Verdict
@@ -65,12 +71,6 @@ from effactor_interpreters.testing.crash_sweep.world import SweptWorld, Unraisab
 from effactor_interpreters.testing.session_summary import ProgressLine
 
 if TYPE_CHECKING:
-    from effactor.programs._program import Program
-    from effactor_interpreters.durable.interpreter import Durable
-    from effactor_interpreters.durable.programs import AnyFunction
-    from effactor_interpreters.fibers.fiber import Fiber
-    from effactor_interpreters.runtime.system.actor_system import ActorSystem
-    from effactor_interpreters.runtime.virtual.registry import Actors
     from effactor_interpreters.simulation.scenario.run import Run
     from effactor_interpreters.testing.crash_sweep.subject import Client
 
