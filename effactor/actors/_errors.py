@@ -32,7 +32,7 @@ class AskTimeout(AskFailed, TimeoutError):
 
     def __init__(self, target: str, message: object, timeout: float) -> None:
         # Not by `super().__init__`: an OSError would take them for an errno and a file name.
-        self.args = (target, message, timeout)
+        self.args: tuple[Any, ...] = (target, message, timeout)
         self.target = target
         self.message = message
         self.timeout = timeout

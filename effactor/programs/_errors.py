@@ -56,7 +56,7 @@ class Timeout(EffactorError, TimeoutError):
 
     def __init__(self, seconds: float, program: str) -> None:
         # Not by `super().__init__`: an OSError would take them for an errno and a file name.
-        self.args = (seconds, program)
+        self.args: tuple[Any, ...] = (seconds, program)
         self.seconds = seconds
         self.program = program
 

@@ -20,7 +20,7 @@ Rejected:
   `msgspec.convert` and `msgspec.inspect` refuse a whole class if one field is a `Card | Cash`. So
   `records` and `containers` repeat its rules for defaults, tags and keys.
 * pydantic alone, also for its own models. It writes a secret as `**********` and an infinite float
-  as `null`. It reads a `Cash` as a `Card` if both have the same fields.
+  as `null`. It confuses two classes of a union that have the same fields.
 * Shapes alone. msgspec is many times faster for the types that it supports.
 * The tagged JSON of stores, which other programs could not read.
 * Making objects as stores do. A store restores its own object, so it skips `__post_init__` and the

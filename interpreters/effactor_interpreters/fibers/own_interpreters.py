@@ -145,7 +145,7 @@ class _RequestingTable(dict[type[Any], Any]):
 
     @override
     def get(self, key: type[Any], default: Any = None) -> Any:
-        # The engine looks functions up with `get`, which would not call a `__missing__`.
+        # The engine looks functions up with `get`, which would ignore the default of a subclass.
         if key in self:
             return self[key]
         if issubclass(key, Operation):

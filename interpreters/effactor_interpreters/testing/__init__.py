@@ -15,5 +15,5 @@ The modules of the plugin, from the top:
 Also here: `worlds()`, `check_laws`, `crash_sweep`; and `races`, with `explore_races` and
 `pytest --races`.
 Does not belong here: `explore` and `replay` (they are in `simulation.exploration`); the tests of
-effactor itself (in the folder `tests`).
+effactor itself (in the folder tests/).
 """

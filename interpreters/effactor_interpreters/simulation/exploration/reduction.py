@@ -49,9 +49,7 @@ def reduced(
     if not trials.conditions.may_fail and found.has_passed(best.reduced.run, failing):
         explained = trials.explained(best.reduced, best.draw, deadline)
         explained.run.error = contradiction(explained.run)
-        return replace(
-            explained, passing=NO_CONTRAST, conflict="", cause_steps=(), variable="", statements=()
-        )
+        return replace(explained, passing=NO_CONTRAST, cause=None)
     best = _without_delay(best, deadline)
     if trials.conditions.order == "any" and best.reduced.run.recorded.has_reordered:
         best = _in_asyncio_order(best, trials, max(_BRIEFLY, found.runs), deadline)

@@ -322,7 +322,7 @@ class RaceSession:
 
     def pytest_fixture_post_finalizer(self, request: pytest.FixtureRequest) -> None:
         """Race the requests of the tests whose transaction a fixture has just rolled back."""
-        # Not `request.node`, which is no test if the fixture has a wider scope.
+        # Not the node of the request, which is no test if the fixture has a wider scope.
         self._race_waiting(getattr(request, "_pyfuncitem", None))
 
     def _race_waiting(self, current: pytest.Item | None) -> None:
