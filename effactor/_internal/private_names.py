@@ -79,7 +79,7 @@ class Used(NamedTuple):
         try:
             if self.name in _names_used_by(self.owner):
                 return ""
-        except OSError:
+        except (OSError, SyntaxError):
             return ""  # An application that was compiled to one file has no code to read.
         return f"{self.owner.replace(':', '.')} does not use {self.name}"
 

@@ -220,6 +220,8 @@ class ActorNotFound(EffactorError, LookupError):
             the last 1,000 that have.
     """
 
+    has_stopped: bool = False  # for an error that an older journal has stored without it
+
     def __init__(
         self, path: str, nearest: tuple[str, ...] = (), *, has_stopped: bool = False
     ) -> None:

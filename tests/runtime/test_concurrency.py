@@ -1358,3 +1358,22 @@ async def test_a_program_that_has_waited_before_closes_the_circle_of_all_handler
     route = (two, other, two) if through_another else (two, two)
     with pytest.raises(Deadlock, match="the end of one of its handlers"):
         await two.ask(route)
+
+
+async def test_an_actor_for_which_all_handlers_wait_cannot_ask_their_actor(
+    system: ActorSystem,
+) -> None:
+    class Relay(Actor):
+        async def on_receive(self, route: tuple[ActorRef[Any], ...]) -> object:
+            await asyncio.sleep(1)
+            try:
+                return await route[0].ask(route[1:]) if route else "arrived"
+            except Deadlock:
+                return "deadlock"
+
+    two = await system.spawn(Relay, "two", concurrency=2)
+    other = await system.spawn(Relay, "other")
+    first = two.ask_nowait((other, two))
+    await asyncio.sleep(0.5)
+    assert await two.ask((other,)) == "arrived"
+    assert await first == "deadlock"

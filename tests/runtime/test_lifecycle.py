@@ -31,6 +31,7 @@ from effactor import (
     free_tell,
     handler,
     program,
+    pure,
     race,
 )
 from effactor.coordination import Queue
@@ -908,7 +909,30 @@ async def test_a_spawn_that_loses_a_race_after_its_start_leaves_no_actor(
 
     winner = await system.run_free(race(news.get(), free_spawn(Quick)))
     has_lost = winner == "begun"  # always, live; a simulation also tries the other order
+    await asyncio.sleep(1)
     assert log == (["started", "stopped"] if has_lost else ["started"])
+
+
+async def test_the_child_of_such_a_spawn_may_ask_its_parent_as_it_stops(
+    system: ActorSystem,
+) -> None:
+    news: Queue[str] = Queue(1, name="news")
+
+    class Child(Actor):
+        def on_started(self) -> Program[None]:
+            return news.put("begun")
+
+        async def on_stopped(self) -> None:
+            log.append(await parent.ask("stopped"))
+
+    class Parent(Actor):
+        def on_receive(self, message: str) -> Program[Any]:
+            return race(news.get(), free_spawn(Child)) if message == "spawn" else pure(message)
+
+    parent = await system.spawn(Parent)
+    has_lost = await parent.ask("spawn") == "begun"
+    await asyncio.sleep(1)
+    assert log == (["stopped"] if has_lost else [])
 
 
 class Clinging(Actor):

@@ -50,6 +50,13 @@ def test_a_required_field_after_an_optional_one_of_the_same_class_is_refused() -
             sender: str = "bank"
             receiver: str
 
+    class Refund(Record):
+        sender: str = "bank"
+        receiver: str = field(kw_only=True)
+        total: int = field(init=False)
+
+    assert Refund(receiver="ann").sender == "bank"
+
 
 def test_records_are_hashed_and_ordered_by_the_fields_that_are_compared() -> None:
     gifts: Any = [Gift(2, to="a"), Gift(1, to="b"), Gift(1, to="a"), Gift(1, to="a", seen=1)]  # type: ignore[call-arg]

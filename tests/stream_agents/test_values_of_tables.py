@@ -228,7 +228,8 @@ class Basket:
 
 
 @in_one_world
-async def test_an_attribute_that_is_no_field_fails_its_event(world: World) -> None:
+@pytest.mark.parametrize("assigns", [False, True])
+async def test_an_attribute_that_is_no_field_fails_its_event(world: World, assigns: bool) -> None:
     app = App("shop")
     baskets = app.Table("baskets", default=Basket)
 
@@ -237,6 +238,8 @@ async def test_an_attribute_that_is_no_field_fails_its_event(world: World) -> No
         async for name in stream:
             before = baskets["a"].cached
             setattr(baskets["a"], name, 5)
+            if assigns:
+                baskets["a"] = baskets["a"]
             yield before
 
     async with app:

@@ -91,6 +91,7 @@ class Draft:
         self._assigned: dict[str, Any] = {}  # `NO_VALUE` removes a key
         self._lent: dict[str, _Lent] = {}
         self._lent_defaults: dict[str, None] = {}  # those of the lent keys that had no value
+        self._reassigned: list[_Lent] = []  # lent values that were assigned to their keys again
         self._copies: list[_Copies] = []
         self._read_whole: set[str] = set()  # keys whose entries have nothing that this code lacks
         self._growth = 0  # of the number of keys, by `_assigned`
@@ -100,6 +101,7 @@ class Draft:
         self.read.clear()
         self._assigned.clear()
         self._read_whole.clear()
+        self._reassigned.clear()
         self._copies.clear()
         self._growth = 0
         self.keys_to_pop = ()
@@ -202,7 +204,9 @@ class Draft:
         self._growth += (value is not NO_VALUE) - had_value
         self._assigned[key] = value
         if key in self._lent:
-            del self._lent[key]
+            lent = self._lent.pop(key)
+            if lent.value is value:
+                self._reassigned.append(lent)
             self._lent_defaults.pop(key, None)
 
     def size(self) -> int:
@@ -234,6 +238,8 @@ class Draft:
         if self._copies:
             self.check_copies()
         values = self.store.table.values
+        for lent in self._reassigned:
+            values.check_attributes(lent.value, lent.attributes)
         entries: Entries = {}
         for key, value in self._assigned.items():
             self._check_replaceable(key)

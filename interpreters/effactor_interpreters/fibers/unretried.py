@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from typing import Final
 
+from effactor._internal.module_names import module_of
 from effactor_interpreters.fibers.exception_notes import note
 
 _MISMATCH: Final = "it was not retried, because on="
@@ -38,4 +39,4 @@ def noted_mismatch(defect: BaseException) -> str:
 def _qualified(cls: type[BaseException]) -> str:
     if cls.__module__ in {"builtins", "__main__"} or "<locals>" in cls.__qualname__:
         return cls.__name__
-    return f"{cls.__module__}.{cls.__qualname__}"
+    return f"{module_of(cls)}.{cls.__qualname__}"

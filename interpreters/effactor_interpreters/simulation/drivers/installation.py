@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import sys
 from functools import partial
+from types import ModuleType
 from typing import TYPE_CHECKING, Final
 
 from effactor_interpreters.simulation.drivers import (
@@ -20,7 +21,6 @@ from effactor_interpreters.simulation.drivers import (
 
 if TYPE_CHECKING:
     from collections.abc import Callable
-    from types import ModuleType
 
     from effactor_interpreters.simulation.internals.patches import Patches
 
@@ -55,7 +55,8 @@ def patch_drivers(patches: Patches) -> None:
 
 
 def _patch_loaded(patches: Patches, left: dict[str, Callable[[Patches, ModuleType], None]]) -> None:
-    for name in [name for name in left if sys.modules.get(name) is not None]:
+    # A test may have put a mock in the place of a module.
+    for name in [name for name in left if isinstance(sys.modules.get(name), ModuleType)]:
         install = left.pop(name)  # first, because an import within it comes here again
         try:
             install(patches, sys.modules[name])

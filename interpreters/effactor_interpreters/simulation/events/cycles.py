@@ -124,6 +124,8 @@ class VictimSearch:
             # A task that takes the items of a stream is no cell.
             if not isinstance(party, Cell) or any(wait.cell is party for wait in waits):
                 return []
+            if party in self._circle.members:  # it joins a chain that was added already
+                return []
             link = party.link()
             if link is None:
                 return []

@@ -5,6 +5,8 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final, TypeAlias
 
+from typing_extensions import override
+
 from effactor_interpreters.simulation.sandbox.call_sites import call_site
 
 if TYPE_CHECKING:
@@ -27,7 +29,10 @@ class TransportEvent(str):
     """The subject of an event by which statements get to a server. Reports leave it out."""
 
     __slots__ = ()
-    __repr__ = str.__str__
+
+    @override
+    def __repr__(self) -> str:
+        return str(self)
 
 
 class ThreadWait:
