@@ -58,9 +58,9 @@ MUTANTS = [
         "a finalizer runs twice after a bad end",
         "resources",
         ENGINE + "frames",
-        "fiber.frames = _finalizing(fiber, kind, error, frames)\n                return payload",
+        "fiber.frames = _finalizing(fiber, kind, error, frames)\n            return payload",
         "fiber.frames = (ENSURE, payload, _finalizing(fiber, kind, error, frames))\n"
-        "                return payload",
+        "            return payload",
     ),
     Mutant(
         "an interrupt that waited for a finalizer is forgotten",
@@ -73,16 +73,16 @@ MUTANTS = [
         "lash recovers from defects",
         "functor",
         ENGINE + "frames",
-        "elif kind == FAILURE:\n                recovery",
-        "elif kind in {FAILURE, DEFECT} and frame_kind != EXIT:\n                recovery",
+        "elif kind == FAILURE:\n            recovery",
+        "elif kind in {FAILURE, DEFECT} and frame_kind != EXIT:\n            recovery",
     ),
     Mutant(
         "attempt answers defects",
         "errors",
         ENGINE + "frames",
-        "            elif kind == FAILURE:\n                recovery",
-        "            elif kind == FAILURE or (kind, frame_kind) == (DEFECT, ATTEMPT):\n"
-        "                recovery",
+        "        elif kind == FAILURE:\n            recovery",
+        "        elif kind == FAILURE or (kind, frame_kind) == (DEFECT, ATTEMPT):\n"
+        "            recovery",
     ),
     Mutant(
         "catch does not look at the class",
@@ -109,8 +109,8 @@ MUTANTS = [
         "a handler stays in force after its program has failed",
         "monad",
         ENGINE + "frames",
-        "elif frame_kind == EFFECTS:\n                fiber.effects = payload",
-        "elif frame_kind == EFFECTS:\n                pass",
+        "elif frame_kind == EFFECTS:\n            fiber.effects = payload",
+        "elif frame_kind == EFFECTS:\n            pass",
     ),
     Mutant(
         "the end of an inner uninterruptible program ends the outer one",

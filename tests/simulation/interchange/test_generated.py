@@ -16,6 +16,7 @@ from simulation.interchange.steps import (
     AwaitInProgram,
     Both,
     BothInTasks,
+    ForEachItem,
     Kind,
     Scenario,
     Sleep,
@@ -85,6 +86,7 @@ def test_each_live_history_is_that_of_a_simulated_order(
 
 _STOPS_ITS_ASKER: Final = Ask("a", Work((Stop("b", "now"),)))
 _GATHERS_IN_A_TASK: Final = StartTask((BothInTasks((Sleep(0),)),))
+_STREAM_OF_STREAMS: Final = ForEachItem((ForEachItem(is_async=True),), is_async=True, concurrency=2)
 ONCE_MISSED: Final = {
     "a handler stops its own actor and asks": Scenario(
         (Work((Ask("a", Work((Stop("a", "now"), Ask("b")), "async")),)),)
@@ -111,6 +113,9 @@ ONCE_MISSED: Final = {
             Work((Tell("a", Work((Ask("a"), Ask("a")), "program")),)),
         ),
         a=Kind(concurrency=2),
+    ),
+    "a turn comes between the end of a task and its callback": Scenario(
+        (Work((ForEachItem((_STREAM_OF_STREAMS,), concurrency=2),)),)
     ),
     "a spawn is interrupted after its actor has started": Scenario(
         (Work((Both("race", (Sleep(0),), (TellChild(kind=Kind(has_hooks=True)),)),)),)

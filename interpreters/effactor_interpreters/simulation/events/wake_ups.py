@@ -188,6 +188,11 @@ class WakeUps:
             self.direct = event
         queue.append(event)
 
+    def add_first(self, event: WakeUp, now: int) -> None:
+        """Learn of a callback that has been ready for longer than all others."""
+        event.since = now
+        self.ready.insert(0, event)
+
     def loop_runs(self, path: str = "") -> None:
         """Learn that a task or callback of a path resumes; without a path, a timer or a packet."""
         self._running = {path}

@@ -179,6 +179,18 @@ class EventScheduler:
         event = WakeUp(order, key, "/callback", SCENARIO, None, callback, None, is_callback=True)
         self._wake_ups.add(event, self._clock.nanoseconds)
 
+    def offer_own_callback_first(self, callback: SimulatedHandle) -> None:
+        """Do the same for a callback that is ahead of all tasks, and that only turns may pass."""
+        key = self._counters.numbered(("/callbacks", "first"))
+        order = (-self._counters.origin, self._counters.number())
+        event = WakeUp(order, key, "/callback", SCENARIO, None, callback, None, is_callback=True)
+        self._wake_ups.add_first(event, self._clock.nanoseconds)
+
+    @property
+    def has_overtaken_turn(self) -> bool:
+        """Whether a turn waits to which something else was preferred."""
+        return any(line[0].late_until for line in self._turns.lines.values())
+
     def expect(
         self, source: str, target: str, ways: dict[Any, Callable[[], object]], *, prompt: bool
     ) -> Arrival:
