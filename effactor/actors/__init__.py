@@ -16,6 +16,35 @@ stop policies, and the operations of programs on them. An `ActorSystem` runs the
             assert await clerk.ask("tea") == "one tea"
 """
 
+# The modules. What actors do at run time is in `effactor_interpreters.runtime`.
+#
+# * `_actor`: `Actor`, its hooks and the options of its class; the interface `ActorContext`
+# * `_context`: only the signatures of the asks, races, streams and timers of `self.context`
+# * `_handler`: `@handler` and its arguments, such as guards, priorities and topics
+# * `_annotations`: reads the types of messages from annotations; checks the type of a reply
+# * `_behavior_builder`: collects the handlers of a class or of `become`, and refuses wrong ones
+#   when the class is defined: a wrong signature, a mismatch with `Actor[...]`
+# * `_behavior`: which handler gets a message, by class and guard; whether an actor needs envelopes
+# * `_message`: `Message`, and which failures it declares; `Priority`; `Terminated`
+# * `_undeclared`: which failures count as undeclared, so that a durable run holds them back
+# * `_envelope`: `Envelope`, `SendOptions`, `CancellationToken`, and the base class `Middleware`
+# * `_ref`: `ActorRef`: its equality, hash and pickle; refs without a system; `Ask`, `Tell`, `Stop`
+# * `_addresses`: parses the address of an actor in another process, such as `redis://host/key`
+# * `_virtual`: the id and path of a virtual actor, `virtual`, and the interface of registry stores
+# * `_mailboxes`: the kinds of mailboxes, their options and defaults, such as capacity and overflow
+# * `_mailbox_order_and_overflow`: which message is next, and which one a full mailbox drops
+# * `_supervision`: strategies: the default directive, the options for restarts and back-off, which
+#   siblings are affected; also stop policies such as `AfterIdle`, and the modes of shutdown
+# * `_spawn_options`: the keywords of `spawn`, their checks, and how they override those of a class
+# * `_checks`: checks of refs, send options, stop modes and the target of `spawn`; valid actor names
+# * `_pool`: `pool`, the description of several workers with one mailbox
+# * `_sending`, `_spawn_stop_join`, `_stash_and_become`, `_timers`: operations of programs, such as
+#   `free_ask`, `free_spawn`, `free_watch`, `free_lookup`, `stash` and `schedule_once`
+# * `_streamed_replies`: `free_ask_stream`; by how many items a handler may be ahead by default
+# * `_task`, `_task_events`: the request to an agent and its result; the items of a streamed task
+# * `_subscribed`: the protocols by which actors know topics without importing them
+# * `_errors`: the errors of asks, names, refs and channels, and `Deadlock`
+
 from effactor.actors._actor import Actor, ActorContext
 from effactor.actors._context import Cancellable
 from effactor.actors._envelope import (

@@ -1,5 +1,19 @@
 """Agents: actors that run tasks and report their progress."""
 
+# The modules:
+#
+# * `_agent`: `AgentActor`: how one task is executed, progress and chunks, `can_retry`; `AgentCard`
+# * `_system`: `AgentSystem`: starts runs and flows, with their defaults; finds agents by card
+# * `_run`: `AgentRun`: the result and the events of one run; its timeout; `abort`
+# * `_events`: how the events of a task and its subtasks reach those who follow it
+# * `_models`: `LanguageModel`, `ModelAgent`, and the adapter for LangChain
+# * `_pydantic_ai`: `PydanticAgent`; which errors of pydantic-ai are permanent, and so not retried
+# * `_pydantic_durability`: which calls of models and tools are checkpoints, and under which names
+# * `_pydantic_tool_calls`: the idempotency key of a tool call, also across a request for approval
+# * `_begun_calls`: makes a durable run stuck if new code passes by a tool call that had begun
+# * `_pydantic_names`: the check that the installed pydantic-ai has what durable agents need
+# * `_errors`: `ModelFailed`
+
 from typing import TYPE_CHECKING
 
 from effactor._internal.lazy import public_names

@@ -17,6 +17,13 @@ The first three are handles, compared by identity. The interpreter keeps their c
 empty in every new system, simulation and dry run.
 """
 
+# The modules. How programs wait is in `fibers/coordination.py`.
+#
+# * `_queue`, `_semaphore`, `_deferred`: each handle, its operations, and who is served first
+# * `_handle`: their base class
+# * `_limit`: `Limit` and the checks of its arguments. It is enforced in `fibers/limits.py`, and
+#   among durable runs in `durable/permits.py`.
+
 from effactor.coordination._deferred import Deferred
 from effactor.coordination._limit import Limit
 from effactor.coordination._queue import Queue

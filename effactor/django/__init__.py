@@ -8,6 +8,19 @@ Add `"effactor.django"` to `INSTALLED_APPS`, and list the modules of your workfl
 - `manage.py effactor worker` runs the workflows, and `worker` does so in a test.
 """
 
+# The modules:
+#
+# * `_atomic`: `atomic`; what it shares with SQLAlchemy is in `durable/transactions/`
+# * `_client`: `durable`: starts and signals that join the open transaction; refuses to wait for a
+#   run that is not committed yet
+# * `_project`: reads the settings: which workflows there are, and where their runs are stored, also
+#   on SQLite and in tests; refuses a test that would reach the real database
+# * `_worker`: runs the workflows, also in a test; its threads with a pool of connections
+# * `_command`: the subcommands of `manage.py effactor`; `management` only hands over to them
+# * `apps`: the system check; creates the tables of runs at `migrate`, empties them between tests
+# * `models`, `migrations`: the table of the records of `atomic`
+# * `_internals`: the private attributes of Django's connections, and their check
+
 from typing import TYPE_CHECKING
 
 from effactor._internal.arguments import imported

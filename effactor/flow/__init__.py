@@ -1,5 +1,20 @@
 """Flows: workflows of several agents, as values."""
 
+# The modules:
+#
+# * `_flow`: `Flow`, its methods such as `branch` and `retry`, and the class of each step
+# * `_constructors`: `agent`, `loop`, `race`, `at_least` and the like, with their defaults
+# * `_to_program`: what each step does when it runs: loops, quorums, side flows in the background;
+#   which retries a durable run refuses
+# * `_checking`: whether the output type of each step fits the next step
+# * `_serialization`: flows as dictionaries, JSON and YAML
+# * `_step_table`: the name and the fields of each step in written flows
+# * `_traversal`: goes through the nodes, and names their places, such as `flow[2].guard[1]`
+# * `_shapes`: the layout of a picture, and where a large flow is cut off
+# * `_mermaid`, `_picture`: draw that layout in Mermaid; in HTML, for notebooks
+# * `_mixture_steps`: what passes between the layers of `effactor.moa`
+# * `_loop_results`, `quorum`, `_errors`: `Continue` and `Done`; `QuorumResult`; the errors
+
 from typing import TYPE_CHECKING
 
 from effactor._internal.lazy import public_names

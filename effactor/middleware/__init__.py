@@ -17,6 +17,8 @@ Give middleware to `spawn`::
 To write your own, use `Middleware`, `MiddlewareContext` and `Next` of `effactor.actors`.
 """
 
+# All three are in `_admission`. The chain that calls them is in `runtime/handling/middleware.py`.
+
 from effactor.middleware._admission import RateLimitMiddleware, RetryMiddleware, SkipRepeats
 
 __all__ = ["RateLimitMiddleware", "RetryMiddleware", "SkipRepeats"]

@@ -5,6 +5,33 @@ retries are in `effactor.schedules`, queues and semaphores in `effactor.coordina
 operations on actors in `effactor.actors`.
 """
 
+# The modules. Programs are run in `effactor_interpreters.fibers`.
+#
+# * `_program`: `Program`, its methods such as `map`, `timeout`, `retry` and `fork`, and their nodes
+# * `_structure`: how programs are compared, hashed, pickled and written by `repr`; the advice for
+#   an argument that is no program
+# * `_do`: `@program`
+# * `_names`: the name of a program or function in traces and errors
+# * `_operation`, `_exits`, `_errors`: the base class of operations; `Exit`; the errors
+# * `_effects`: the user's own effects: `perform`, `handle`; refuses a handler that another hides
+# * `_services`: dependency injection: `service` and `provide`
+# * `_catch`, `_resources`: `catch`; `bracket`, `acquire_release` and `scoped`
+# * `_retries`: what `retry`, `repeat`, `every` and `delayed` do, and which errors are retried
+# * `_parallel`: `gather`, `traverse`, `never`, and the nodes of all concurrent combinators
+# * `_zip_and_race`: the functions `zip_`, `race`, `first_success` and `at_least`
+# * `_fork_and_join`: `Fiber`, the handle that `fork` returns
+# * `_call`: `free_call` and `free_thread`; the keys under which a test may answer a call
+# * `_time_random_log`: `free_sleep`, `free_now`, `free_random`, `free_uuid` and `free_log`
+# * `_cron`: `free_cron`: the next time of an expression, in its time zone
+# * `_signals`: `free_signal`; which names of signals are allowed, and which are reserved
+# * `_runs`: `free_run`, `free_start` and `free_progress`; which ids a run may have
+# * `_again`, `_patched`: continue-as-new; `free_patched`, the choice between old and new code
+# * `_checkpoints`: `checkpoint`; refuses concurrent calls that only their order tells apart
+# * `_step_keys`: `step_key`, `step_attempt`, `step_cancelled`; how a repeated step recognizes its
+#   checkpoints, and when the exception of one is stored
+# * `_buggify`: rare but valid behavior in simulations
+# * `_conversions`, `_returns_interfaces`: the library `returns`: its containers; its interfaces
+
 from effactor.programs._again import Again
 from effactor.programs._buggify import buggify
 from effactor.programs._call import Call, free_call, free_thread

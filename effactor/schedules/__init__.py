@@ -13,6 +13,11 @@ A schedule returns the next delay, or ends::
 `effactor.programs.every` runs a program periodically.
 """
 
+# The modules:
+#
+# * `_kinds`: `recurs`, `spaced`, `fixed` and `exponential`: factor, cap, jitter, the longest delay
+# * `_schedule`: `Schedule`, and how schedules combine: `&`, `|`, `then`, `while_` and `up_to`
+
 from effactor.schedules._kinds import exponential, fixed, recurs, spaced
 from effactor.schedules._schedule import Schedule
 

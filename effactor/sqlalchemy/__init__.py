@@ -4,6 +4,13 @@
 that such steps leave in your database.
 """
 
+# The modules. Retries, and the SQL of the records, are in `durable/transactions/`.
+#
+# * `_transaction`: the decorator, and which functions and session makers it accepts
+# * `_attempt`: the session of one transaction; refuses a commit by the user's function
+# * `_tables`: creates the table of records at its first use; begins a transaction on SQLite
+# * `_pruning`: `prune_transactions`
+
 from typing import TYPE_CHECKING
 
 from effactor._internal.arguments import imported

@@ -3,6 +3,15 @@
 Its folders import only downwards: `_app`, `_joins`, `_windows`, `_tables`, `_loop`, `_records`.
 """
 
+# The folders; the `__init__.py` of each lists its modules.
+#
+# * `_app`: `App`, agents, the steps of their streams, timers, and the start and stop of a worker
+# * `_joins`: the durable join of two topics
+# * `_windows`: windows, watermarks, late events, keys that expire
+# * `_tables`: tables, changelogs, restores after a rebalance, global tables
+# * `_loop`: when an event is acknowledged; attempts, pauses and dead letters
+# * `_records`: topics, keys, models, schema registries, asks and replies
+
 from effactor.stream_agents._app.agents import StreamAgent
 from effactor.stream_agents._app.app import App
 from effactor.stream_agents._app.streams import JoinSides, StreamT

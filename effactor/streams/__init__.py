@@ -1,5 +1,20 @@
 """Streams: sequences of items over time, from many sources."""
 
+# The modules:
+#
+# * `_stream`: `Stream`, its methods and the checks of their arguments; the other modules run them
+# * `_sources`: `stream_of`, `received`, `replies` and `every`
+# * `_steps`: `map`, `filter`, `scan`, `take`, and `flat_map` without concurrency
+# * `_concurrent`: `merge`, `traverse`, `batch` and `throttle`
+# * `_combining`: `zip`, and `flat_map` with concurrency
+# * `_endings`: `take_while`, `refine`, `ensure` and `timeout`
+# * `_join`: pairs two streams by key and time, in memory; which items are late, and which are kept
+# * `_event_fields`: reads the key and the time of an item, for joins and windows
+# * `_sinks`: `to` and `for_each`
+# * `_running`: one run of a stream: the size of a chunk, and when messages are acknowledged
+# * `_forks`: the pulls and timers that a step runs in the background
+# * `_iterated`: notices that an `async for` was left early
+
 from effactor.streams._sources import every, received, replies, stream_of
 from effactor.streams._stream import Stream
 

@@ -1,5 +1,16 @@
 """Traces: the events of a run or dry run, in order."""
 
+# The modules. The report of a failure is in `simulation/reports/`.
+#
+# * `_trace`, `_record`: `Trace`; one event, and its description in words
+# * `_tree`: a trace as text, which is what `print` shows
+# * `_formats`: a trace as JSON and as Mermaid, with their limits and escapes
+# * `_steps`: which records become rows of the HTML diagram; an ask and its reply are one row
+# * `_sequence`: draws that diagram: who gets a lane, which rows are folded, two runs side by side
+# * `_snapshot`: the copy of a value that a diagram shows: shortened, redacted, and what has changed
+# * `_html`: the frame of each HTML picture: escaping, styles, the content security policy
+# * `_digest`: the fingerprint by which two runs are compared
+
 from effactor.traces._digest import digest
 from effactor.traces._record import TraceRecord
 from effactor.traces._trace import Trace

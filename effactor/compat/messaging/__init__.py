@@ -3,6 +3,12 @@
 The guide "Message passing patterns" shows each pattern beside its shorter form with actors.
 """
 
+# The modules:
+#
+# * `_agents`: messages, responses and the base class of agents; time limits and batches
+# * `_orchestrators`: which agent gets an action; the orchestrator with a queue and workers
+# * `_event_bus`, `_message_queue`: `EventBus`; `AsyncMessageQueue`
+
 from effactor.compat.messaging._agents import (
     AgentError,
     AgentMessage,

@@ -4,6 +4,16 @@ An annotation becomes a tree of *shapes*. A shape converts values of its type to
 The JSON is that of msgspec, or of pydantic for its models. Where they have none, shapes add their
 own: for unions of classes, registered types, secrets, and floats that are not finite.
 
+* `shape`: the interface; parses and writes JSON text; the path in an error
+* `formats`: chooses the shape of an annotation, and whether msgspec or pydantic does the work
+* `scalars`: numbers, also infinite floats; text, dates, enums, literals, refs, `Any`, registered
+  and unsupported types
+* `containers`: lists, sets, tuples, dicts and their keys, `Result` and `Maybe`; constraints
+* `records`: dataclasses, attrs, structs, named tuples, typed dicts, exceptions; unknown keys
+* `pydantic_types`: models, secrets and pydantic's other types
+* `unions`: which member some data is, and when `"$type"` is written
+* `signal_types`: converts the value of a signal to the type that `free_signal` declares
+
 Invariants:
 
 * Data never chooses a class. `"$type"` only selects among the members of a declared union.

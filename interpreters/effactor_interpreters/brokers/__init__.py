@@ -1,5 +1,11 @@
 """Brokers, which carry published messages.
 
-Belongs here: a module for each broker, behind the interface `effactor.topics.Broker`. Does not
-belong here: who receives a message within an actor system (that is in `runtime.topics`).
+Each is behind the interface `effactor.topics.Broker`.
+
+* `memory`: `MemoryBroker`, the default: what it keeps for groups, and what a full topic does
+* `memory_changelog`: the changelog of a table in that broker
+* `kafka`: `KafkaBroker`
+
+Does not belong here: who receives a message within an actor system (that is in `runtime.topics`);
+which member of a consumer group gets which partition (that is in `effactor.topics`).
 """

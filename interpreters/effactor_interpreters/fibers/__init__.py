@@ -1,7 +1,48 @@
 """The program engine: it runs programs in the same way in every interpreter.
 
-Belongs here: fibers, interrupts, scopes, concurrency, effects; `run_free` without a system, and
-`step`.
+The engine:
+
+* `fiber`: the loop that evaluates a program; its state, its interrupt flag and its deadline
+* `frames`: how a result or an error passes `catch`, `ensure`, `bracket` and `retry`; masking; what
+  happens if a finalizer fails too
+* `outcomes`: the kinds of outcomes; after how many nodes a fiber lets others run
+* `parallel`: `gather`, `race`, `zip` and the like: which branch decides, and when the others end
+* `fork_and_join`, `scopes`: forks; the order in which a scope ends its forks and finalizers
+* `timeouts`: `timeout`, `deadline` and `sleep`
+* `effects`: finds the nearest handler of an effect or an operation
+* `coordination`: waits for queues, semaphores, deferreds and signals; an interrupted waiter
+* `limits`: `Limit` in memory, outside of durable runs
+* `in_place`: `free_run`, `Limit` and `free_progress` where no durable engine performs them
+* `signal_types`: makes the value of a signal fit its declared type
+
+Running without an actor system, and what interpreters implement:
+
+* `synchronous`: `run_free` without a system, on a virtual clock
+* `own_interpreters`: `step`, with which users write an interpreter
+* `at_once`, `timer_handle`: the shortcut for an ephemeral ask; the protocol of a timer
+
+For durable runs:
+
+* `attempts`: when the attempts of a `retry` share an idempotency key; what one attempt may contain
+* `catching`: looks ahead whether the program will catch an error
+* `durable_branches`: what the engine reports of groups, forks, timeouts and finalizers
+
+Errors and their texts:
+
+* `discarded_programs`: notices a forgotten `yield from`
+* `yield_from_errors`: the errors for a `yield from` of something that is no program
+* `unretried`: the note that says why a `retry` has let an exception pass
+* `exception_notes`: other notes, contexts and groups; the log of errors that reach no caller
+* `endless_waits`: who waits for what in a `Deadlock`, as records
+* `stub_keys`: the keys of `answers=` and `sim.answer` that can match no call
+* `source_lines`: the line at which code waits; which files are the user's
+
+Context variables and OpenTelemetry:
+
+* `context_variables`: which variables are the application's; the private context of a handler
+* `context_propagation`: how they follow messages and fibers (`propagate=`); the spans of programs
+* `spans`, `operation_spans`, `topic_spans`: the tracer; the spans of asks and calls; of topics
+
 Does not belong here: the nodes and operations as values (they are in `effactor.programs`); what
 ask, tell and spawn do in an actor system (that is in `runtime`).
 """

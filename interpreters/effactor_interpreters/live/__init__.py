@@ -1,6 +1,10 @@
 """The live world: time, timers, randomness and message delivery on asyncio.
 
-Belongs here: time, timers, randomness and delivery on asyncio; signals; the end of the event loop.
+* `world`: `LiveWorld`; the warning that a call has blocked the event loop
+* `signals`: SIGTERM and SIGINT for `serve`, and SIGUSR1 for a dump
+* `loop_end`: ends a system whose event loop closes without a shutdown, and warns of it
+* `cores`: how many cores the process may use, also in a container
+
 Does not belong here: how actors behave, and `ActorSystem` (they are in `runtime`); `shutdown` on
 request (that is in `runtime.lifecycle`).
 """

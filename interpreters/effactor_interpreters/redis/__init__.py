@@ -27,11 +27,18 @@ Rejected:
 
 The modules:
 
-* `mailbox` is `RedisMailbox`, and `consumer` gives its entries to an actor.
-* `clients` sends the messages of one system, and waits for their replies.
-* `server` is what these need of a server. `memory` implements it for simulations. `real_server`
-  and `claims_and_redelivery` implement it on Redis, with `keys_and_entries`, over a `connection`.
-* `encoding` writes and reads messages, replies and errors.
-* `dead_letters` is for the command `effactor mailbox`, and `registry_store` is
-  `RedisRegistryStore`.
+* `mailbox`: `RedisMailbox` and its defaults; how many messages one actor takes at a time
+* `clients`: the sender's side: the timeouts of sends and asks, retries, how much may wait unsent
+* `consumer`: the actor's side: gives it each entry, renews the claim; attempts and dead letters
+* `suspects`: messages that may have killed a process are handled one at a time
+* `server`: what senders and consumers need of a server; `memory` implements it for simulations
+* `real_server`: the commands of a sender: store a message within `maxlen`, read replies
+* `claims_and_redelivery`: the commands of a consumer: claim, take over, acknowledge; how long
+  replies are kept
+* `keys_and_entries`: the names of the keys, and the form of an entry
+* `connection`: URLs, clients and pools as settings; one connection
+* `silence`: tells a dead connection from a slow one
+* `encoding`: messages, replies and errors as JSON; which classes of errors are rebuilt
+* `dead_letters`: lists, resends and drops them, for `effactor mailbox`
+* `registry_store`, `errors`: `RedisRegistryStore`; `ServerFull`
 """

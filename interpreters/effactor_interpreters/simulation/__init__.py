@@ -2,7 +2,7 @@
 
 A package imports only from those below it, also for types. From the top:
 
-* `exploration`: many runs of a scenario: `explore`, `replay`
+* `exploration`: many runs of a scenario: `explore`, `replay`, the audit for nondeterminism
 * `shrinking`: the smallest failing run, and what its failure depends on
 * `reports`: a failure as text, as a sequence diagram, as an HTML page
 * `strategies`: which schedule to try next: random, POS, DPOR, systematic
@@ -12,11 +12,13 @@ A package imports only from those below it, also for types. From the top:
 * `servers`: real Postgres and Redis behind the simulated network
 * `faults`: crashes, partitions, lost messages, full mailboxes
 * `sandbox`: the event loop, clocks, randomness and I/O of the standard library: virtual, or refused
-* `world`: virtual time, who acts, what has happened, and the making of events
+* `world`: virtual time, who acts, what has happened, the making of events, errors that nobody got
 * `choices`: the choices of a run, the token that replays them, the conditions of a run
 * `footprints`: what each step of a run read and wrote
 * `events`: what may happen next, and the order in which messages arrive
 * `internals`: how attributes are replaced, which simulation runs, the private names of asyncio
+
+`errors` has the errors of all of them, such as `NonDeterminism` and `EscapedEffect`.
 
 Does not belong here: how actors behave (that is in `runtime`, which live systems use too); faults
 as users write them (they are in `effactor.faults`); the plugin for pytest (that is in `testing`).

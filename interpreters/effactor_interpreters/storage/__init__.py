@@ -2,12 +2,34 @@
 
 Persistent actors (in the runtime) and durable workflows both use it.
 
-* `values` encodes and decodes what is stored.
-* `transactions` is how SQL is written once for all databases; `schema.sql` has the tables.
-* `database` is the interface that runs transactions. `sqlite` and `postgres` implement it.
-* `store` has the SQL of persistent actors, and `outbox` that of what they send. That of durable
-  runs is in durable/sql.
-* `urls` tells the address of a server from a path, and `django_databases` reads those of Django.
-* `user_connections` runs our statements in a transaction of the user.
-* `sqlite_files` opens SQLite files, and `forks` keeps a child from its parent's connections.
+* `values`: encodes and decodes what is stored, and limits its size
+* `database`: the interface that runs transactions; the version of the tables, and its check; the
+  default interval of polls
+* `transactions`: how SQL is written once for all databases; ids that are too long for an index
+* `urls`: tells the address of a server from a path, and reads the URLs of SQLAlchemy
+* `django_databases`: the URLs of Django's databases, and whether its tests run
+* `user_connections`: `connection=`: runs our statements in a transaction of the user; which drivers
+  are accepted
+* `forks`: keeps a forked child away from its parent's connections
+* `errors`: `StoreFailed` and `NotStored`
+
+The SQL, whose tables are in `schema.sql`. That of durable runs is in durable/sql.
+
+* `store`: the states and replies of persistent actors; version conflicts; pruning old replies
+* `outbox`: what they have sent, and the leases of its channels
+* `checkpoints`: the outcomes of calls inside steps
+
+SQLite:
+
+* `sqlite`: transactions share a commit; the wait for a lock; only one owner of a file's runs
+* `sqlite_files`: the permissions of a new file; refuses a deleted, replaced or inherited one
+* `commit_thread`: the thread that waits for the disk
+
+Postgres:
+
+* `postgres`: the URL and its options, such as the default `pool_size`; the timeouts of statements
+  and stalled transactions; which transactions are repeated; creates the tables
+* `postgres_pool`: lends connections in order; cuts broken ones; a server that refuses one more
+* `postgres_hints`: LISTEN and NOTIFY, which wake other processes before their next poll
+* `postgres_schema`: puts our tables into a schema of their own
 """

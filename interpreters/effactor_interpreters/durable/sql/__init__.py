@@ -7,22 +7,30 @@ owner checks it.
 
 The modules with SQL have transactions, and do no I/O:
 
-- `run_ownership`: replicas join and leave, and claim and release runs.
-- `journal`: the owner of a run reads and stores its events.
-- `inbox`: any process sends signals and cancellations.
-- `commands`: any process creates, repairs, terminates and prunes runs.
-- `children`: runs start runs, and get their exits.
-- `marks`: the owner notes takeovers and repeated steps for readers.
-- `service_name`: the tables belong to one service.
-- `statuses`: any process reads what runs do.
+* `run_ownership`: replicas join and leave; they claim, release and take over runs, in which order;
+  a run is stuck once each replica has refused it
+* `journal`: the owner of a run reads and stores its events, its end, and an `Again`
+* `inbox`: signals and cancellations: a key counts once; whether a signal beats a timeout; how many
+  unread signals a run holds
+* `commands`: any process creates, repairs, terminates and prunes runs; a start with a used id
+* `children`: runs start and cancel runs, and get their exits
+* `marks`: the owner notes takeovers and repeated steps for readers
+* `service_name`: refuses a second service in the same tables; the default name of a service
+* `statuses`: any process reads statuses, results, relatives and counts
 
 The others run them:
 
-- `engine` is the `Engine`. It waits for runs with `results`, and holds one of the
-  `replica_leases`.
-- For as long as it holds one, a `replica` claims runs, and gives each a `driver`.
-- `engine_steps` performs the steps of child runs and limits.
-- `step_turns` keeps steps that block from starving the event loop, and `thread_turns` lets a
-  backlog wait for threads.
-- `probation` finds the run that kills its process, and `polling` waits between two polls.
+* `engine`: the `Engine`: what the calls of `Durable` do; opening, suspending and closing
+* `replica_leases`: the lease of a process: a file lock or a row; how often it is renewed; its end
+* `replica`: claims runs while the lease lasts; how many are in memory, the room that new runs do
+  not get, and how long a run that waits stays in memory
+* `driver`: one run in memory: stores events, then starts steps; the order of outcomes and timers;
+  retries while the store fails
+* `checkpoints`: the checkpoints of a run, which only its owner may use
+* `engine_steps`: performs the steps of child runs and limits, several in one commit
+* `step_turns`: keeps steps that block from starving the event loop
+* `thread_turns`: lets a backlog wait for threads without using up its timeouts
+* `probation`: finds the run that kills its process; after how many crashes it is set aside
+* `results`: callers wait for the end of a run, also in another process
+* `polling`: waits between two polls, unless a hint comes
 """

@@ -2,8 +2,11 @@
 
 A step commits together with the record that it has run. A repetition finds that record.
 
-- `step` turns a function into such a step, and repeats its `attempts`.
-- `records` has the SQL of the records, and `pruning` deletes old ones.
+* `step`: turns a function into such a step; equal calls inside of another step commit once
+* `attempts`: one transaction; which errors are retried, and for how long; refuses a result that has
+  ORM objects
+* `records`: the SQL of the records, and the lock against another attempt of the same step
+* `pruning`: which old records may be deleted
 
 `effactor.sqlalchemy` and `effactor.django` each have one subclass of `Attempt`, which opens, guards
 and commits a transaction of that library. Nothing here imports either.

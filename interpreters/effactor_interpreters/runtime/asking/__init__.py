@@ -1,7 +1,14 @@
 """How an ask is sent, and how long it waits.
 
-Belongs here: asks on the sender's stack, timeouts, cancellation tokens, deadlocks, asks from other
-threads, streamed replies, and the sources of streams.
+* `ask`: sends an ask, on the sender's stack or by the mailbox; its timer and cancellation token
+* `asker`: which timeout an ask gets: its own, the system's default, or the sender's deadline
+* `deadlocks`: finds asks that wait in a circle, and fails one with `Deadlock`
+* `from_threads`: `tell_threadsafe` and `ask_threadsafe`
+* `streamed_reply`: the handler's end of a streamed reply: credits, which make it wait; the timeout
+* `reply_consumers`: the consumer's end: `ask_stream`, and leaving the loop early
+* `channel`: `Channel`, the bounded buffer that feeds a stream
+* `stream_sources`: how a stream takes the items of an iterable or an async iterable
+
 Does not belong here: the reply objects (they are in `state`); running the handler (that is in
 `handling`); several asks at once (that is in `system/orchestration.py` and in `fibers`).
 """

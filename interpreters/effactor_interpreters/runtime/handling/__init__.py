@@ -1,5 +1,23 @@
 """What runs the handlers of actors: drivers, middleware, threads, and real tasks as a fallback.
 
+Handlers:
+
+* `driver`: takes messages from a mailbox, and how many in one turn; passes on replies and errors
+* `receiving`: a message in an envelope: context variables, its span, cancellation, time to live
+* `middleware`: the chain of middleware; refuses a `next_fn` that is not awaited, or overlaps
+* `handler_calls`: the call of the handler itself: on the loop, in a thread, or as a stream
+* `message_keys`: the idempotency key that a handler gets from the id of its message
+* `shared_commits`: which waiting messages of a persistent actor share a commit, and for how long
+* `slow_handlers`: the warning that a handler blocks the event loop (`slow=`)
+* `task_fallback`: real asyncio tasks, on Pythons on which a cell cannot be the current task
+
+Threads, and the calls of programs:
+
+* `dispatchers`: dispatchers by name, and the default sizes of thread pools, also for `free_thread`
+* `thread_calls`: runs `free_thread`; a canceled call, and threads that outlast the system
+* `task_calls`: runs the awaitable of `free_call` in a task, and waits for a canceled one
+* `django_steps`: closes Django's connections after a step; the number of threads under Django
+
 Does not belong here: which method handles a message (that is in `effactor.actors`); whose turn it
 is (that is in `turns`); what becomes of an actor that failed (that is in `lifecycle`).
 """

@@ -2,11 +2,13 @@
 
 It is stored in the handler's commit, and delivered afterwards, at least once.
 
-* `holding` collects it while the handler runs, and decides what can be stored.
-* `receivers` encodes and sends each kind of entry, and knows which receivers this process has.
-* `courier` holds the channels of one store, and claims those of a process that has died.
-* `channel_delivery` sends the entries of one channel, retries them, and sets them aside.
-* `couriers` connects them to a system.
+* `holding`: collects it while the handler runs; what is stored, sent from memory, or refused
+* `receivers`: encodes and sends each kind of entry, and knows which receivers this process has
+* `channel_delivery`: sends the entries from one sender to one receiver, in order; the pauses
+  between attempts, and after how many failures or crashes an entry is set aside
+* `courier`: the leases of one store's channels; takes over from a process that has died; how long a
+  shutdown keeps delivering
+* `couriers`: gives each store of a system its courier
 
 Does not belong here: the tables and their protocol (they are in storage/outbox.py).
 """

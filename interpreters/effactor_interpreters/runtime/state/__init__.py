@@ -1,7 +1,37 @@
 """The data that all of the runtime reads: `Cell`, `System`, envelopes, replies and mailboxes.
 
-Belongs here: what is stored, and the small functions that keep it consistent; the interfaces
-`World` and `Part`. Where this data holds an object of a higher folder, it has a `Protocol`.
+Belongs here: what is stored, and the small functions that keep it consistent. Where this data holds
+an object of a higher folder, it has a `Protocol`.
+
+An actor:
+
+* `cell`, `cell_extras`: what is kept for each actor; the fields that few actors need
+* `configuration`, `children`: the settings of a cell; what `context.children` returns
+* `restart_limit`: counts restarts against `max_restarts` and its window; the delay of the back-off
+* `mailbox`: system messages come first; senders that wait for room; removes canceled and expired
+  asks; the mailbox of an actor that has stopped
+* `stash`: stashed messages, and where `stash` is refused
+
+A message:
+
+* `envelope`: sender, deadline, headers and ids; when a message needs an envelope
+* `system_messages`: start, stop, failure and restart as items of a mailbox
+* `replies`: the objects through which handlers, programs and tasks wait for a reply
+* `handler_outcomes`: what a handler's exception becomes for the sender; which ones are fatal
+* `dead_letters`: refuses a message; how many dead letters and bytes are kept, and which are logged
+* `held_sends`: the context variable that holds back what a persistent actor's handler sends
+
+A system:
+
+* `system`: what its cells share; the default strategy; how deep asks nest on one stack
+* `parts`, `world`: the interface of a feature with state; that of time, randomness and delivery
+* `runs`: who owns the fibers of a program: an actor, or a `run_free`
+* `timers`: the timers that are set, so that they end with their actor
+* `system_names`, `owning_systems`: default names; the systems to which the running code belongs
+* `loop_checks`: the errors for a call from another thread or event loop
+* `hosts`, `packets`: what an engine of hosts implements; pickles whose large buffers are not copied
+* `replicas`: what a simulation needs to kill or pause the process of a `Durable`
+
 Does not belong here: what starts, runs, asks or stops an actor; the order of users' messages in a
 mailbox (that is in `effactor/actors/_mailbox_order_and_overflow.py`).
 """

@@ -1,7 +1,32 @@
 """What users hold: `ActorSystem` and `self.context`; and what each operation of a program does.
 
-Timers, `become`, events, the dump, metrics and saved states are here, too. `assembly.py` puts a
-system together.
+Systems:
+
+* `actor_system`: `ActorSystem`, the checks of its arguments, and their defaults
+* `assembly`: puts a system together: a live or simulated world, and the parts that each has
+* `current_system`: which system is meant by code that names none, such as a virtual ref
+* `private_system`: the system behind `actor.start()`, which ends with its actor
+* `snapshots`: `save_state` and `load_state` of all actors
+* `event_stream`: `system.events`: listeners, and iterators that miss events when they are full
+* `dump`: `system.dump`: who waits for whom at which line, and the longest mailboxes
+* `tracing`, `metrics`: `trace_messages`, which switches OpenTelemetry on; its metrics
+
+In a handler:
+
+* `context`: `self.context`, and what it refuses outside of the actor's own handlers
+* `orchestration`: its `ask`, `sequence`, `traverse`, `race`, `zip` and `stream`
+* `child_stream`: the child that lives for one `context.stream`
+* `scheduled_messages`: `schedule_once` and `every`, whose messages do not pile up
+* `become`: `become` and `unbecome`
+
+In a program:
+
+* `run_free`: runs a program from a coroutine, as an actor or as a run of its own
+* `operations`: ask, tell, spawn, stop, `free_call`, `free_log` and the like; the table of them all
+* `streamed_asks`, `stream_loops`: `free_ask_stream`; opens sources, and `async for` over a stream
+* `independent_runs`: `free_start` outside of a durable run
+* `retried_steps`: gives the attempts of a `retry` their key, under `run_free`
+
 Does not belong here: the data of a system (that is in `state`); its shutdown (that is in
 `lifecycle`).
 """

@@ -1,7 +1,11 @@
 """The choices of a run: how they are recorded, written as a token, and followed again.
 
-Belongs here: the tape, the deviations and faults of a run (`script`), the format of tokens, and the
-conditions of a run: delivery and permitted faults.
+* `conditions`: what may vary in a run: order, delivery, faults; the defaults of `max_delay` and
+  `jitter`; the conditions under which `dpor` is refused
+* `script`: the tape of all choices, the deviations and faults among them, and how they are followed
+* `token`: the text of a token, its version and checksum; refuses a damaged or foreign one
+* `servers`: checks the arguments `servers` and `reset`
+
 Does not belong here: new schedules (they are in `strategies`); `replay` (that is in
 `exploration.replay`); carrying out faults (that is in `faults`).
 """

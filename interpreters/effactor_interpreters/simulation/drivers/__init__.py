@@ -3,8 +3,11 @@
 A driver that uses Python's sockets, as asyncpg and redis-py do, needs nothing to reach the
 simulated network. The modules here are for the rest:
 
-* `pools`, `shared_clients`: a pool that outlives a run begins each run without connections
-* `sqlite_locks`, `sqlite_attempts`: statements of `sqlite3` are steps, and wait on virtual time
+* `installation`: patches each driver as soon as it is imported
+* `pools`: a pool that outlives a run begins each run, and each replica, without connections
+* `shared_clients`: the attributes of SQLAlchemy, asyncpg and redis-py that hold such pools
+* `sqlite_locks`: statements of `sqlite3` are steps, and wait for locks on virtual time
+* `sqlite_attempts`: tries one statement, to learn whether SQLite would wait
 * `aiosqlite`: the thread of a connection is one of the simulation
 * `anyio`: its pool of workers is per run
 * `libpq`: psycopg, whose socket is in C, is relayed to the simulated network

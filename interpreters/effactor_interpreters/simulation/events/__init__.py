@@ -1,6 +1,14 @@
 """What may happen next in a simulated run: messages, replies, timers, beginnings of programs.
 
-Belongs here: the kinds of events, which of them may happen now, the order in which messages arrive.
+* `events`: the kinds of events, and their default order
+* `in_flight`: which messages and replies may overtake each other, also with `delivery="network"`
+* `timers`: which timers may fire out of order, within `jitter` and `max_delay`
+* `wake_ups`: which ready task or handler may resume, also with `order="asyncio"`; code that spins
+  on `asyncio.sleep(0)`
+* `turns`: the entries of the runtime's run queue as events
+* `cycles`: which actor in a circle of asks may get the `Deadlock`
+* `quiescence`: when a simulated system has nothing left to do, as its shutdown asks
+
 Does not belong here: which of them does happen (that is in `strategies`); faults as events (they
 are in `faults.events`); the step in which an event happens (that is in `stepping`); what
 `system.events` reports (that is in `effactor.events`).

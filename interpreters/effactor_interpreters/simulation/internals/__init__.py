@@ -1,6 +1,10 @@
 """What the simulator needs of Python itself, below all that knows of events or actors.
 
-Belongs here: how attributes are replaced (`patches`), which simulation runs in which thread
-(`current`), all private names of asyncio (`asyncio_internals`), a callback of the loop (`handles`).
+* `patches`: replaces attributes, also names copied by `from time import time`; gives the sets of
+  libraries a stable order
+* `current`: which simulation runs, and in which thread
+* `asyncio_internals`: all private names of asyncio, and the check that this Python has them
+* `handles`: a callback of the simulated loop
+
 Does not belong here: what the replaced functions do (that is in `sandbox` and `drivers`).
 """

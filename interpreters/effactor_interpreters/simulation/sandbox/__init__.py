@@ -1,7 +1,18 @@
 """What user code gets from Python in a simulation: virtual clocks, seeded randomness, and no I/O.
 
-Belongs here: patches of the standard library, the event loop for `async def` handlers, calls that
-would block the simulation, and the error of a call that leaves it (`escapes`).
+* `guard`: installs all patches; refuses real sockets and processes; which modules keep real clocks
+* `escapes`: makes the `EscapedEffect` of a refused call
+* `time_and_random`: `time`, `datetime`, `random`, `os.urandom` and `uuid`
+* `loop`: the simulated event loop: which callbacks are events; tasks and futures in a stable order
+* `pauses`: tells a sleep of the test function, which waits for work, from other sleeps
+* `sockets`: TCP in memory: how packets are joined, split and delayed; calls that would block
+* `network`: host names and their addresses, `select`, and asyncio's transports on those sockets
+* `threads`: thread pools, `threading.Thread` and locks
+* `io_of_bodies`: refuses I/O, such as opening a file, in the body of a program
+* `body_frames`: decides from the stack whether code runs for such a body
+* `call_sites`: the line of the user's code that calls, waits or has raised
+* `tracked_objects`: asyncio's futures, locks and queues report each use, for `dpor`
+
 Does not belong here: what `free_call` does (that is in `stepping.outside`); the clocks of single
 actors, and the random numbers behind the patches (they are in `world`); the private names of
 asyncio (they are in `internals`).

@@ -1,8 +1,16 @@
 """One simulated run: `simulate`, the `Simulation` that a scenario uses, and its properties.
 
-Belongs here: the methods of `sim`, properties such as `always` and `eventually`, the check of
-arguments, the operations of programs as the trace has them.
-Does not belong here: many runs (they are in `exploration`); virtual time and steps (they are in
-`world`); what `sim.crash` and other faults do (that is in `faults`); pytest tests as scenarios
-(they are in `testing.scenarios`).
+* `run`: `simulate`, `Run`, and the default of `max_steps`; the warning of a forgotten `yield from`
+* `simulation`: the methods of `sim`, such as `spawn`, `settle`, `advance`, `answer` and `crash`
+* `oracles`: its properties: `always`, `eventually`, `sometimes`, `no_leaks`, `allow` and others
+* `answered_keys`: which keys `sim.answer` refuses
+* `arguments`: checks scenarios, counts and seeds; the name of a scenario in its tokens
+* `recording`: notes the operations of programs in the trace; a run's deviations, also in words
+* `server_setup`: before a run on real servers: calls `reset`, sets the clock, and keeps other
+  searches out of the database
+* `plain_tests`: the thread in which a `def` test without `sim` runs
+
+Does not belong here: many runs (they are in `exploration`); virtual time (that is in `world`);
+steps (they are in `stepping`); what `sim.crash` and other faults do (that is in `faults`); pytest
+tests as scenarios (they are in `testing.scenarios`).
 """

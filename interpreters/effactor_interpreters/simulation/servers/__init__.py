@@ -3,10 +3,13 @@
 The simulator decides the order of the requests, and the server decides what they mean.
 
 * `connections`: what one run has opened, and what it could not control
-* `postgres`, `redis`: where a request and its reply end, and who waits for whom
+* `links`: a connection to a real server, and the step of a request; the timeout of a silent server
+* `postgres`: where a request ends, who waits for whose lock, deadlocks, implicit commits, TLS
+* `redis`: where a command ends; MULTI, commands that block, published messages
+* `postgres_messages`, `redis_messages`: parse the two wire protocols
 * `redis_expiry`: keys expire on virtual time
-* `links`: a connection to a real server, and the step of a request
-* `requests`, `sql_text`: a request in the trace, in short form
+* `requests`: a request in the trace, and how much it matters to a report
+* `sql_text`: SQL in one line, without its values and secrets; notices the server's random numbers
 * `interleaving`: whether the requests of two tasks have interleaved
 
 Does not belong here: changes to drivers (they are in `drivers`); the arguments `servers` and

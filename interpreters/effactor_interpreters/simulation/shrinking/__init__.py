@@ -1,7 +1,8 @@
 """Make a failing run smaller, and find out what its failure depends on.
 
-Belongs here: leaving out faults and deviations, an order nearer to the default one, the causal
-slice, the nearest run that passes.
+* `shrink`: leaves out faults, delays and deviations; its budget; when two failures are the same
+* `causes`: which steps a failure depends on (the causal slice), and the nearest run that passes
+
 Does not belong here: how a failure is shown to people (that is in `reports`); where failing tokens
 are kept (that is in `testing.regressions`).
 """

@@ -1,8 +1,15 @@
 """Let the events of a run happen, one in each step.
 
-Belongs here: `SimulatedWorld`, which makes all parts of a run and gives each the others that it
-uses; which events are offered next (`next_events`); the step (`stepper`); when a run has settled
-(`rounds`); who waits for whom in a deadlock (`wait_graph`); what stands for the outside.
+* `simulated_world`: `SimulatedWorld`, the runtime's `World`; makes and connects all parts of a run
+* `next_events`: which events are offered in a step, and when time may pass
+* `stepper`: lets the chosen event happen; ends a program that loops within a step
+* `rounds`: when a run has settled although its timers never end
+* `wait_graph`: the deadlock when nothing can happen any more: who waits for whom, who holds what
+* `recursion`: names the functions or programs of an infinite recursion
+* `cancel_anywhere`: the choice of the `await` at which a task is canceled
+* `outside`: what stands for the outside: `free_call` and its answers, `buggify`, the store, hosts
+* `shared_transactions`: a `start` or `signal` with `connection=` waits for the user's real commit
+
 Does not belong here: which of the offered events happens (that is in `strategies`); virtual time,
 and the making of events (they are in `world`).
 """

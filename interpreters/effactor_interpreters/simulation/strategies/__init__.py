@@ -4,9 +4,16 @@ Every strategy proposes a chooser for each run and sees afterwards what the run 
 `STRATEGIES` lists them by the names that `explore` takes. In the default, `portfolio`, several take
 turns, because none is best for all bugs.
 
-Belongs here: ways to choose between events, random or systematic.
-Does not belong here: which events are possible (that is in `events.in_flight`); the loop that runs
-the proposals (that is in `exploration.search_loop`); random faults (they are in `faults.events`).
+* `strategy`, `sampling`: the base class; that of strategies which draw, and the strategy `random`
+* `portfolio`: which strategies take turns, and their shares of the runs
+* `pos`: random priorities, which racing events draw anew
+* `holding`: holds one request or task back while all others continue
+* `deviations`, `exhaustive`: all schedules: those nearest to the default first; depth first
+* `dpor`: one run for each order of conflicting steps; when it may claim to have tried all
+* `races`: finds the steps of a run that could have come in the other order, for `dpor`
+
+Does not belong here: which events are possible (that is in `events`); the loop that runs the
+proposals (that is in `exploration.search_loop`); random faults (they are in `faults.events`).
 """
 
 from __future__ import annotations

@@ -1,8 +1,16 @@
 """The state of a run that all its parts use, and the making of events.
 
-Belongs here: virtual time (`clock`) and the clocks of single actors, the numbers of steps and
-events (`counters`), who acts (`participants`), what has happened (`record`), random numbers, and
-the events that messages (`delivery`) and timers or wake-ups (`scheduling`) become.
+* `clock`, `actor_clocks`: the true virtual time; what each actor reads, with skew and drift
+* `randomness`: the seeded random numbers of programs, handlers and names
+* `counters`: the numbers of steps and events, which give an event its order and its key
+* `participants`: who acts now, and in which process; the names of tasks in reports
+* `delivery`: turns messages and replies into events; what a stop does to those under way
+* `scheduling`: turns timers, wake-ups and callbacks into events
+* `record`: what has happened so far, for the trace
+* `findings`: fails a run for a message that was changed after it was sent, or for an error that no
+  caller has received
+* `commits`: which SQL statements count as a commit, and so as a point of a crash sweep
+
 Does not belong here: the kinds of events (they are in `events`); the step in which one happens, and
 `SimulatedWorld`, which puts all parts together (they are in `stepping`); the clocks and randomness
 of the standard library (they are in `sandbox`).

@@ -11,6 +11,24 @@ one key, which begins with `$`:
 - `{"$extension":[...]}`, what a `ValueExtension` has put in the place of a value;
 - `{"$hidden":...}`, around a field that no text may show.
 
+The modules:
+
+* `values`: `Values`, the entry point: `dumps`, `loads`, `digest`; refuses a value that is too large
+* `vocabulary`: the limits of size and depth; registered types and shared objects
+* `writing`: chooses how a value is written; refuses cycles, ORM objects and what is no value
+* `reading`: turns data, which may be forged, into a value
+* `refusal`: the error that names the part which cannot be written or read
+* `forms`: the builtin types that JSON lacks, such as tuples, sets, bytes and dates
+* `objects`: fields and enums as JSON; what happens when a class has gained or lost a field
+* `layouts`: which classes can be stored, their defaults; makes an instance without its constructor
+* `models`: what pydantic adds: secrets, URLs, private state, its own serializers
+* `class_names`: the stored name of a class, and how it is found again, also after a rename
+* `exceptions`: the arguments, cause, notes and frames of an exception
+* `exception_classes`: exceptions whose class no module has, such as a local one
+* `omitted`: what stands in an exception for a part that could not be stored
+* `digests`: what the digest of a value covers and leaves out, so when two arguments are the same
+* `display`: a stored value as text for readers, without its class and its hidden fields
+
 Invariants:
 
 - `dumps` decodes what it wrote, so it accepts nothing that this code cannot read.

@@ -1,8 +1,19 @@
 """`crash_sweep`: crash, delay and cancel durable runs at each of their points, and check them.
 
-`sweep` is the public function. `search` chooses the `trials`. `execution` runs one of them in its
-`world`, and counts the `points` of its processes. `audit` replays the journals that the trials have
-left.
+* `sweep`: the public function, its defaults and its verdict; whether cancellation is tried
+* `subject`: the programs under test, their releases, and the calls of `setup` and `check`
+* `search`: which trials are run: crashes, downtimes, late signals, cancellations, lost answers
+* `trials`: the description of one trial, and its token
+* `execution`: runs one trial: the crash, the next process, the check; the story of a failure
+* `world`: the simulation and the database of a trial; what each transaction has stored
+* `points`: the places at which a process may crash, and their limit in a step that polls
+* `awaits`: notices the awaits inside of a step, also those that never wait
+* `sender`: sends the signals of a trial
+* `lost_answers`: which error a step gets in place of its lost answer
+* `history`: what the runs of a trial have done, such as steps that ran twice
+* `audit`: replays the journals, to find bodies that read a clock, use `random` or call `hash()`
+* `coverage`: the lines, recoveries and timeouts that no trial has reached
+* `hooks`: borrows Python's hooks from a profiler, debugger or coverage tool
 
 Belongs here: what only the sweep needs.
 Does not belong here: the simulator and `Durable`, which the sweep runs unchanged; how a process

@@ -4,27 +4,33 @@ That is the oracle of Line-Up (Burckhardt et al., PLDI 2010). From the top:
 
 `pytest --races`
 
-* `start`, `session`: the hooks; when a process is forked, and when it gets its turn
-* `requests`, `routes`: ASGI and WSGI; the route of a path
-* `recording`, `operations`: the requests of a test, the rows before each, and what each changes
-* `shared_connections`, `own_connections`: what fixtures share; a connection for each request
-* `sqlite_copies`, `named_databases`: SQLite in private files; which servers may be rewritten
-* `pairs`: which requests are raced, from which state
-* `pair_race`, `child_process`: the race of one pair, with a copy of the process for each run
-* `findings`, `ledger`: one finding for each cause; what has been tried
+* `start`: before pytest is configured: turns off the workers of pytest-xdist
+* `session`: the hooks; when a process is forked and gets its turn; the default number of schedules
+* `requests`, `routes`: records and resends requests of ASGI and WSGI; the route of a path
+* `recording`: which requests of a test can be raced, and the rows before each
+* `operations`: tells the operations of one route apart, by what they change
+* `shared_connections`: the connections and open transactions that a test shares with its requests
+* `own_connections`: gives each raced request a connection and a session of its own
+* `sqlite_copies`: SQLite is raced in private copies; their size limit
+* `named_databases`: which databases on servers may be rewritten
+* `pairs`: which requests are raced with each other, also across tests, and from which state
+* `pair_race`: the race of one pair, its time limit, and why a pair is not raced
+* `child_process`: the forked copy of the process, cut off from the parent's sockets
+* `findings`: when two findings are the same; the lines of `effactor_accepted_races`
+* `ledger`: what the session has tried and reported; how often a pair is tried again
 * `report`, `fixes`, `summary`: a finding as text; its usual fix; the table at the end
 * `private_names`: the check of the private names of other libraries
 
 The oracle, which needs no pytest
 
-* `exploring`: `explore_races`
+* `exploring`, `errors`: `explore_races` and its defaults; `RaceFound`
 * `search`: the serial runs, the search, and the confirmation of a finding
 * `scenario`: one run of the operations, and the databases that it uses
 * `statement_orders`: the strategy that tries the orders of statements
-* `serial_outcomes`: the kinds of findings
-* `generated`: which values are generated, and outcomes without them
-* `outcomes`: results and rows as plain data
-* `databases`: read Postgres, SQLite and Redis, and restore the servers
+* `serial_outcomes`: whether an outcome is a race, and of which kind
+* `generated`: which values are ids, times and salts, and so are not compared
+* `outcomes`: results and rows as plain data; what is compared of a response
+* `databases`: reads Postgres, SQLite and Redis, and restores the servers; the limit of rows
 
 Does not belong here: how a statement becomes a step (that is in `simulation.servers`).
 """

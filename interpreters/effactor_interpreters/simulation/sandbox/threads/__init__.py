@@ -2,11 +2,12 @@
 
 * `pools`: `ThreadPoolExecutor` and anyio's workers give their functions to the simulation
 * `started_threads`: so does `threading.Thread`
-* `locks`: waits for locks, conditions and queues
-* `scheduler`: which thread may run, and who waits for what
+* `locks`, `lock_holders`: waits for locks, conditions and queues; who holds which lock
+* `scheduler`: which thread may run, and who waits for what; the limits on switches and polling
 * `sqlite_uses`: who has what open in `sqlite3`
 * `calls`: the records of a call, of its pool and of its wait
-* `handover`: a real thread that runs only while the simulation's thread waits for it
+* `handover`: a real thread that runs only while the simulation's thread waits for it; the timeout
+  for one that blocks in C or spins
 
 Does not belong here: when a socket has to wait (that is in `sockets`); handlers of actors with a
 dispatcher, which run on the simulation's thread (that is in `stepping`).
