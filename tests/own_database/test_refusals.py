@@ -58,6 +58,11 @@ def roll_back_and_commit(session: Session) -> None:
     session.commit()
 
 
+def roll_back_by_statement(session: Session) -> None:
+    session.execute(text("ROLLBACK"))
+    add(session)
+
+
 MISUSES: list[tuple[Callable[[Session], object], str]] = [
     (Session.commit, "has tried to commit"),
     (lambda session: session.connection().commit(), "has tried to commit"),
@@ -65,6 +70,7 @@ MISUSES: list[tuple[Callable[[Session], object], str]] = [
     (lambda session: session.execute(text("SELECT 1; COMMIT;")), "has tried to commit"),
     (commit_and_go_on, "has tried to commit"),
     (Session.rollback, "has ended its transaction"),
+    (roll_back_by_statement, "has ended its transaction"),
     (Session.close, "has ended its transaction"),
     (roll_back_and_commit, "has ended its transaction"),
 ]
@@ -208,7 +214,10 @@ class Receipt:
 async def test_a_result_with_an_orm_object_commits_nothing(bank: Bank, journal: Path) -> None:
     def deposit(session: Session) -> object:
         add(session)
-        return {"receipt": Receipt(session.execute(select(Account)).all())}
+        result: dict[str, object] = {"receipt": Receipt(session.execute(select(Account)).all())}
+        result |= {"total": 1, "itself": result}  # which are searched before the receipt
+        result["a circle"] = result
+        return result
 
     words = "deposit: its result cannot be stored, .*: Account is mapped by SQLAlchemy"
     with pytest.raises(TypeError, match=words):
