@@ -215,7 +215,7 @@ async def test_a_result_with_an_orm_object_commits_nothing(bank: Bank, journal: 
     def deposit(session: Session) -> object:
         add(session)
         result: dict[str, object] = {"receipt": Receipt(session.execute(select(Account)).all())}
-        result |= {"total": 1, "itself": result}  # which are searched before the receipt
+        result["total"] = Receipt(1)  # the later items are searched first
         result["a circle"] = result
         return result
 
