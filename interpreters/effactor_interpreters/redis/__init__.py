@@ -27,7 +27,8 @@ Rejected:
 
 The modules:
 
-* `mailbox`: `RedisMailbox` and its defaults; how many messages one actor takes at a time
+* `mailbox`: `RedisMailbox` and its defaults; how many messages one actor takes at a time;
+  the warning about a server that may evict keys
 * `clients`: the sender's side: the timeouts of sends and asks, retries, how much may wait unsent
 * `consumer`: the actor's side: gives it each entry, renews the claim; attempts and dead letters
 * `suspects`: messages that may have killed a process are handled one at a time

@@ -2,7 +2,7 @@
 
 * `ask`: sends an ask, on the sender's stack or by the mailbox; its timer and cancellation token
 * `asker`: which timeout an ask gets: its own, the system's default, or the sender's deadline
-* `deadlocks`: finds asks that wait in a circle, and fails one with `Deadlock`
+* `deadlocks`: finds asks and tells that wait in a circle, and fails one with `Deadlock`
 * `from_threads`: `tell_threadsafe` and `ask_threadsafe`
 * `streamed_reply`: the handler's end of a streamed reply: credits, which make it wait; the timeout
 * `reply_consumers`: the consumer's end: `ask_stream`, and leaving the loop early
