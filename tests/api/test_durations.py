@@ -53,6 +53,7 @@ OTHER_NUMBERS = {
 # What the library creates or calls itself, and what takes the reading of a clock.
 OWN_CALLS = {
     *("AgentRun", "Ask", "AskEphemeral", "AskStream", "Sleep", "Timer"),
+    *("AskTimeout", "Timeout"),
     *("Fault", "Situation", "Verdict", "TraceRecord", "Group"),
     "Schedule.decide",
     *(f"History.{method}" for method in ("invoke", "ok", "fail", "info", "end")),

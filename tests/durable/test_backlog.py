@@ -152,7 +152,9 @@ async def test_a_postponed_timeout_fires_although_code_without_it_has_run_its_st
 async def test_a_second_worker_takes_a_part_of_the_backlog() -> None:
     await enqueue(12)
     async with worker(), worker() as durable:
-        await asyncio.sleep(31)
+        # One worker alone needs 60 s. Each claims one run more than it has free threads, so they
+        # may split the runs 7 to 5.
+        await asyncio.sleep(41)
         assert await states(durable) == ["succeeded"] * 12
 
 

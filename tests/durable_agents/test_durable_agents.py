@@ -462,7 +462,7 @@ async def test_an_unsuitable_release_makes_a_run_stuck_until_it_is_replaced(
     Scripted.retries = 1
     with monkeypatch.context() as unsuitable:
         unsuitable.delattr("pydantic_ai.durable_exec.BaseDurabilityCapability._bind_models")
-        with pytest.raises(RunStuck, match="_bind_models, which pydantic-ai"):
+        with pytest.raises(RunStuck, match=r"differ in pydantic-ai-slim .*_bind_models is missing"):
             await finish()
     assert PROVIDER.calls == []
     assert await finish() == ("[paid 1, paid 2]", 3, 2)
