@@ -3,7 +3,8 @@
 # The modules. Delivery to actors is in `runtime/topics/`, and the brokers are in `brokers/`.
 #
 # * `_topic`: `Topic`, its name, key and partitions; `Subscription` and `Prefix`, with the defaults
-#   for attempts, pauses, the lease, and how many messages may wait for a subscriber
+#   for attempts, pauses, the lease, and how many messages may wait for a subscriber; `route`: which
+#   subscriptions get a message
 # * `_operations`: `free_publish`, `free_publish_gather`, `free_subscribe` and `free_unsubscribe`
 # * `_consumer_group`: which member of a group gets which partition; leases; the size of a batch
 # * `_broker`, `_changelog`: the interface that a broker implements; its records for tables

@@ -1,10 +1,11 @@
-"""The page on the architecture names the runtime as it is."""
+"""The page on the architecture, and the maps of the packages, name the code as it is."""
 
 from __future__ import annotations
 
 import re
 from pathlib import Path
 
+import effactor
 import effactor_interpreters
 
 PACKAGE = Path(effactor_interpreters.__file__).parent
@@ -22,3 +23,16 @@ def test_each_module_that_it_names_exists() -> None:
 def test_it_names_each_folder_of_the_runtime() -> None:
     folders = [file.parent.name for file in (PACKAGE / "runtime").glob("*/__init__.py")]
     assert [folder for folder in folders if f"`{folder}`" not in PAGE] == []
+
+
+def test_the_init_of_each_package_names_its_modules() -> None:
+    inits = [*PACKAGE.rglob("__init__.py"), *Path(effactor.__file__).parent.rglob("__init__.py")]
+    unnamed: list[Path] = []
+    for init in inits:
+        if {"management", "migrations"} & set(init.parts):  # Django prescribes what is in these
+            continue
+        text = init.read_text("utf-8")
+        modules = [file for file in init.parent.glob("*.py") if file != init]
+        packages = [file.parent for file in init.parent.glob("*/__init__.py")]
+        unnamed += [path for path in modules + packages if f"`{path.stem}`" not in text]
+    assert unnamed == []

@@ -152,9 +152,14 @@ async def test_a_postponed_timeout_fires_although_code_without_it_has_run_its_st
 async def test_a_second_worker_takes_a_part_of_the_backlog() -> None:
     await enqueue(12)
     async with worker(), worker() as durable:
-        # One worker alone needs 60 s. Each claims one run more than it has free threads, so they
-        # may split the runs 7 to 5.
-        await asyncio.sleep(41)
+        await asyncio.sleep(11)
+        assert (await states(durable)).count("succeeded") == 4  # all threads of both are in use
+        await asyncio.sleep(10)
+        assert (await states(durable)).count("succeeded") == 8
+        await asyncio.sleep(10)
+        # Each claims one run more than it has free threads, so the last may wait in one of them.
+        assert (await states(durable)).count("succeeded") >= 11
+        await asyncio.sleep(10)
         assert await states(durable) == ["succeeded"] * 12
 
 

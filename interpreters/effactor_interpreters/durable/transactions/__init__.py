@@ -2,7 +2,7 @@
 
 A step commits together with the record that it has run. A repetition finds that record.
 
-* `step`: turns a function into such a step; equal calls inside of another step commit once
+* `step`: turns a function into such a step; refuses a second call of it inside of another step
 * `attempts`: one transaction; which errors are retried, and for how long; refuses a result that has
   ORM objects
 * `records`: the SQL of the records, and the lock against another attempt of the same step

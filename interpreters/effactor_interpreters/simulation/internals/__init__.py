@@ -3,7 +3,7 @@
 * `patches`: replaces attributes, also names copied by `from time import time`; gives the sets of
   libraries a stable order
 * `current`: which simulation runs, and in which thread
-* `asyncio_internals`: all private names of asyncio, and the check that this Python has them
+* `asyncio_internals`: the private names of asyncio that the simulator uses, and their check
 * `handles`: a callback of the simulated loop
 
 Does not belong here: what the replaced functions do (that is in `sandbox` and `drivers`).

@@ -172,23 +172,22 @@ class EventScheduler:
         event = WakeUp(order, key, source, owner, None, callback, place, is_callback=True)
         self._wake_ups.add(event, self._clock.nanoseconds)
 
-    def offer_own_callback(self, callback: SimulatedHandle) -> None:
-        """Let a callback of effactor run as an event. It belongs to no process that could die."""
-        key = self._counters.numbered(("/callbacks", "wake"))
-        order = (-self._counters.origin, self._counters.number())
-        event = WakeUp(order, key, "/callback", SCENARIO, None, callback, None, is_callback=True)
-        self._wake_ups.add(event, self._clock.nanoseconds)
+    def offer_own_callback(self, callback: SimulatedHandle, *, is_first: bool) -> None:
+        """Let a callback of effactor run as an event. It belongs to no process that could die.
 
-    def offer_own_callback_first(self, callback: SimulatedHandle) -> None:
-        """Do the same for a callback that is ahead of all tasks, and that only turns may pass."""
-        key = self._counters.numbered(("/callbacks", "first"))
+        Args:
+            is_first: Whether it comes before all tasks that are ready; else it comes after them.
+        """
+        # A first one has its own series, so that it does not shift the keys of other callbacks.
+        key = self._counters.numbered(("/callbacks", "first" if is_first else "wake"))
         order = (-self._counters.origin, self._counters.number())
         event = WakeUp(order, key, "/callback", SCENARIO, None, callback, None, is_callback=True)
-        self._wake_ups.add_first(event, self._clock.nanoseconds)
+        add = self._wake_ups.add_first if is_first else self._wake_ups.add
+        add(event, self._clock.nanoseconds)
 
     @property
     def has_overtaken_turn(self) -> bool:
-        """Whether a turn waits to which something else was preferred."""
+        """Whether a turn of the run queue still waits after another event has overtaken it."""
         return any(line[0].late_until for line in self._turns.lines.values())
 
     def expect(
