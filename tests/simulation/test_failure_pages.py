@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 import pytest
 from failure_kinds import KINDS, failure_of, two_orders
 
-from effactor import Actor, ActorRef, Do, Message, free_ask, free_tell, handler, program
+from effactor import Actor, ActorRef, Do, Message, free_ask, free_sleep, free_tell, handler, program
 from effactor.errors import AskFailed
 from effactor.interpreters import Failure, Simulation, cancel_anywhere, simulate
 from effactor_interpreters.simulation.choices.servers import NO_SERVERS
@@ -200,6 +200,15 @@ def test_the_report_names_a_durable_step_after_its_run() -> None:
     assert "run ada" in report.partition("|")[0].partition("found by")[2]
     assert "ask#" not in report
     assert report.count("'count'-") == 2
+
+
+@pytest.mark.search
+def test_the_name_of_a_program_does_not_make_its_timeout_that_of_a_durable_run() -> None:
+    def scenario(sim: Simulation) -> None:
+        ask = free_ask(sim.spawn(Shop, "shop"), Look())
+        sim.run(ask.then(free_sleep(2)).named("end of the run 7").timeout(1))
+
+    assert "timeout of end of the run 7 expires" in Page(failure_of(scenario).html()).text
 
 
 @pytest.mark.search

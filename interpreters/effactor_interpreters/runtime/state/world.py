@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, Protocol
+from typing import TYPE_CHECKING, Any, Final, Protocol
 
 from effactor_interpreters.fibers.timer_handle import TimerHandle
 
@@ -29,6 +29,9 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.state.system import System
     from effactor_interpreters.runtime.state.system_names import SystemNames
     from effactor_interpreters.storage.database import Database
+
+TIMER_OF_RUN: Final = "timer of the run "
+"""With the id of a durable run, the name of its timer. Reports draw it in the lane of that run."""
 
 
 class LoopEnd(Protocol):
@@ -76,7 +79,12 @@ class World(Protocol):
         ...
 
     def call_later(self, seconds: float, callback: Callable[[], None], what: str) -> TimerHandle:
-        """Call *callback* after *seconds*; *what* names the timer in reports."""
+        """Call *callback* after *seconds*.
+
+        Args:
+            what: Names the timer in reports. It begins with the kind of the timer, by which the
+                simulator knows one that limits a wait: "timeout" or "time limit".
+        """
         ...
 
     @property

@@ -20,6 +20,7 @@ from effactor.traces._steps import (
     lane_of,
 )
 from effactor_interpreters.fibers.endless_waits import waits_of
+from effactor_interpreters.runtime.state.world import TIMER_OF_RUN
 from effactor_interpreters.simulation.events.events import SCENARIO
 from effactor_interpreters.simulation.events.timers import ending, is_timeout
 from effactor_interpreters.simulation.reports.diagram import path_of, with_names
@@ -217,13 +218,7 @@ class _StepMaker:
         if record.kind == "call":
             self._calls[record.source] = step
         elif record.kind == "timer":
-            what, _, run = str(record.subject).partition(" of the run ")
-            step.label = words(ending(what.replace(" to /", " to ")))
-            if is_timeout(what):
-                step.detail = "timeout"
-            if run:
-                step.source = self._lane(DURABLE_RUN + run)
-                step.target = step.source
+            self._describe_timer(step, str(record.subject))
         elif record.kind == "restart":
             step.label = words(f"restarts after {type(record.subject).__name__}")
         elif record.kind == "io":
@@ -232,6 +227,16 @@ class _StepMaker:
             step.label = words("The process dies")
             step.source = self._list.steps[0].source if len(self._list.steps) > 1 else "the run"
             step.target = step.source
+
+    def _describe_timer(self, step: DiagramStep, what: str) -> None:
+        if what.startswith(TIMER_OF_RUN):
+            step.label = words(ending("timer"))
+            step.source = self._lane(DURABLE_RUN + what.removeprefix(TIMER_OF_RUN))
+            step.target = step.source
+            return
+        step.label = words(ending(what.replace(" to /", " to ")))
+        if is_timeout(what):
+            step.detail = "timeout"
 
     def _describe_io(self, step: DiagramStep, record: TraceRecord) -> None:
         subject = record.subject
