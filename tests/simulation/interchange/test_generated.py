@@ -87,7 +87,19 @@ def test_each_live_history_is_that_of_a_simulated_order(
 _STOPS_ITS_ASKER: Final = Ask("a", Work((Stop("b", "now"),)))
 _GATHERS_IN_A_TASK: Final = StartTask((BothInTasks((Sleep(0),)),))
 _STREAM_OF_STREAMS: Final = ForEachItem((ForEachItem(is_async=True),), is_async=True, concurrency=2)
+_SLEEPS_TWICE: Final = (Sleep(1), Sleep(0))
+_ASKS_IN_A_CIRCLE: Final = Ask("b", Work((Ask("a"),), "async"))
 ONCE_MISSED: Final = {
+    "a short sleep ends before a long one with the same deadline": Scenario(
+        (Work((Both("gather", _SLEEPS_TWICE, (Sleep(1),)),)),)
+    ),
+    "an ask that has failed with Deadlock leaves its room in the mailbox": Scenario(
+        (
+            Work((Ask("a", Work((Ask("b", Work((Tell("a"),))),))),)),
+            Work((Tell("a", Work((_ASKS_IN_A_CIRCLE, Tell("a")), "program")),)),
+        ),
+        a=Kind(capacity=2, overflow="drop_oldest"),
+    ),
     "a handler stops its own actor and asks": Scenario(
         (Work((Ask("a", Work((Stop("a", "now"), Ask("b")), "async")),)),)
     ),

@@ -62,6 +62,7 @@ def results(scenario: Callable[[Simulation], Awaitable[object]], **options: Any)
         found.add(await scenario(sim))
 
     verdict = explore(noting, 5000, strategy="exhaustive", **{"max_delay": 0} | options)
+    assert verdict.ok, verdict
     assert verdict.exhausted, verdict
     return found
 
@@ -584,3 +585,23 @@ async def test_a_tell_to_a_busy_actor_lets_no_other_task_run() -> None:
             return called.is_set()
 
         assert not await notes.ask(tell_itself)
+
+
+@pytest.mark.parametrize("place", [0, 1, 2])
+def test_at_one_deadline_only_the_timers_of_asyncio_keep_its_order(place: int) -> None:
+    async def scenario(sim: Simulation) -> str:
+        ended: list[str] = []
+        sleep = free_sleep(1).then(free_call(ended.append, "s"))
+        loop = asyncio.get_running_loop()
+        runs: list[object] = []
+        for name in [*"ab"[:place], "s", *"ab"[place:]]:
+            if name == "s":
+                runs.append(asyncio.create_task(sim.system.run_free(sleep)))
+            else:
+                loop.call_later(1, ended.append, name)
+            await asyncio.sleep(0)
+            await asyncio.sleep(0)
+        await asyncio.sleep(2)
+        return "".join(ended)
+
+    assert results(scenario, order="asyncio") == {"sab", "asb", "abs"}

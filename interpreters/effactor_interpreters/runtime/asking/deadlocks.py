@@ -22,6 +22,7 @@ from effactor_interpreters.runtime.state.replies import (
     ROOM_OF,
     TAKING,
     FiberWait,
+    Wait,
     WaitReason,
     subject,
     when_settled,
@@ -163,6 +164,9 @@ def fail_with_deadlock(reply: Reply, deadlock: Deadlock) -> None:
         fiber.resume_died(deadlock)
     elif not reply.done():
         reply.set_exception(deadlock)
+        # Else the ask keeps its room in the mailbox, and a full one drops another message for it.
+        if isinstance(reply, Wait) and reply.target is not None:
+            reply.target.system.world.asker_left(reply.target)
 
 
 def fail_soon(asker: Party, cell: Cell, reply: Reply, message: object) -> None:

@@ -104,6 +104,11 @@ class SimulatedTimer:
         """Whether it belongs to something that sets it again whenever it fires."""
         return bool(getattr(getattr(self.callback, "__self__", None), "recurs", False))
 
+    @property
+    def is_of_asyncio(self) -> bool:
+        """Whether it is a timer of asyncio or a plain sleep; else it is effactor's own."""
+        return self.what == TIMEOUT or self.is_work or self.is_pause
+
     def cancel(self) -> None:
         """Make sure that it never fires."""
         self.cancelled = True
@@ -113,17 +118,16 @@ class SimulatedTimer:
 
         Args:
             beats: Whether sleeps may be late.
-            exact: Whether timers with equal deadlines fire in the order in which they were set.
+            exact: Whether asyncio's timers with equal deadlines fire in the order of their setting.
         """
         # Within `max_delay`, any timer but a pause may overtake a sleep.
         if self.is_work and beats and not other.is_pause:
             return False
+        # effactor's own timers keep no such order. Live, their deadlines depend on direct calls
+        # and on the ends of time slices, and so are not equal.
+        keeps_order = exact and self.is_of_asyncio and other.is_of_asyncio
         # asyncio's order holds, unless this one has jitter and the other is a sleep too.
-        if exact and (self.latest == self.when or not other.is_work):
-            # A timeout holds up no timer of the same deadline: after a direct call, an ask sets
-            # its timer only when the handler has set its own.
-            if self.what.startswith("timeout"):
-                return self.when < other.when
+        if keeps_order and (self.latest == self.when or not other.is_work):
             return self < other
         # The jitter counts only between two timers that both have it.
         return (self.latest if other.latest > other.when else self.when) < other.when
@@ -198,7 +202,8 @@ class SimulatedTimers:
     def _next_of(self, paused: Collection[str], *, beats: bool) -> list[SimulatedTimer]:
         found: list[SimulatedTimer] = []
         # A timer holds up a later one only if one of these does: the first sleep that may be late,
-        # the first other timer, and those whose latest time is earlier than that of all before.
+        # the first other timer, the first of those that is asyncio's, and those whose latest time
+        # is earlier than that of all before.
         strictest_sleep: list[SimulatedTimer] = []
         strictest_other: list[SimulatedTimer] = []
         for timer in _not_cancelled(self.queue):
@@ -214,9 +219,13 @@ class SimulatedTimers:
             if len(found) > MOST_OFFERED:
                 break
             strictest = strictest_sleep if timer.is_work else strictest_other
-            if not strictest or timer.latest < strictest[-1].latest:
+            if not strictest or _holds_up_more(timer, strictest[-1]):
                 strictest.append(timer)
         return found
+
+
+def _holds_up_more(timer: SimulatedTimer, earlier: SimulatedTimer) -> bool:
+    return timer.latest < earlier.latest or (timer.is_of_asyncio and not earlier.is_of_asyncio)
 
 
 class TimerReach:

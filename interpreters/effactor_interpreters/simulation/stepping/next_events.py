@@ -27,7 +27,7 @@ from effactor_interpreters.simulation.events.events import (
     Firing,
     SimulatedEvent,
 )
-from effactor_interpreters.simulation.events.timers import MOST_OFFERED, SOON, TIMEOUT, TimerReach
+from effactor_interpreters.simulation.events.timers import MOST_OFFERED, SOON, TimerReach
 from effactor_interpreters.simulation.events.turns import Turn, Turns
 from effactor_interpreters.simulation.events.wake_ups import CROWDED, LATE, WakeUp
 from effactor_interpreters.simulation.sandbox.call_sites import waits_at
@@ -288,8 +288,7 @@ class Options:
                 (first if is_due else last).append(firing)
                 may_be_late = timer.latest > timer.when or (timer.is_work and self._max_delay)
                 # The runtime's own timers are like its messages: they hold no task back.
-                is_of_asyncio = timer.what == TIMEOUT or timer.is_work or timer.is_pause
-                if is_due and is_of_asyncio and not may_be_late:
+                if is_due and timer.is_of_asyncio and not may_be_late:
                     ready = self._without_tasks(ready)
         return first + ready + last + late
 
