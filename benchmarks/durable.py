@@ -204,6 +204,7 @@ async def _steps(effort: Effort, folder: Path) -> list[Row]:
                     rate = 1 / clock.seconds(best)
                     ratio = clock.ratio(best, OURS)
                     detail = f"against {rate:.0f} steps/s, {used[best]} of CPU a step; {best}"
+                    detail += clock.spread(best, OURS)
                     made.append(Row(TOPIC, f"DBOS: {what}", ratio, "x", detail, target))
     return made
 
@@ -222,6 +223,7 @@ async def _caught(effort: Effort, path: Path) -> list[Row]:
             what = f"a step that raises and is caught, against a plain one, in a run of {steps:,}"
             detail = f"a plain step has {processor.seconds('plain') * MILLI:.2g} ms of CPU"
             ratio = processor.ratio("caught", "plain")
+            detail += processor.spread("caught", "plain")
             made.append(Row(TOPIC, what, ratio, "x", detail, 2, at_least=False))
     return made
 

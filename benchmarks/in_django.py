@@ -163,10 +163,12 @@ async def rows(effort: Effort) -> list[Row]:
     made = [Row(TOPIC, what, views.seconds(OURS) * MILLI, "ms", "of CPU")]
     if DBOS in sides:
         detail = f"against {views.seconds(DBOS) * MILLI:.3g} ms"
+        detail += views.spread(DBOS, OURS)
         made.append(Row(TOPIC, f"DBOS: {what}", views.ratio(DBOS, OURS), "x", detail, 1))
     for side in POOLED, UNPOOLED:
         detail = f"{steps.seconds(side) * MILLI:.3g} ms against {steps.seconds(OURS) * MILLI:.3g}"
         what = f"an @atomic {side}, over a @transaction"
         ratio = steps.ratio(side, OURS)
+        detail += steps.spread(side, OURS)
         made.append(Row(TOPIC, what, ratio, "x", detail, STEP_TARGET, at_least=False))
     return [*made, backlog]

@@ -17,6 +17,7 @@ from typing import Any, Final
 
 MICRO: Final = 1e6
 NANO: Final = 1e9
+_ALIKE: Final = 1.2  # up to this factor between rounds, their median says enough
 
 
 @dataclass(frozen=True, slots=True)
@@ -81,9 +82,17 @@ class Comparison:
 
     def ratio(self, slower: str, faster: str) -> float:
         """Return how many times longer *slower* takes than *faster*."""
-        return median(
-            a / b for a, b in zip(self.samples[slower], self.samples[faster], strict=True)
-        )
+        return median(self._ratios(slower, faster))
+
+    def spread(self, slower: str, faster: str) -> str:
+        """Give the range of `ratio`, to append to a detail; empty unless it is over a fifth."""
+        ratios = self._ratios(slower, faster)
+        if max(ratios) <= min(ratios) * _ALIKE:
+            return ""
+        return f"; rounds from {min(ratios):.3g} to {max(ratios):.3g}"
+
+    def _ratios(self, slower: str, faster: str) -> list[float]:
+        return [a / b for a, b in zip(self.samples[slower], self.samples[faster], strict=True)]
 
 
 async def compare(
@@ -161,6 +170,7 @@ def speedup(
 ) -> Row:
     """Make the row that says how many times faster *ours* is than *classic*."""
     detail = f"{micros(comparison, ours)} against {micros(comparison, classic)}"
+    detail += comparison.spread(classic, ours)
     value = comparison.ratio(classic, ours)
     return Row(topic, what, value, "x", detail, target, lost=_lost(comparison, ours, classic))
 
@@ -175,6 +185,7 @@ def overhead(
 ) -> Row:
     """Make the row that says how many times longer *ours* takes than *bare*."""
     detail = f"{micros(comparison, ours)} against {micros(comparison, bare)}"
+    detail += comparison.spread(ours, bare)
     value = comparison.ratio(ours, bare)
     lost = _lost(comparison, ours, bare)
     return Row(topic, what, value, "x as long", detail, target, at_least=False, lost=lost)

@@ -188,6 +188,7 @@ def _costs(effort: Effort, new_server: Callable[[], Server]) -> list[Row]:
             best = min(forms, key=comparison.seconds)
             detail = f"against {comparison.seconds(best) * MILLI:.3g} ms; {best}"
             ratio = comparison.ratio(best, OURS)
+            detail += comparison.spread(best, OURS)
             made.append(Row(TOPIC, f"DBOS: {load.what}", ratio, "x", detail, load.target))
     return made
 

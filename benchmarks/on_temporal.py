@@ -68,5 +68,6 @@ async def _rows(effort: Effort, client: Client) -> list[Row]:
             used = {name: f"{s * MILLI:.2g} ms" for name, s in processor.medians().items()}
             detail = f"{used[OURS]} against {used['plain']}; {1 / clock.seconds(OURS):.0f} steps/s"
             ratio = processor.ratio(OURS, "plain")
+            detail += processor.spread(OURS, "plain")
             made.append(Row(TOPIC, f"CPU a step: {what}", ratio, "x", detail, 2.0, at_least=False))
     return made

@@ -147,5 +147,6 @@ async def rows(effort: Effort) -> list[Row]:
     made = [Row(TOPIC, what, comparison.seconds(OURS) * MILLI, "ms", "of CPU")]
     if DBOS in sides:
         detail = f"against {comparison.seconds(DBOS) * MILLI:.3g} ms"
+        detail += comparison.spread(DBOS, OURS)
         made.append(Row(TOPIC, f"DBOS: {what}", comparison.ratio(DBOS, OURS), "x", detail, TARGET))
     return [*made, *sweeps]

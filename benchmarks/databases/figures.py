@@ -89,6 +89,7 @@ def _cost_row(effort: Effort, scenario: Scenario, deployment: Deployment) -> Row
     detail = f"{simulated:.0f} ms of CPU against {plain:.0f} ms on asyncio"
     ratio = costs.ratio(searching.SIMULATED, searching.PLAIN)
     what = f"{scenario.name}: a run"
+    detail += costs.spread(searching.SIMULATED, searching.PLAIN)
     return Row(TOPIC, what, ratio, "x as long", detail, MAX_COST, at_least=False)
 
 
