@@ -109,6 +109,29 @@ class BranchesFailed(EffactorError, ExceptionGroup[Exception], Generic[E_co]):
         return type(self), (self.needed, self.of, self.failures)
 
 
+class CleanupFailed(EffactorError):
+    """A cleanup failed while its program was already failing, or was interrupted.
+
+    It is a defect, and it is logged as an error. So the `except` for the error of a charge does not
+    swallow the error of its refund. No `retry` repeats it. A durable run never raises it, because
+    such a run is stuck at the error of the cleanup.
+
+    Attributes:
+        error: The failure or defect of the cleanup. It is also the `__cause__`.
+        original: The failure or defect of the program; None if the program was interrupted.
+    """
+
+    def __init__(self, error: object, original: object = None) -> None:
+        super().__init__(error, original)
+        self.error = error
+        self.original = original
+
+    @override
+    def __str__(self) -> str:
+        before = "an interrupt" if self.original is None else error_text(self.original)
+        return f"the cleanup after {before} has failed with {error_text(self.error)}"
+
+
 class FiberInterrupted(EffactorError):
     """The joined fork was interrupted, so it has no result.
 

@@ -22,7 +22,9 @@ One run, without I/O:
 * `timers`: when sleeps and timeouts are due, also after a change of code or a repair
 * `signal_values`: whether a signal that does not fit its type is set aside, or makes the run stuck
 * `uncaught`: decides that nothing catches an exception, and holds it back before any cleanup
-* `held_exceptions`: what is stored of that exception; when `resume` and `fail` are allowed
+* `stuck_reasons`: the cause and the way out that its status names; what `resume` repeats
+* `held_exceptions`: what is stored of that exception; when `resume`, `fail` and `cancel` can act
+* `python_cleanup`: finds the steps in `finally` and the like, which a run refuses
 * `past_events`: the compressed events from which `uncaught` gets a copy of the run
 
 Steps. That the attempts of a `retry` share a key is decided in `fibers/attempts.py`.

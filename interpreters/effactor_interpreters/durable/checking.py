@@ -8,7 +8,8 @@ from typing import TYPE_CHECKING, final
 from effactor.programs._errors import RunStuck
 from effactor.topics._errors import Undecodable
 from effactor_interpreters.durable.engine import check_open_steps, take_turns
-from effactor_interpreters.durable.held_exceptions import RunRaised
+from effactor_interpreters.durable.held_exceptions import Misfit, RunRaised
+from effactor_interpreters.durable.python_cleanup import RefusedBlock, cleanup_steps_from
 from effactor_interpreters.durable.state_machine import Machine
 
 if TYPE_CHECKING:
@@ -18,6 +19,8 @@ if TYPE_CHECKING:
 @final
 class CheckedRuns(dict[str, RunStuck]):
     """The error of each run that the code does not fit, by its id.
+
+    A do-block that every run would refuse has an entry too, whose key is its file and line.
 
     Attributes:
         raised: Apart from these, the errors of the runs that this code leaves stuck at an
@@ -40,6 +43,8 @@ async def check_runs(
         checks_steps: Whether *environment* has all classes of actors, and all handlers.
     """
     errors = CheckedRuns()
+    for step in cleanup_steps_from(environment.programs.functions()):
+        errors[f"{step.file}:{step.line}"] = RefusedBlock(step.block, step.refusal)
     for run in await engine.unfinished_ids():
         try:
             snapshot = await engine.snapshot(run)
@@ -47,6 +52,8 @@ async def check_runs(
                 await _check_run(run, snapshot, environment, checks_steps=checks_steps)
         except RunRaised as raised:
             errors.raised[run] = raised.for_caller(environment.programs.values)
+        except Misfit as misfit:
+            errors[run] = misfit.for_caller()
         except RunStuck as error:
             errors[run] = error
         except LookupError:

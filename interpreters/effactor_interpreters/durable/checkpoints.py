@@ -7,6 +7,8 @@ Invariants:
 
 * The first outcome that is stored counts, and the caller gets it as it was stored. So two workers
   that perform one step take the same way.
+* After the program has rejected the result of the step, no checkpoint from before is found. Each is
+  called again, with its old key.
 * The code of the step sees no failure of the store, and no outcome that cannot be stored or read.
 * No call begins after the step has ended, or has gone to another owner. It ends when it is
   canceled, so its `finally` blocks begin none: a repetition would not know of that.
@@ -125,7 +127,8 @@ class StepCheckpoints:
         await self._list(checkpoint.work)
         self._reached.add(checkpoint.path)
         if checkpoint.path in self._stored[checkpoint.work]:
-            body = await self._retrying(partial(self._table.read, checkpoint.work, checkpoint.path))
+            work = self.step.record_name(checkpoint.work)
+            body = await self._retrying(partial(self._table.read, work, checkpoint.path))
             if body is not None:
                 return self._decoded(checkpoint, body)
         self._called.add(checkpoint.path)
@@ -143,14 +146,16 @@ class StepCheckpoints:
         stored = self._stored[work]
         now = self._system.world.now().timestamp()
         step = self.step.position
-        row = CheckpointRow(work, path, within, as_text(name), step, now, len(stored), body)
+        stored_work = self.step.record_name(work)
+        row = CheckpointRow(stored_work, path, within, as_text(name), step, now, len(stored), body)
         body = await self._retrying(partial(self._table.write, row))
         stored[path] = ListedCheckpoint(path, within, name)
         return self._decoded(checkpoint, body)
 
     async def delete(self, checkpoint: CheckpointId) -> None:
         """Delete an outcome."""
-        await self._retrying(partial(self._table.delete, checkpoint.work, checkpoint.path))
+        work = self.step.record_name(checkpoint.work)
+        await self._retrying(partial(self._table.delete, work, checkpoint.path))
         self._stored[checkpoint.work].pop(checkpoint.path, None)
 
     async def confirm(self) -> None:
@@ -186,7 +191,7 @@ class StepCheckpoints:
 
     async def _list(self, work: str) -> None:
         if work not in self._stored:
-            listed = await self._retrying(partial(self._table.listed, work))
+            listed = await self._retrying(partial(self._table.listed, self.step.record_name(work)))
             # Another task of the step may have listed them meanwhile, and stored more since.
             self._stored.setdefault(work, {each.path: each for each in listed})
 

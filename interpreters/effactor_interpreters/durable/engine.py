@@ -223,7 +223,7 @@ class Engine(Protocol):
         ...
 
     async def repair(self, run: str, repair: Repair) -> None:
-        """Resume or fail a stuck run; raise the `ValueError` of `check_repair` for any other."""
+        """Resume or fail a stuck run; raise the `ValueError` of `StoredState` for any other."""
 
     async def signal(
         self,
@@ -241,7 +241,7 @@ class Engine(Protocol):
         ...
 
     async def cancel(self, run: str) -> bool:
-        """Store a cancellation; return False if the run has ended."""
+        """Store a cancellation; return False if the run has ended. `StoredState` has the errors."""
         ...
 
     async def terminate(self, run: str) -> bool:

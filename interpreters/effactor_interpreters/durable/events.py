@@ -43,6 +43,7 @@ CRON_CHANGED: Final = "cron changed"  # the `detail` of a timer that has ended s
 
 to_json: Final = json.JSONEncoder(separators=(",", ":"), check_circular=False).encode
 LATEST_TIME: Final = 253_402_300_799.0  # seconds since 1970; a `datetime` cannot be later
+ONLY_CHILDREN: Final = "only children"  # the kind of a `RunWait` which says that of all the others
 LISTED_UNREAD: Final = 20  # names of signals in a status
 
 
@@ -53,17 +54,18 @@ class JournalEvent(NamedTuple):
         number: Its index in the journal; the start has 0.
         at: When the program saw it, in seconds since 1970.
         kind: What has happened. "timer" is the end of a sleep or of a schedule's pause. "set aside"
-            is the exception of a step that an operator has resumed, or else a signal of a foreign
+            is the outcome of a step that an operator has resumed, or else a signal of a foreign
             sender that could not be decoded. "stopped" is the end of a step that was cancelled.
             "continued" moves timeouts. Without a *key*, it says that the run was stuck, if no
-            earlier event says so. With one, that step waits for a thread, or has got one.
+            earlier event says so. With one, that step waits for a thread, or has got one; or an
+            operator has resumed the run at this timeout of a cleanup.
         key: The position of the step, timer or timeout; the name of the program or signal; or the
             state in which the run has ended.
         what: A text for readers.
         body: The encoded call, value or exit.
         detail: For a step, and the exit of a child, `SUCCEEDED` or `FAILED`; for a step that is set
-            aside, `RESUMED`; for a timeout, its `TimeoutRank`; for a start or a user's signal, what
-            `traces` stores.
+            aside, and a timeout that is continued, `RESUMED`; for a timeout, its `TimeoutRank`; for
+            a start or a user's signal, what `traces` stores.
         reaction: The encoded `Reaction`.
         is_settled: Whether *reaction* is complete. It is not for an event that no program has got
             past yet: the start, or an event at which the run got stuck. Any code may add to such a
@@ -100,6 +102,7 @@ class JournalEntry(NamedTuple):
         concurrency: The limit of a group, if it has one.
         repeats: If a `retry` repeats a step, the position in its key.
         earlier_attempts: How often that step was attempted before.
+        rejected_results: How many results of that step the program has rejected.
     """
 
     position: str
@@ -112,6 +115,19 @@ class JournalEntry(NamedTuple):
     concurrency: int | None = None
     repeats: str = ""
     earlier_attempts: int = 0
+    rejected_results: int = 0
+
+
+class CaughtBug(NamedTuple):
+    """A bug of the workflow's code that has started a cleanup, and that the workflow catches.
+
+    Attributes:
+        point: At which of the judge's points it has begun to unwind the program, from 1.
+        error: The exception, or the failure that the workflow has made of it, encoded as an exit.
+    """
+
+    point: int
+    error: str
 
 
 @final
@@ -132,12 +148,15 @@ class Reaction:
         raises: How many exceptions that nothing catches an operator has let unwind the program.
         interrupts: Whether a cancellation replaces such an exception.
         unwound_at: With either of these, at which of the judge's points that has happened, from 1.
-        unwound_in: The path of the branch whose points these are.
+        unwound_in: The position at which these points are counted.
         unwound_by: With *raises*, the exception that was raised there, encoded as an exit.
+        caught_bugs: By the position at which their points are counted.
+        final_errors: How many cleanups or refusals an operator has let fail the run.
         granted_retries: The positions at which an operator has granted a `retry` one more attempt.
         was_held: Whether the run has been stuck here.
         continued_at: If so, when it has got past that. All timeouts count from this time.
         renews_key: Whether the step that `resume` repeats has had a reply, and so gets a new key.
+            A call keeps its key, and only runs its checkpoints again.
         has_ended: Whether the program has ended.
         cancelled_pauses: The positions of the pauses that were cancelled as soon as they began.
         was_ignored: Whether the program did not wait for the step or timer of the event.
@@ -156,6 +175,8 @@ class Reaction:
     unwound_at: int = 0
     unwound_in: str = ""
     unwound_by: str = ""
+    caught_bugs: dict[str, list[CaughtBug]] = field(default_factory=dict)  # pyright: ignore[reportUnknownVariableType]
+    final_errors: int = 0
     granted_retries: list[str] = field(default_factory=list)  # pyright: ignore[reportUnknownVariableType]
     was_held: bool = False
     continued_at: float = 0.0
@@ -179,6 +200,8 @@ class Reaction:
             "unwound_at": self.unwound_at,
             "unwound_in": self.unwound_in,
             "unwound_by": self.unwound_by,
+            "caught_bugs": self.caught_bugs and _with_field_names(self.caught_bugs),
+            "final_errors": self.final_errors,
             "granted_retries": self.granted_retries,
             "was_held": self.was_held,
             "continued_at": self.continued_at,
@@ -195,6 +218,11 @@ class Reaction:
         try:
             parts = from_json(text)
             entries = [JournalEntry(**fields) for fields in parts.pop("begun", ())]
+            if "caught_bugs" in parts:
+                parts["caught_bugs"] = {
+                    position: [CaughtBug(**fields) for fields in bugs]
+                    for position, bugs in parts["caught_bugs"].items()
+                }
             return cls({entry.position: entry for entry in entries}, **parts)
         except (AttributeError, TypeError, RecursionError) as error:
             raise ValueError(f"it is not a reaction: {error}") from None
@@ -207,6 +235,10 @@ def is_success(exit_body: str) -> bool:
 
 def _without_empty(entry: JournalEntry) -> dict[str, object]:
     return {name: value for name, value in zip(JournalEntry._fields, entry, strict=True) if value}
+
+
+def _with_field_names(caught_bugs: dict[str, list[CaughtBug]]) -> dict[str, object]:
+    return {position: [bug._asdict() for bug in bugs] for position, bugs in caught_bugs.items()}
 
 
 class TimeoutRank(NamedTuple):

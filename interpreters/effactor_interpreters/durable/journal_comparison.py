@@ -131,6 +131,7 @@ class ReactionRecorder:
             unwound_at=stored.unwound_at,
             unwound_in=stored.unwound_in,
             unwound_by=stored.unwound_by,
+            caught_bugs=dict(stored.caught_bugs),
             was_held=stored.was_held,
             continued_at=stored.continued_at,
             renews_key=stored.renews_key,
@@ -280,6 +281,11 @@ class ReactionRecorder:
             yield Difference(position, f"`{texts(position)}`", f"cancels it, and {behavior()}")
         for position in sorted(found.received.keys() - stored.received.keys()):
             yield Difference(position, "a wait without a signal", "gives it one")
+        if found.final_errors != stored.final_errors:
+            stored_text = (
+                "a cleanup that has failed" if stored.final_errors else "no failed cleanup"
+            )
+            yield Difference("", stored_text, behavior())
         if found.has_ended != stored.has_ended:
             yield Difference("", "an end" if stored.has_ended else "no end", behavior())
 

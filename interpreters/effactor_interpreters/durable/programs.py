@@ -7,7 +7,7 @@ import re
 from collections.abc import Collection, Iterable
 from functools import partial
 from types import CodeType, FunctionType
-from typing import TYPE_CHECKING, Any, NamedTuple, Protocol, final
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol, final
 from weakref import WeakKeyDictionary
 
 from effactor._internal.arguments import check_type
@@ -26,6 +26,9 @@ if TYPE_CHECKING:
     from effactor_interpreters.storage.values import Values
 
 
+_CLEANUP: Final = "cleanup"
+
+
 class AnyFunction(Protocol):
     """All that mypy knows of the items of `[order, refund]`, if their parameters differ."""
 
@@ -42,7 +45,8 @@ class ProgramCall(NamedTuple):
         name: Of the function.
         text: For readers.
         digest: Equal for equal calls, however their arguments are spelled.
-        body: The encoded seed of the run, the arguments, and the headers of its trace.
+        body: The encoded seed of the run, the arguments, and the headers of its trace. For a child
+            run that a cleanup has started, a fifth part says so.
     """
 
     name: str
@@ -57,6 +61,12 @@ class DecodedCall(NamedTuple):
     seed: str
     program: Program[Any, Any, Any]
     trace: dict[str, str]
+    is_cleanup: bool
+
+
+def is_call_of_cleanup(body: str) -> bool:
+    """Tell from the body of a call whether a cleanup has made it, without decoding arguments."""
+    return body.endswith(f',"{_CLEANUP}"]')
 
 
 class _ProgramDefinition(NamedTuple):
@@ -104,7 +114,13 @@ class Programs:
         self._signature_of(where, program)
 
     def call_of(
-        self, where: str, program: Any, seed: str, trace: dict[str, str] | None = None
+        self,
+        where: str,
+        program: Any,
+        seed: str,
+        trace: dict[str, str] | None = None,
+        *,
+        is_cleanup: bool = False,
     ) -> ProgramCall:
         """Check that *program* is a call of one of these, and encode it."""
         with self.values.naming_shared():
@@ -115,8 +131,11 @@ class Programs:
             arguments = signature.bind(*program.args, **program.kwargs).arguments
         except TypeError as error:
             raise TypeError(f"{where}: {text}: {error}") from None
+        parts = [seed, list(program.args), program.kwargs, trace or {}]
+        if is_cleanup:
+            parts.append(_CLEANUP)
         try:
-            body = self.values.dumps([seed, list(program.args), program.kwargs, trace or {}])
+            body = self.values.dumps(parts)
         except Unencodable as error:
             reason = re.sub(r"^\[[12]\]", "argument ", error.reason)  # [1] is args, [2] kwargs
             raise Unencodable(text, f"{reason}; name a client or a service in shared=") from None
@@ -157,6 +176,9 @@ class Programs:
             raise ValueError(f"its program {name} is not among the programs; add it")
         parts = self.values.loads(body)
         is_list = class_of(parts) is list
+        is_cleanup = is_list and is_call_of_cleanup(body)
+        if is_cleanup:
+            parts = parts[:-1]
         if not is_list or [class_of(part) for part in parts] != [str, list, dict, dict]:
             raise ValueError("it was not started by Durable.start; terminate it")
         seed, args, kwargs, trace = parts
@@ -165,7 +187,7 @@ class Programs:
         except TypeError as error:
             way_out = "keep its parameters, and give a new one a default"
             raise ValueError(f"its arguments do not fit {name}: {error}; {way_out}") from None
-        return DecodedCall(seed, Block(definition.body, tuple(args), kwargs), trace)
+        return DecodedCall(seed, Block(definition.body, tuple(args), kwargs), trace, is_cleanup)
 
     def functions(self) -> list[Callable[..., Any]]:
         """Return the generator functions of the programs."""

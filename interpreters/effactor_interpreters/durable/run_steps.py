@@ -90,11 +90,16 @@ class EngineStep(InternalOperation[Any]):
 @final
 @structure.slotted
 class StartRun(EngineStep):
-    """Start a child, if *is_awaited*, or else an independent run. None is the default *id*."""
+    """Start a child, if *is_awaited*, or else an independent run. None is the default *id*.
+
+    A child *is_cleanup* if a cleanup starts it. It could not be resumed after it has failed, so it
+    is stuck at any error, as the cleanup itself would be.
+    """
 
     call: Block[Any, Any, Any]
     id: str | None
     is_awaited: bool
+    is_cleanup: bool = False
 
     @override
     def describe(self) -> str:
@@ -189,8 +194,9 @@ def run_to_start(step: DurableStep, programs: Programs) -> RunToStart:
     assert isinstance(start, StartRun)
     where = "free_run" if start.is_awaited else "free_start"
     seed = blake2b(step.key.encode(), digest_size=_SEED_BYTES).hexdigest()
+    trace = trace_of_child(step.trace)
     try:
-        call = programs.call_of(where, start.call, seed, trace_of_child(step.trace))
+        call = programs.call_of(where, start.call, seed, trace, is_cleanup=start.is_cleanup)
     except (TypeError, ValueError) as error:
         raise StepStuck(str(error)) from None
     return RunToStart(start.id or default_id(step.key), call)

@@ -11,7 +11,7 @@ from effactor._internal.quoting import class_of, quoted
 from effactor.actors._ref import Ask, Join, Stop, Tell
 from effactor.actors._sending import AskEphemeral
 from effactor.actors._spawn_stop_join import Lookup
-from effactor.programs._call import Call
+from effactor.programs._call import Call, is_transaction
 from effactor.programs._effects import Perform
 from effactor.topics._operations import Publish, Subscribers
 
@@ -37,6 +37,8 @@ class DurableStep(NamedTuple):
         text: For readers.
         trace: The headers of its trace; empty without tracing.
         attempt: What `step_attempt` returns.
+        rejected_results: How many results of this call the program has rejected. After each, its
+            checkpoints and transactions run again, or polling would never see a new answer.
     """
 
     position: str
@@ -45,6 +47,18 @@ class DurableStep(NamedTuple):
     text: str
     trace: dict[str, str]
     attempt: int = 1
+    rejected_results: int = 0
+
+    def record_name(self, name: str) -> str:
+        """Return the name under which it stores a checkpoint or a transaction of this *name*."""
+        return f"{name}+{self.rejected_results}" if self.rejected_results else name
+
+
+def is_call(operation: Any) -> bool:
+    """Tell whether a step only passes its key on. Other steps are remembered by their key."""
+    if class_of(operation) is Call:
+        return not is_transaction(operation.function)
+    return class_of(operation) is Perform
 
 
 class StepOrigin(NamedTuple):

@@ -3,8 +3,8 @@
 The engine:
 
 * `fiber`: the loop that evaluates a program; its state, its interrupt flag and its deadline
-* `frames`: how a result or an error passes `catch`, `ensure`, `bracket` and `retry`; masking; what
-  happens if a finalizer fails too
+* `frames`: how a result or an error passes `catch`, `ensure`, `bracket` and `retry`; masking
+* `cleanups`: which forks end before a cleanup, and which it waits for; what happens if it fails
 * `outcomes`: the kinds of outcomes; after how many nodes a fiber lets others run
 * `parallel`: `gather`, `race`, `zip` and the like: which branch decides, and when the others end
 * `fork_and_join`, `scopes`: forks; the order in which a scope ends its forks and finalizers

@@ -5,23 +5,26 @@ Classes have their modules here: `requests` has a `ConnectionError` that is not 
 
 from __future__ import annotations
 
+from traceback import extract_tb
 from typing import Final
 
 from effactor._internal.module_names import module_of
+from effactor.programs._retries import has_failed_cleanup
 from effactor_interpreters.fibers.exception_notes import note
+from effactor_interpreters.fibers.source_lines import OWN_FOLDERS
 
-_MISMATCH: Final = "it was not retried, because on="
+_NOT_RETRIED: Final = "it was not retried, because "
 
 
 def note_not_retried(defect: BaseException, on: tuple[type[BaseException], ...]) -> None:
     """Add a note to a defect that a `retry` with these classes does not take."""
-    if not isinstance(defect, Exception):
+    if not isinstance(defect, Exception) or has_failed_cleanup(defect):
         return
     name = _qualified(type(defect))
     if on:
         names = ", ".join(map(_qualified, on))
         named = names if len(on) == 1 else f"({names})"
-        note(defect, f"{_MISMATCH}{named} does not match its class, {name}")
+        note(defect, f"{_NOT_RETRIED}on={named} does not match its class, {name}")
     else:
         note(
             defect,
@@ -30,10 +33,22 @@ def note_not_retried(defect: BaseException, on: tuple[type[BaseException], ...])
         )
 
 
-def noted_mismatch(defect: BaseException) -> str:
-    """Return the note that an `on=` has not matched a defect; empty if it has none."""
+def note_bug_after_step(defect: BaseException) -> None:
+    """Add a note to a defect that a durable workflow has raised after its step has succeeded."""
+    traceback = extract_tb(defect.__traceback__)
+    lines = [frame for frame in traceback if not frame.filename.startswith(OWN_FOLDERS)]
+    place = f"line {lines[-1].lineno} of {lines[-1].filename}" if lines else "the workflow"
+    note(
+        defect,
+        f"{_NOT_RETRIED}{place} has raised it after the step had succeeded; if it is no bug, write "
+        f".retry(..., on={_qualified(type(defect))})",
+    )
+
+
+def why_not_retried(defect: BaseException) -> str:
+    """Return the note that says why a `retry` with `on=` has let a defect pass; or nothing."""
     notes: list[object] = getattr(defect, "__notes__", [])
-    return next((text for text in map(str, notes) if text.startswith(_MISMATCH)), "")
+    return next((text for text in map(str, notes) if text.startswith(_NOT_RETRIED)), "")
 
 
 def _qualified(cls: type[BaseException]) -> str:

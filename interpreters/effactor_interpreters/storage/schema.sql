@@ -25,7 +25,7 @@ CREATE TABLE IF NOT EXISTS effactor_runs (
     state_changed float8,
     generation bigint DEFAULT 0,  -- grows when events are replaced
     reason text DEFAULT '',  -- why it is stuck or has failed
-    difference text DEFAULT '',  -- JSON: the position, and what the journal and the code have there
+    difference text DEFAULT '',  -- JSON: how the code differs from the journal, and on which replicas
     exception text DEFAULT '',  -- JSON: the HeldException at which it is stuck
     progress text,  -- the encoded value of its last free_progress
     owner text,  -- the replica that has it in memory

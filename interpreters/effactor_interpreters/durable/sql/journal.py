@@ -16,7 +16,13 @@ from functools import partial
 from typing import TYPE_CHECKING, Final, Literal, NamedTuple
 
 from effactor_interpreters.durable.damage import readable
-from effactor_interpreters.durable.events import LISTED_UNREAD, JournalEvent, RunWait, to_json
+from effactor_interpreters.durable.events import (
+    LISTED_UNREAD,
+    ONLY_CHILDREN,
+    JournalEvent,
+    RunWait,
+    to_json,
+)
 from effactor_interpreters.durable.run_steps import signal_text
 from effactor_interpreters.durable.sql import marks
 from effactor_interpreters.durable.sql.inbox import UnknownRun, read_items
@@ -37,6 +43,10 @@ if TYPE_CHECKING:
 
 UNREAD: Final = "unread"
 """The kind of a `RunWait` that is no wait, but the name of a signal that nobody has read."""
+
+_ONLY_CHILDREN_ENTRY: Final = RunWait("", ONLY_CHILDREN, "")
+WAITS_ONLY_FOR_CHILDREN: Final = "[" + to_json(_ONLY_CHILDREN_ENTRY)
+"""How the column `waits` begins if nothing but the end of a child run can move the run."""
 
 # A page of events is decoded on the event loop, so it is small.
 _FIRST_PAGE_EVENTS: Final = 20  # many runs read theirs at the same time
@@ -146,10 +156,15 @@ class Page(NamedTuple):
     is_last: bool
 
 
-def encode_waits(waits: Sequence[RunWait], unread_signals: Sequence[str]) -> str:
+def encode_waits(
+    waits: Sequence[RunWait], unread_signals: Sequence[str], *, are_only_children: bool = False
+) -> str:
     """Return the JSON for the column `waits`."""
     names = list(dict.fromkeys(unread_signals))[:LISTED_UNREAD]
-    return to_json([*waits, *(RunWait("", UNREAD, name) for name in names)])
+    entries = [*waits, *(RunWait("", UNREAD, name) for name in names)]
+    if are_only_children:
+        entries.insert(0, _ONLY_CHILDREN_ENTRY)
+    return to_json(entries)
 
 
 def start_event(call: ProgramCall, now: float) -> JournalEvent:

@@ -1,7 +1,8 @@
 """`Results`: the callers of one process that wait for the ends of runs.
 
 A run that ends in this process hands over its exit itself. For all others, one task polls the
-database for all callers together.
+database for all callers together. It also polls for a run that waits only for its children, which
+may all be stuck.
 """
 
 from __future__ import annotations
@@ -32,11 +33,11 @@ class Results:
     """Those who wait, by the id of the run."""
 
     def __init__(
-        self, database: Database, system: System, is_in_memory: Callable[[str], bool]
+        self, database: Database, system: System, is_reported: Callable[[str], bool]
     ) -> None:
         self._database = database
         self._system = system
-        self._is_in_memory = is_in_memory
+        self._is_reported = is_reported
         self._waiters: dict[str, list[asyncio.Future[str]]] = {}
         self._polling: asyncio.Task[None] | None = None
 
@@ -52,7 +53,7 @@ class Results:
         waiter: asyncio.Future[str] = asyncio.get_running_loop().create_future()
         self._waiters.setdefault(run, []).append(waiter)
         try:
-            if not self._is_in_memory(run):
+            if not self._is_reported(run):
                 # The run may have ended since the caller looked, and before this waiter was there.
                 await self._look_up([run])
             if not waiter.done():
@@ -72,8 +73,8 @@ class Results:
             self._polling = None
 
     def watch(self, run: str) -> None:
-        """Poll for the end of a run, if somebody waits for it and it is not in memory."""
-        if self._polling is None and run in self._waiters and not self._is_in_memory(run):
+        """Poll for the end of a run, if somebody waits for it and no driver here reports it."""
+        if self._polling is None and run in self._waiters and not self._is_reported(run):
             self._polling = asyncio.create_task(self._poll(), context=self._system.new_context())
             # It also serves the callers that outlive the kill of a simulated replica.
             self._system.world.record_owner(self._polling, None)
@@ -93,7 +94,7 @@ class Results:
     async def _poll(self) -> None:
         with Poller(self._database, ENDED, self._system.world) as poller:
             while True:
-                runs = [run for run in self._waiters if not self._is_in_memory(run)]
+                runs = [run for run in self._waiters if not self._is_reported(run)]
                 if runs:
                     await self._look_up(runs)
                 if self._database.poll_interval < math.inf:

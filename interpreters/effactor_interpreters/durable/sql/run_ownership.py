@@ -37,8 +37,8 @@ from effactor_interpreters.durable.damage import (
     readable,
 )
 from effactor_interpreters.durable.engine import State
-from effactor_interpreters.durable.events import LATEST_TIME, to_json
-from effactor_interpreters.durable.held_exceptions import HeldException, RunRaised
+from effactor_interpreters.durable.events import LATEST_TIME
+from effactor_interpreters.durable.held_exceptions import HeldException, Misfit, RunRaised
 from effactor_interpreters.durable.performer import LOG
 from effactor_interpreters.storage.transactions import as_text, execute, lock
 
@@ -163,6 +163,9 @@ _REFUSE: Final = """
         crashes = CASE WHEN $8 THEN crashes ELSE 0 END,
         strikes = CASE WHEN $8 THEN strikes ELSE 0 END
     WHERE id = $1
+"""
+_READ_REFUSALS: Final = """
+    SELECT state, refused_by, inbox_count, exception, difference FROM effactor_runs WHERE id = $1
 """
 _IS_UNSETTLED: Final = "SELECT 1 FROM effactor_events WHERE run = $1 AND n = $2 AND NOT is_settled"
 _STATES: Final = sorted(get_args(State))
@@ -364,7 +367,8 @@ def stuck_error(run: str, reason: str, difference: str, exception: str) -> RunSt
     held = HeldException.loads(exception)
     if held is not None:
         return RunRaised(run, held)
-    return RunStuck(run, str(reason), *(difference_in(difference) or StoredDifference()))
+    where = difference_in(difference) or StoredDifference()
+    return RunStuck(run, str(reason), where.position, where.stored, where.found)
 
 
 def damaged_row_reason(columns: list[str]) -> str:
@@ -484,8 +488,8 @@ def refuse(
     """
     yield from lock(_REPLICAS)
     yield from fence(ownership)
-    sql = "SELECT state, refused_by, inbox_count, exception FROM effactor_runs WHERE id = $1"
-    [[state, refused_by, inbox_count, exception]] = yield from execute(sql, ownership.run)
+    [row] = yield from execute(_READ_REFUSALS, ownership.run)
+    state, refused_by, inbox_count, exception, earlier_difference = row
     living = {name for [name] in (yield from execute("SELECT name FROM effactor_replicas"))}
     # Replicas that are gone drop out of the list.
     refusers = living & {ownership.owner, *str(refused_by).split()}
@@ -501,10 +505,11 @@ def refuse(
         held = stored if is_still_there else None
     if is_stuck or held is not None:
         state = "stuck"
-    difference = ""
-    if held is None and (error.position or error.stored):
-        fields = {"position": error.position, "stored": error.stored, "found": error.found}
-        difference = to_json(fields)
+    difference = _with_misfit(earlier_difference, error, ownership.owner, living)
+    if held is None:
+        difference = difference._replace(
+            position=error.position, stored=error.stored, found=error.found
+        )
     if is_count(inbox_count) and inbox_count > inbox_read:
         # An item asks for another attempt, and this one has come too late for the present one.
         refusers.clear()
@@ -518,11 +523,25 @@ def refuse(
         state,
         now,
         as_text(error.reason if held is None else held.reason),
-        difference,
+        difference.dumps(),
         is_suspect,
         "" if held is None else held.dumps(),
     )
     return Refusal(is_stuck, is_new_exception)
+
+
+def _with_misfit(
+    column: object, error: RunStuck, replica: str, living: set[str]
+) -> StoredDifference:
+    """Add a refusal to what the column `difference` says of replicas whose code does not fit."""
+    earlier = difference_in(column) or StoredDifference()
+    others = living & set(earlier.misfit_by.split()) - {replica}
+    if isinstance(error, Misfit):
+        names = " ".join(sorted({*others, replica}))
+        return StoredDifference(misfit=as_text(error.reason), misfit_by=names)
+    if others:
+        return StoredDifference(misfit=earlier.misfit, misfit_by=" ".join(sorted(others)))
+    return StoredDifference()
 
 
 def wake_up(run: str, now: float) -> Transaction[bool]:

@@ -347,6 +347,7 @@ class Decider:
             ending=machine.ending,
             again=machine.again,
             unread=[event.number for event in machine.unread()] if has_ended else [],
+            waits_only_for_children=machine.waits_only_for_children,
         )
 
     def _hold(self, raised: RunRaised, state: WorkflowState, now: float) -> WorkflowDecision:
@@ -491,7 +492,14 @@ class Decider:
         operation = self._worker.step_codec.dumps(step.operation)
         lack = self._worker.environment.performer.why_not_performable(step.operation)
         order = StepOrder(
-            step.position, step.key, step.text, operation, step.trace, step.attempt, lack is None
+            step.position,
+            step.key,
+            step.text,
+            operation,
+            step.trace,
+            step.attempt,
+            is_performable=lack is None,
+            rejected_results=step.rejected_results,
         )
         if isinstance(step.operation, TakePermit):
             order = order._replace(ticket=step.key)

@@ -13,7 +13,7 @@ from itertools import islice
 from typing import TYPE_CHECKING, Any, Final, final
 from uuid import uuid4
 
-from temporalio.api.enums.v1 import TaskQueueType
+from temporalio.api.enums.v1 import ParentClosePolicy, TaskQueueType
 from temporalio.api.taskqueue.v1 import TaskQueue
 from temporalio.api.workflowservice import v1 as service
 from temporalio.client import WorkflowExecutionStatus, WorkflowFailureError
@@ -32,7 +32,12 @@ from effactor_interpreters.durable.engine import (
     with_stuck_children,
 )
 from effactor_interpreters.durable.events import LISTED_UNREAD, JournalEvent
-from effactor_interpreters.durable.held_exceptions import RunRaised, check_repair
+from effactor_interpreters.durable.held_exceptions import (
+    Misfit,
+    RunRaised,
+    StoredState,
+    waiting_for_stuck,
+)
 from effactor_interpreters.durable.performer import LOG
 from effactor_interpreters.durable.permits import LimitWaits
 from effactor_interpreters.durable.run_steps import awaited_limits, exit_signal, signal_text
@@ -272,7 +277,9 @@ class TemporalEngine:
                     return ended.result()
                 if worker is not None and worker.ended.done():
                     raise RunSuspended(run)
-                await self._raise_if_stuck(run)
+                errors = await self._stuck_runs_under(run)
+                if errors:
+                    raise errors[0] if errors[0].id == run else waiting_for_stuck(run, errors)
                 pause = min(pause * _POLL_BACKOFF, _MAX_POLL_INTERVAL)
         finally:
             self._awaited[run] -= 1
@@ -288,35 +295,50 @@ class TemporalEngine:
         except WorkflowFailureError as error:
             return exit_after(run, error.cause)
 
-    async def _raise_if_stuck(self, run: str) -> None:
-        reader = await WorkflowReader.of(self._connection, run)
-        reason = await reader.stuck_reason()
-        if not reason:
-            await self._raise_if_held(reader)
-            return
-        if self._worker is None or reader.has_failing_task:
-            raise RunStuck(run, reason)
-        # Another worker may have said so, perhaps one that this one has replaced.
-        error = self._worker.misfit_of(reader.description)
-        if error is not None:
-            raise error
+    async def _stuck_runs_under(self, run: str) -> list[RunStuck]:
+        """Return the error of a stuck run, or those of its descendants if it waits only for these.
 
-    async def _raise_if_held(self, reader: WorkflowReader) -> None:
-        run = reader.description.id
+        The list is empty while anything can still move the run.
+        """
+        reader = await WorkflowReader.of(self._connection, run)
+        error = await reader.stuck_error()
+        if error is not None:
+            if self._worker is not None and not reader.has_failing_task:
+                # Another worker may have said so, perhaps one that this one has replaced.
+                error = self._worker.misfit_of(reader.description)
+            return [] if error is None else [error]
         # During a task, a `resume` may have been accepted which the history does not show yet.
         if _state_of(reader.description) != "running" or reader.has_started_task:
-            return
-        held = (await reader.latest_decision()).held
-        if held is None:
-            return
-        if self._worker is not None and self._state is not None:
-            # Another worker may have said so, whose code this one fixes.
-            workflow_state = await _checked_state(reader)
-            if await _would_decide_otherwise(run, workflow_state, self._state):
-                with suppress(LookupError):  # it has ended meanwhile
-                    await self._wake(run)
-                return
-        raise RunRaised(run, held)
+            return []
+        latest = await reader.latest_decision()
+        if latest.held is not None:
+            return [RunRaised(run, latest.held)] if await self._stays_held(reader) else []
+        return await self._stuck_descendants(reader) if latest.waits_only_for_children else []
+
+    async def _stays_held(self, reader: WorkflowReader) -> bool:
+        """Tell whether a run stays at its exception. The code of this worker may be the fix."""
+        run = reader.description.id
+        if self._worker is None or self._state is None:
+            return True
+        if not await _would_decide_otherwise(run, await _checked_state(reader), self._state):
+            return True
+        with suppress(LookupError):  # it has ended meanwhile
+            await self._wake(run)
+        return False
+
+    async def _stuck_descendants(self, parent: WorkflowReader) -> list[RunStuck]:
+        errors: list[RunStuck] = []
+        for child in _awaited_children(parent):
+            try:
+                of_child = await self._stuck_runs_under(child)
+            except LookupError:  # it is not started yet, or was deleted
+                return []
+            if not of_child:
+                return []
+            errors += of_child
+        # Temporal cannot read several workflows at once, so the parent may have moved meanwhile.
+        later = await self._connection.describe(parent.description.id)
+        return errors if later.history_length == parent.description.history_length else []
 
     # ------------------------------------------------------------ signals and cancellations
 
@@ -343,24 +365,24 @@ class TemporalEngine:
 
     async def cancel(self, run: str) -> bool:
         """Store a cancellation; return False if the run has ended."""
-        if _state_of(await self._connection.describe(run)) == "running":
-            with suppress(LookupError):
-                async with self._connection.workflow(run) as handle:
-                    await handle.cancel()
-                return True
-        return False
+        stored = await _stored_state(await WorkflowReader.of(self._connection, run))
+        if stored.state not in {"running", "stuck"}:
+            return False
+        stored.check_can_be_cancelled()
+        try:
+            async with self._connection.workflow(run) as handle:
+                await handle.cancel()
+        except LookupError:  # it has ended meanwhile
+            return False
+        stored.check_cancellation_acts()
+        return True
 
     async def repair(self, run: str, repair: Repair) -> None:
         """Resume or fail a stuck run."""
         reader = await WorkflowReader.of(self._connection, run)
-        state = _state_of(reader.description)
-        held = None
-        if state == "running":
-            latest = await reader.latest_decision()
-            held = latest.held
-            if not latest.is_repaired and (held is not None or await reader.stuck_reason()):
-                state = "stuck"
-        check_repair(repair, run, state, held)
+        stored = await _stored_state(reader)
+        stored.check_repair(repair)
+        held = stored.held
         news = RepairNews(repair, None if held is None else held.event, uuid4().hex)
         counts = False
         with suppress(LookupError):  # it has ended meanwhile
@@ -569,6 +591,31 @@ def _state_of(workflow: WorkflowExecution) -> State:
 
 def _closed_at(workflow: WorkflowExecution) -> float:
     return math.inf if workflow.close_time is None else workflow.close_time.timestamp()
+
+
+async def _stored_state(reader: WorkflowReader) -> StoredState:
+    """Read what decides whether the verb of an operator can act on a run."""
+    description = reader.description
+    stored = StoredState(description.id, _state_of(description))
+    if stored.state != "running":
+        return stored
+    stored = stored._replace(is_cleanup=memo.CLEANUP in description.raw_info.memo.fields)
+    error = await reader.stuck_error()
+    if reader.has_failing_task:  # perhaps because its history cannot be decoded
+        return stored._replace(state="stuck")
+    latest = await reader.latest_decision()
+    if isinstance(error, Misfit):
+        return stored._replace(state="stuck", held=latest.held, misfit=error.reason)
+    if not latest.is_repaired and (latest.held is not None or error is not None):
+        return stored._replace(state="stuck", held=latest.held)
+    return stored
+
+
+def _awaited_children(reader: WorkflowReader) -> list[str]:
+    """List the unfinished children of `free_run`. Those of `free_start` are abandoned."""
+    children = reader.description.raw_description.pending_children
+    abandon = ParentClosePolicy.PARENT_CLOSE_POLICY_ABANDON
+    return sorted(child.workflow_id for child in children if child.parent_close_policy != abandon)
 
 
 async def _is_stuck(reader: WorkflowReader) -> bool:

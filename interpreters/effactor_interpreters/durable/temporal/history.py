@@ -18,6 +18,8 @@ from temporalio.converter import (
     WorkflowSerializationContext,
 )
 
+from effactor.programs._errors import RunStuck
+from effactor_interpreters.durable.held_exceptions import Misfit
 from effactor_interpreters.durable.temporal import memo
 from effactor_interpreters.durable.temporal.children import exit_after, interrupted_exit
 from effactor_interpreters.durable.temporal.payloads import text_in
@@ -50,6 +52,17 @@ _TOLERATED_TASK_FAILURES: Final = 3  # a workflow task may fail only because its
 _TOLERATED_REFUSALS: Final = 6  # while old and new workers share the queue, some refuse a run
 
 StepPhase = Literal["queued", "first turn", "waiting"]
+
+
+_ENDS_OF_CHILDREN: Final = frozenset(
+    {
+        EventType.EVENT_TYPE_CHILD_WORKFLOW_EXECUTION_COMPLETED,
+        EventType.EVENT_TYPE_CHILD_WORKFLOW_EXECUTION_FAILED,
+        EventType.EVENT_TYPE_CHILD_WORKFLOW_EXECUTION_CANCELED,
+        EventType.EVENT_TYPE_CHILD_WORKFLOW_EXECUTION_TERMINATED,
+        EventType.EVENT_TYPE_CHILD_WORKFLOW_EXECUTION_TIMED_OUT,
+    }
+)
 
 
 class Heartbeat(NamedTuple):
@@ -92,12 +105,21 @@ class LatestDecision(NamedTuple):
         later_signals: The names of the users' signals that have come since.
         is_repaired: Whether a `resume` or `fail` has come since.
         is_cancelled: Whether the cancellation has.
+        has_ended_child: Whether the end of a child workflow has.
     """
 
     decision: WorkflowDecision | None
     later_signals: list[str]
     is_repaired: bool
     is_cancelled: bool
+    has_ended_child: bool = False
+
+    @property
+    def waits_only_for_children(self) -> bool:
+        """Whether nothing but the end of a child that is still unfinished can move the run."""
+        if self.decision is None or self.is_cancelled or self.has_ended_child:
+            return False
+        return self.decision.waits_only_for_children
 
     @property
     def held(self) -> HeldException | None:
@@ -296,6 +318,7 @@ class WorkflowReader:
         decision = None
         is_repaired = False
         is_cancelled = False
+        has_ended_child = False
         async for event in self._events_backwards():
             if event.event_type == EventType.EVENT_TYPE_WORKFLOW_EXECUTION_SIGNALED:
                 # An empty state applies the rules for which signals count.
@@ -305,6 +328,8 @@ class WorkflowReader:
                 is_repaired |= any(type(news) is RepairNews for news in alone.inbox.values())
             elif event.event_type == EventType.EVENT_TYPE_WORKFLOW_EXECUTION_CANCEL_REQUESTED:
                 is_cancelled = True
+            elif event.event_type in _ENDS_OF_CHILDREN:
+                has_ended_child = True
             elif event.event_type == EventType.EVENT_TYPE_WORKFLOW_EXECUTION_STARTED:
                 carried = (await self._first_state(event)).user_signals()
                 names += [signal.name for signal in reversed(carried)]
@@ -322,7 +347,7 @@ class WorkflowReader:
                     decision = WorkflowDecision.of_result(value)
             if decision is not None:
                 break
-        return LatestDecision(decision, names[::-1], is_repaired, is_cancelled)
+        return LatestDecision(decision, names[::-1], is_repaired, is_cancelled, has_ended_child)
 
     async def _events_backwards(self) -> AsyncIterator[HistoryEvent]:
         request = GetWorkflowExecutionHistoryReverseRequest(
@@ -361,16 +386,23 @@ class WorkflowReader:
 
     async def stuck_reason(self) -> str:
         """Return why the last worker that has tried could not continue the run; or nothing."""
+        error = await self.stuck_error()
+        return "" if error is None else error.reason
+
+    async def stuck_error(self) -> RunStuck | None:
+        """Return the same as an error, which is a `Misfit` if the code does not fit the run."""
+        run = self.description.id
         description = self.description.raw_description
         for pending in description.pending_activities:
             failure = pending.last_failure.application_failure_info
             if failure.type == STUCK and pending.attempt > _TOLERATED_REFUSALS:
                 activity = _ScheduledActivity(pending.activity_type.name, pending.activity_id)
-                [reason] = await self._decoded(failure.details.payloads, activity, are_raw=False)
-                return str(reason)
+                details = await self._decoded(failure.details.payloads, activity, are_raw=False)
+                reason, *is_misfit = details
+                return Misfit(run, str(reason)) if any(is_misfit) else RunStuck(run, str(reason))
         if self.has_failing_task:
-            return await self._failure_of_workflow_task()
-        return ""
+            return RunStuck(run, await self._failure_of_workflow_task())
+        return None
 
     @property
     def has_started_task(self) -> bool:

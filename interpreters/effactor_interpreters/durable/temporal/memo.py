@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Final
 
 from temporalio.common import RawValue
 
+from effactor_interpreters.durable.programs import is_call_of_cleanup
 from effactor_interpreters.durable.temporal.payloads import text_in
 
 if TYPE_CHECKING:
@@ -20,6 +21,7 @@ if TYPE_CHECKING:
 CALL: Final = "call"  # that has started the run, for readers
 DIGEST: Final = "digest"  # of that call
 AWAITED: Final = "awaited"  # is there if a parent waits for the exit
+CLEANUP: Final = "cleanup"  # is there if a cleanup of that parent has started the run
 PROGRESS: Final = "progress"  # the encoded value of the latest `free_progress`
 STARTED: Final = "started"  # the start of the run's first workflow, if this is a later one
 UNREAD: Final = "unread"  # the names of signals, if the run has ended without receiving some
@@ -30,6 +32,8 @@ def first_memo(call: ProgramCall, *, is_awaited: bool = False) -> dict[str, obje
     memo: dict[str, object] = {CALL: call.text, DIGEST: call.digest}
     if is_awaited:
         memo[AWAITED] = True
+    if is_call_of_cleanup(call.body):
+        memo[CLEANUP] = True
     return memo
 
 

@@ -221,7 +221,9 @@ class StepActivity:
             text = described(decoded)
         position = activity.info().activity_id
         trace = label.get("trace", {})
-        return DurableStep(position, key, decoded, text, trace, label.get("attempt", 1))
+        attempt = label.get("attempt", 1)
+        rejected_results = label.get("rejected_results", 0)
+        return DurableStep(position, key, decoded, text, trace, attempt, rejected_results)
 
 
 def _phase_of(handover: Handover[Any]) -> StepPhase:

@@ -32,6 +32,7 @@ from typing_extensions import override
 from effactor._internal.quoting import error_text
 from effactor.programs._errors import RunStuck
 from effactor_interpreters.durable.engine import report_failure
+from effactor_interpreters.durable.held_exceptions import Misfit
 from effactor_interpreters.durable.performer import LOG
 from effactor_interpreters.durable.state_machine import DAMAGED, Machine
 from effactor_interpreters.durable.temporal.decider import Decider, WorkerState
@@ -338,11 +339,13 @@ class TemporalWorker:
             raise not_now("this worker cannot read the history") from None
         except RunStuck as error:
             reason = error.reason
+            is_misfit = isinstance(error, Misfit)
         except Exception as error:
             reason = f"it causes {error_text(error)}; {DAMAGED}"
+            is_misfit = False
         message = "the run is stuck; see the details" if self.has_codec else reason
         category = ApplicationErrorCategory.BENIGN
-        raise ApplicationError(message, reason, type=STUCK, category=category)
+        raise ApplicationError(message, reason, is_misfit, type=STUCK, category=category)
 
     # ------------------------------------------------------------ on the event loop of the system
 

@@ -238,6 +238,7 @@ class RunWorkflow:
             order.operation,
             trace=order.trace,
             attempt=order.attempt,
+            rejected_results=order.rejected_results,
             is_performable=order.is_performable,
             losses=order.losses,
             unstorable_at=order.unstorable_at,

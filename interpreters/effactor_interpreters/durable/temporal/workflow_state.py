@@ -180,6 +180,7 @@ class StepOrder(NamedTuple):
         losses: How often it was lost with its worker.
         unstorable_at: When its outcome could not be stored; only a younger worker performs it.
         ticket: The ticket that it takes, which is its key, or returns; otherwise empty.
+        rejected_results: As in `DurableStep`.
     """
 
     position: str
@@ -192,6 +193,7 @@ class StepOrder(NamedTuple):
     losses: int = 0
     unstorable_at: float = 0.0
     ticket: str = ""
+    rejected_results: int = 0
 
     @property
     def size(self) -> int:
@@ -220,6 +222,7 @@ class WorkflowDecision(NamedTuple):
         unread: After an end or an `Again`, the events that the program has not received.
         held: The exception at which the run is stuck, or None.
         left: How many news it leaves in the inbox, for that reason.
+        waits_only_for_children: Whether nothing but the end of a child run can move the run.
     """
 
     at: float
@@ -239,6 +242,7 @@ class WorkflowDecision(NamedTuple):
     unread: list[int]
     held: HeldException | None = None
     left: int = 0
+    waits_only_for_children: bool = False
 
     @classmethod
     def of_result(cls, result: RawValue) -> WorkflowDecision | None:

@@ -146,7 +146,7 @@ class TransactionStep:
         if getattr(step.operation, "function", None) is not self:
             # A handler, or a `run_free` inside of a step, may run several in that step.
             with self._counting:
-                key = self._inner_key(scope, use)
+                key = step.record_name(self._inner_key(scope, use))
         origin = origin_of(step.key)
         try:
             yield DurableCall(RecordKey(as_key(key), origin.run, origin.seed), records)

@@ -294,8 +294,11 @@ def _on_stack(fiber: Fiber) -> tuple[tuple[CoordinationHandle, ...], list[Fiber]
     while frames is not None:
         kind, payload, frames = frames
         # A permit that is held shows as a finalizer that will release it.
-        if kind == ENSURE and isinstance(payload, FlatMap):
-            function: Any = payload.function
+        if kind != ENSURE:
+            continue
+        finalizer, _ = payload
+        if isinstance(finalizer, FlatMap):
+            function: Any = finalizer.function
             release = function.program if isinstance(function, Always) else None
             if isinstance(release, SemaphoreRelease):
                 held.append(release.semaphore)

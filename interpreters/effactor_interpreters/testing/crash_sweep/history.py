@@ -14,6 +14,7 @@ from effactor_interpreters.durable.events import Reaction
 from effactor_interpreters.durable.metrics import function_of
 from effactor_interpreters.durable.performer import StepOutcome
 from effactor_interpreters.durable.run_steps import EngineStep, StartRun
+from effactor_interpreters.fibers.outcomes import WorkflowRefused
 from effactor_interpreters.testing.crash_sweep.lost_answers import loss_of
 from effactor_interpreters.testing.crash_sweep.subject import RUN, of_run
 
@@ -185,7 +186,10 @@ class TrialHistory:
             return outcome
 
     def answers_fail(self, raised: RunRaised) -> bool:
-        """Let each exception unwind its run, as under `run_free`."""
+        """Let each exception unwind its run, as under `run_free`. A refusal fails the sweep."""
+        assert raised.live is not None
+        if isinstance(raised.live.error, WorkflowRefused):
+            return False
         self._raised.setdefault(raised.id, raised)
         return True
 

@@ -1,0 +1,187 @@
+"""Explain the error at which a run is stuck: what has raised it, and what an operator can do.
+
+This also decides what `resume` repeats. That is only ever something from the event at which the run
+is stuck, because an answer can change no earlier event.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
+
+from effactor._internal.quoting import error_text
+from effactor.actors._errors import HandlerFailed
+from effactor.programs._errors import Failed
+from effactor.programs._exits import FailedWith, Succeeded
+from effactor_interpreters.durable.held_exceptions import FORK_BOUNDARY
+from effactor_interpreters.durable.logged_errors import traceback_of
+from effactor_interpreters.durable.metrics import function_of
+from effactor_interpreters.durable.performer import causes_of, error_of
+from effactor_interpreters.durable.steps import is_call
+from effactor_interpreters.fibers import frames
+from effactor_interpreters.fibers.catching import frames_of, outwards
+from effactor_interpreters.fibers.outcomes import WorkflowRefused
+from effactor_interpreters.fibers.source_lines import OWN_FOLDERS
+from effactor_interpreters.fibers.timeouts import TimeoutWait
+from effactor_interpreters.fibers.unretried import why_not_retried
+
+if TYPE_CHECKING:
+    from effactor.programs._exits import Exit
+    from effactor_interpreters.durable.held_exceptions import HeldException
+    from effactor_interpreters.durable.steps import DurableStep
+    from effactor_interpreters.durable.uncaught import Judge, Uncaught
+    from effactor_interpreters.fibers.fiber import Fiber
+
+_FIX_AND_RESUME: Final = "fix the cause and resume the run"
+_DEPLOY: Final = "deploy fixed code"
+_OR_FAIL: Final = ", or fail the run"
+_IN_CLEANUP: Final = "; fail would skip the rest of that cleanup, so do that part yourself first"
+_RAISED_AGAIN: Final = (
+    "its code has caught that and taken further steps, so resume cannot repeat what has raised; "
+    "deploy code that ends the except block with `return` or `yield from fail(error)`; if that "
+    "block has caught a bug, cancel or fail the run before you deploy the fix, which would no "
+    "longer fit it"
+)
+_OVERTAKEN: Final = (
+    "a cleanup has run for that, and an interrupt has then skipped the code that was to catch it, "
+    "so no fix can continue the run; cancel or fail it"
+)
+_DECLARED_IN_CLEANUP: Final = (
+    "resume has no step to repeat, so deploy code that retries that failure, or that tolerates it, "
+    "as in ensure(close.exit())"
+)
+
+
+class EndedStep(NamedTuple):
+    """The step whose outcome is being fed.
+
+    Attributes:
+        step: The step.
+        outcome: Its outcome, as the program gets it.
+        cleanup: The one in which it was taken, as in `Fiber.cleanup`.
+        traceback: As in `StepOutcome`.
+    """
+
+    step: DurableStep
+    outcome: Exit[Any, Any]
+    cleanup: int
+    traceback: str
+
+    @property
+    def _raised(self) -> object:
+        """Its exception. A flow fails with the cause of a `HandlerFailed`, without the wrapper."""
+        error = error_of(self.outcome)
+        return error.cause if isinstance(error, HandlerFailed) else error
+
+    @property
+    def _is_declared(self) -> bool:
+        """Whether it has ended with a failure that its type names."""
+        outcome = self.outcome
+        return isinstance(outcome, FailedWith) and not isinstance(outcome.error, HandlerFailed)
+
+    def has_caused(self, error: object) -> bool:
+        """Tell whether another attempt of the step may avoid an error."""
+        if isinstance(self.outcome, Succeeded):
+            return False
+        if self._is_declared:  # then any other error is a bug of the code that handles the failure
+            return self._raised is (error.error if type(error) is Failed else error)
+        return any(link is self._raised for link in causes_of(error))
+
+    def has_raised(self, error: object) -> bool:
+        """Tell whether an error is the step's own, and not one of the code that handles it."""
+        if not self.has_caused(error):
+            return False
+        is_wrapper = isinstance(error, HandlerFailed | BaseExceptionGroup)
+        return self._is_declared or is_wrapper or error is self._raised
+
+    def is_rejected_by(self, uncaught: Uncaught) -> bool:
+        """Tell whether a cleanup has answered this step with `fail`, and may repeat it safely.
+
+        An ask or a transaction that has succeeded would need a new key, and so could act twice.
+        """
+        if not uncaught.is_declared or self.cleanup != uncaught.fiber.cleanup:
+            return False
+        return is_call(self.step.operation) or not isinstance(self.outcome, Succeeded)
+
+
+def explained(
+    held: HeldException, uncaught: Uncaught, ended: EndedStep | None, judge: Judge
+) -> HeldException:
+    """Fill in the cause of a held exception, its way out, and the step that `resume` repeats."""
+    error = uncaught.error
+    fiber = uncaught.fiber
+    # The exception is held before it reaches these retries, so they have made no note yet.
+    if not uncaught.is_declared and type(error) is not WorkflowRefused:
+        for each in outwards(fiber):
+            frames.note_retries_ahead(each, error)
+    held = _with_cause(held._replace(traceback=traceback_of(error)), uncaught, ended, judge)
+
+    way_out = held.way_out
+    not_retried = why_not_retried(error)
+    if not_retried and not uncaught.retry_position:
+        way_out = f"{not_retried}; {way_out}"
+    if held.is_in_cleanup:
+        return held._replace(cause=f"in a cleanup, {held.cause}", way_out=way_out + _IN_CLEANUP)
+    if held.way_out in {_FIX_AND_RESUME, _DEPLOY}:
+        way_out += _OR_FAIL
+    *_, outermost = outwards(fiber)
+    if outermost.is_fork and type(error) is not WorkflowRefused:
+        way_out += FORK_BOUNDARY
+    return held._replace(way_out=way_out)
+
+
+def _with_cause(
+    held: HeldException, uncaught: Uncaught, ended: EndedStep | None, judge: Judge
+) -> HeldException:
+    error = uncaught.error
+    if type(error) is WorkflowRefused:
+        cause = text_of_refusal(uncaught.fiber, error)
+        return held._replace(cause=cause, way_out=_DEPLOY, is_resumable=False)
+
+    # The text of `HandlerFailed` has the message, which differs from run to run.
+    shown = error_text(error.cause if isinstance(error, HandlerFailed) else error)
+    raised = f"its code has raised {shown}"
+    held = held._replace(way_out=_FIX_AND_RESUME)
+    if ended is not None and ended.has_raised(error):
+        held = _repeating(held, ended, f"has raised {shown}")
+        return held._replace(traceback=ended.traceback or held.traceback)
+    if ended is not None and ended.has_caused(error):
+        handled = type(error_of(ended.outcome)).__name__
+        step = function_of(ended.step.operation)
+        cause = f"while it handled the {handled} of its step `{step}`, {raised}"
+        return _repeating(held, ended, "")._replace(cause=cause)
+    if uncaught.retry_position:
+        return held._replace(cause=f"its retry has ended with {shown}")
+    wait = uncaught.fiber.pending
+    if isinstance(wait, TimeoutWait) and wait.error is error:
+        return held._replace(cause=f"its time is over: {shown}")
+    if ended is not None and ended.is_rejected_by(uncaught):
+        return _repeating(held, ended, f"has ended, and its code has then failed with {shown}")
+
+    held = held._replace(cause=raised, is_resumable=False)
+    if judge.was_overtaken(error):
+        return held._replace(way_out=_OVERTAKEN)
+    if judge.was_caught_earlier(error):
+        return held._replace(way_out=_RAISED_AGAIN)
+    if uncaught.is_declared:
+        return held._replace(
+            cause=f"its code has failed with {shown}", way_out=_DECLARED_IN_CLEANUP
+        )
+    return held._replace(way_out=_DEPLOY)
+
+
+def _repeating(held: HeldException, ended: EndedStep, what_happened: str) -> HeldException:
+    step = ended.step
+    cause = f"its step `{function_of(step.operation)}` {what_happened}"
+    return held._replace(cause=cause, position=step.position, step=step.text, key=step.key)
+
+
+def text_of_refusal(fiber: Fiber, refusal: WorkflowRefused) -> str:
+    """Return the text of a refusal, with the line of the user's code at which a fiber stands."""
+    if refusal.has_line:
+        return str(refusal)
+    for each in outwards(fiber):
+        for kind, payload in frames_of(each):
+            frame = payload.gi_frame if kind == frames.BLOCK else None
+            if frame is not None and not frame.f_code.co_filename.startswith(OWN_FOLDERS):
+                return f"at line {frame.f_lineno} of {frame.f_code.co_filename}, {refusal}"
+    return str(refusal)
