@@ -75,8 +75,10 @@ OF_A_FLOW: Final[Frame] = kinds.LASH, FailWith(unwrapped)
         ([(kinds.OR_DEFECT, None), retry_of_defects(HandlerFailed)], False, True),
         ([OF_A_FLOW], False, False),
         ([OF_A_FLOW, catch(OSError)], False, True),
-        ([(kinds.AFTER, (SUCCESS, None)), EXIT], True, True),
-        ([(kinds.AFTER, (INTERRUPT, None)), EXIT], False, False),
+        ([(kinds.ENDING_FORKS, (SUCCESS, None, None)), EXIT], True, True),
+        ([(kinds.ENDING_FORKS, (INTERRUPT, None, None)), EXIT], False, False),
+        ([(kinds.CLEANUP, (SUCCESS, None, 0)), EXIT], False, False),
+        ([EXIT, (kinds.CLEANUP, (INTERRUPT, None, 0))], True, True),
     ],
 )
 def test_which_frames_catch(frames: list[Frame], defect: bool, failure: bool) -> None:
@@ -94,7 +96,7 @@ def test_a_flow_unwraps_no_defect() -> None:
     [
         (MASK, 1, False),
         (MASK, 2, True),
-        ((kinds.AFTER, (SUCCESS, None)), 1, False),
+        ((kinds.ENDING_FORKS, (SUCCESS, None, None)), 1, False),
         ((kinds.ACQUIRE, SimpleNamespace(interruptible=False)), 1, False),
         ((kinds.ACQUIRE, SimpleNamespace(interruptible=True)), 1, True),
         ((kinds.ENSURE, pure(None)), 1, True),

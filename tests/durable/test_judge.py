@@ -7,11 +7,12 @@ from unittest.mock import Mock
 
 import pytest
 
-from effactor import Failed
+from effactor import Died, Failed, FailedWith
 from effactor.errors import HandlerFailed
 from effactor_interpreters.durable import uncaught
 from effactor_interpreters.durable.events import JournalEvent, Reaction
 from effactor_interpreters.durable.journal_comparison import ReactionRecorder
+from effactor_interpreters.durable.performer import error_of
 from effactor_interpreters.durable.positions import NumberedBranch
 from effactor_interpreters.durable.uncaught import Judge, Question, Uncaught
 from effactor_interpreters.fibers.fiber import Fiber
@@ -20,6 +21,7 @@ from effactor_interpreters.fibers.synchronous import VirtualOwner
 
 if TYPE_CHECKING:
     from effactor_interpreters.fibers.durable_branches import Ruling
+    from effactor_interpreters.fibers.outcomes import WorkflowRefused
 
 
 def bare_fiber(parent: Fiber | None = None, path: str = "") -> Fiber:
@@ -37,6 +39,7 @@ class Run:
         self.questions: list[Question] = []
         self.held: list[Uncaught] = []
         self.can_be_stuck = True
+        self.error_of_step: object = None
         self.root = bare_fiber()
         self.fiber = bare_fiber(self.root)
         self.recorder = ReactionRecorder([JournalEvent(0, 0, "start")])
@@ -64,11 +67,20 @@ class Run:
         self.held.append(uncaught)
         return self.can_be_stuck
 
-    def dumps_exception(self, error: BaseException) -> str:
-        return str(error)
+    def refuse_program(self, fiber: Fiber, refusal: WorkflowRefused) -> None:
+        raise AssertionError(refusal)
 
-    def loads_exception(self, body: str) -> BaseException:
-        return OSError(body)
+    def is_of_step(self, error: object) -> bool:
+        return error is self.error_of_step
+
+    def dumps_error(self, outcome: FailedWith[Any] | Died) -> str:
+        return str(error_of(outcome))
+
+    def loads_error(self, body: str) -> FailedWith[Any] | Died:
+        return Died(OSError(body))
+
+    def catch(self, error: object) -> None:
+        self.judge.caught(error, is_defect=False)
 
 
 @pytest.fixture
@@ -94,7 +106,7 @@ def handler_failed(cause: BaseException | None = None) -> HandlerFailed:
 def test_after_one_exception_is_held_back_nothing_unwinds() -> None:
     run = Run()
     error = OSError()
-    run.judge.caught("declared")
+    run.catch("declared")
     assert run.rule("declared", FAILURE) == "pass"
     assert run.judge.first_raised is None
     assert run.rule(error) == "hold"
@@ -120,7 +132,7 @@ def test_the_standing_of_an_exception(reports: list[str], kind: int, ruling: str
     run = Run()
     error = handler_failed()
     for report in reports:
-        getattr(run.judge, report)(error)
+        (run.catch if report == "caught" else getattr(run.judge, report))(error)
     assert run.judge.is_known(error) == (reports not in ([], ["raised"]))
     assert run.rule(error, kind) == ruling
 
@@ -166,7 +178,7 @@ def test_an_exception_was_caught_earlier_only_if_an_event_has_come_since() -> No
     run.react(1, is_settled=True)
     assert run.rule(foreseen) == "pass"
     cause = OSError()
-    run.judge.caught(cause)
+    run.catch(cause)
     assert not run.judge.was_caught_earlier(cause)
     run.react(2)
     run.judge.raised(cause)
@@ -196,7 +208,7 @@ def test_each_fail_lets_one_exception_go_and_the_first_point_is_stored() -> None
         found = run.react(event, raises=2)
         run.pass_point()
         assert [run.rule(OSError(text)) for text in ("first", "second")] == ["pass", "pass"]
-        assert found == Reaction(raises=2, unwound_at=2, unwound_by="first")
+        assert found == Reaction(raises=2, unwound_at=2, unwound_in="0", unwound_by="first")
     assert run.rule(OSError()) == "hold"
 
 
@@ -208,7 +220,7 @@ def test_an_observer_that_answers_fail_counts_as_an_operator() -> None:
     assert [run.rule(error), run.rule(error)] == ["pass", "pass"]
     assert found.raises == 1
     assert run.rule(OSError()) == "pass"
-    assert found == Reaction(raises=2, unwound_at=1, unwound_by="first")
+    assert found == Reaction(raises=2, unwound_at=1, unwound_in="0", unwound_by="first")
 
 
 @pytest.mark.parametrize(
@@ -230,7 +242,7 @@ def test_a_settled_event_holds_nothing_back_and_gets_no_point(
 def test_the_exception_of_a_tell_has_no_point() -> None:
     run = Run()
     found = run.react(1, raises=1)
-    assert run.judge.rule_on_uncaught(run.fiber, OSError("tell")) == "pass"
+    assert run.judge.rule_on_tell(run.fiber, handler_failed()) == "pass"
     assert found == Reaction(raises=1)
 
 
@@ -240,10 +252,10 @@ def test_a_cancellation_replaces_the_first_exception_and_not_one_of_the_cleanup(
     assert run.rule(OSError()) == "interrupt"
     assert run.root.interrupted
     assert run.fiber.interrupted
-    assert found == Reaction(interrupts=True, unwound_at=1)
+    assert found == Reaction(interrupts=True, unwound_at=1, unwound_in="0")
     found.raises = 1
     assert run.rule(OSError("cleanup")) == "pass"
-    assert found == Reaction(interrupts=True, raises=1, unwound_at=1)
+    assert found == Reaction(interrupts=True, raises=1, unwound_at=1, unwound_in="0")
     assert run.rule(OSError()) == "hold"
 
 
@@ -265,13 +277,13 @@ def test_a_cancellation_reaches_a_branch_that_has_lost_its_race() -> None:
 
 def test_fixed_code_is_cancelled_at_the_same_point() -> None:
     run = Run()
-    run.react(1, is_settled=True, interrupts=True, unwound_at=2)
+    run.react(1, is_settled=True, interrupts=True, unwound_at=2, unwound_in="0")
     run.pass_point()
     with pytest.raises(Interruption):
         run.pass_point()
     assert run.root.interrupted
     run.pass_point()
-    run.react(2, is_settled=True, interrupts=True, unwound_at=1)
+    run.react(2, is_settled=True, interrupts=True, unwound_at=1, unwound_in="0")
     assert run.rule("declared", FAILURE) == "interrupt"
 
 
@@ -281,8 +293,8 @@ def test_each_branch_counts_its_own_points() -> None:
     found = run.react(1, raises=1)
     run.pass_point()
     run.judge.rule(branch, DEFECT, OSError("stored"))
-    assert found == Reaction(raises=1, unwound_at=1, unwound_in="0.1.", unwound_by="stored")
-    run.react(1, is_settled=True, raises=1, unwound_at=1, unwound_in="0.1.", unwound_by="stored")
+    assert found == Reaction(raises=1, unwound_at=1, unwound_in="0.1.0", unwound_by="stored")
+    run.react(1, is_settled=True, raises=1, unwound_at=1, unwound_in="0.1.0", unwound_by="stored")
     run.pass_point()
     with pytest.raises(OSError, match="stored"):
         run.judge.pass_point(branch)
@@ -290,19 +302,19 @@ def test_each_branch_counts_its_own_points() -> None:
 
 def test_fixed_code_fails_at_the_same_point_with_the_stored_exception() -> None:
     run = Run()
-    found = run.react(1, raises=1, unwound_at=1, unwound_by="stored")
+    found = run.react(1, raises=1, unwound_at=1, unwound_in="0", unwound_by="stored")
     with pytest.raises(OSError, match="stored") as raised:
         run.pass_point()
     assert run.rule(raised.value) == "pass"
     assert run.rule(OSError("cleanup")) == "hold"
-    assert found == Reaction(raises=1, unwound_at=1, unwound_by="stored")
+    assert found == Reaction(raises=1, unwound_at=1, unwound_in="0", unwound_by="stored")
     assert not run.root.interrupted
 
 
 @pytest.mark.parametrize("point", [1, 2])
 def test_code_that_raises_at_or_before_the_stored_point_unwinds_once(point: int) -> None:
     run = Run()
-    run.react(1, is_settled=True, raises=1, unwound_at=point, unwound_by="stored")
+    run.react(1, is_settled=True, raises=1, unwound_at=point, unwound_in="0", unwound_by="stored")
     assert run.rule(OSError()) == "pass"
     run.pass_point()
 

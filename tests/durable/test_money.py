@@ -5,14 +5,24 @@ from __future__ import annotations
 import asyncio
 import sys
 import threading
-from contextlib import asynccontextmanager, suppress
-from dataclasses import dataclass, field
-from functools import partial, wraps
-from tempfile import TemporaryDirectory
+from contextlib import suppress
+from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
 import pytest
-from every_engine import ENGINES, on_engines
+from keyed_provider import (
+    act,
+    act_async,
+    also_under_run_free,
+    named,
+    on,
+    on_each_engine,
+    provider,
+    reset,
+    runner_of,
+    step,
+    stuck,
+)
 from lives import SERVICE, Book, BusyError, Engine, Knock, Note, Read, as_main, ticking, waits
 from typing_extensions import override
 from waiting import TIMEOUT, eventually, until
@@ -49,56 +59,12 @@ from effactor.coordination import Deferred, Limit, Semaphore
 from effactor.errors import Failed, HandlerFailed, RunCancelled, RunStuck
 from effactor.flow import agent
 from effactor.interpreters import Durable
-from effactor.programs import acquire_release, step_attempt, step_cancelled, step_key
+from effactor.programs import acquire_release, step_cancelled, step_key
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncGenerator, Callable, Coroutine
-
-    from effactor.interpreters import RunStatus
-
-    EngineTest = Callable[[Engine], Coroutine[Any, Any, None]]
+    pass
 
 DOOR: Final = Limit("door", 1)
-
-
-@dataclass
-class Provider:
-    """*outages* has how often each call raises after its effect."""
-
-    calls: list[str] = field(default_factory=list[str])
-    keys: list[str] = field(default_factory=list[str])
-    attempts: list[int] = field(default_factory=list[int])
-    outages: dict[str, int] = field(default_factory=dict[str, int])
-    may_end: bool = False
-    is_fixed: bool = False
-
-    def count_keys(self) -> int:
-        return len(set(self.keys))
-
-
-provider = Provider()
-
-
-def reset(**outages: int) -> None:
-    Provider.__init__(provider, outages=outages)
-
-
-def act(what: str, *_ignored: object) -> str:
-    provider.calls.append(what)
-    provider.keys.append(step_key())
-    provider.attempts.append(step_attempt())
-    if provider.outages.get(what):
-        provider.outages[what] -= 1
-        raise ConnectionError(what)
-    return what
-
-
-async def act_async(what: str) -> str:
-    return act(what)
-
-
-def step(what: str) -> Program[str]:
-    return free_call(act, what)
 
 
 def charge_slowly() -> None:
@@ -122,65 +88,6 @@ async def charge_stubbornly() -> None:
     provider.calls.append("cancelled")
     await until(lambda: provider.may_end)
     provider.calls.append("charge")
-
-
-def on(*kinds: str) -> Callable[[EngineTest], Any]:
-    def decorate(test: EngineTest) -> Any:
-        @wraps(test)
-        async def fresh(engine: Engine) -> None:
-            reset()
-            await test(engine)
-
-        return on_engines(*kinds)(fresh)
-
-    return decorate
-
-
-on_each_engine: Final = on(*ENGINES)
-also_under_run_free: Final = on("run_free", *ENGINES)
-
-
-@dataclass
-class Runner:
-    """Runs named programs as durable runs, or else with `run_free`."""
-
-    system: ActorSystem | None
-    durable: Durable | None
-    main: Any
-
-    async def run(self, name: str) -> Any:
-        if self.durable is not None:
-            return await ticking(self.durable.run(self.main(name), id=name))
-        assert self.system is not None
-        return await self.system.run_free(self.main(name))
-
-
-def named(bodies: dict[str, Program[Any, Any]]) -> Any:
-    @program
-    def main(name: str) -> Do[Any, Any]:
-        return (yield from bodies[name])
-
-    return main
-
-
-@asynccontextmanager
-async def runner_of(engine: Engine, bodies: dict[str, Program[Any, Any]]) -> AsyncGenerator[Runner]:
-    main = named(bodies)
-    if engine.where is None:
-        with TemporaryDirectory() as folder:
-            async with ActorSystem(store=f"{folder}/shop.db") as system:
-                yield Runner(system, None, main)
-    else:
-        async with engine.process(main) as durable:
-            yield Runner(None, durable, main)
-
-
-async def stuck(durable: Durable, run: str) -> RunStatus:
-    async def state() -> str:
-        return (await durable.status(run)).state
-
-    await eventually(state, "stuck")
-    return await durable.status(run)
 
 
 # ------------------------------------------------------------ 1. a retry repeats one step
@@ -216,13 +123,13 @@ async def test_all_attempts_of_one_step_have_one_key(engine: Engine) -> None:
 
 
 @also_under_run_free
-async def test_the_key_changes_after_a_result_that_is_rejected(engine: Engine) -> None:
+async def test_a_call_keeps_its_key_after_a_result_that_is_rejected(engine: Engine) -> None:
     polling = step("poll").bind(lambda _: pure(1) if len(provider.calls) == 4 else fail("not yet"))
     async with runner_of(engine, {"poll": polling.refine(ConnectionError).retry(3)}) as runner:
         reset(poll=1)
         await runner.run("poll")
-    assert provider.attempts == [1, 2, 1, 1]
-    assert provider.count_keys() == 3
+    assert provider.attempts == [1, 2, 3, 4]
+    assert provider.count_keys() == 1
 
 
 @also_under_run_free
@@ -593,7 +500,7 @@ async def test_each_timeout_begins_anew_when_a_stuck_run_continues(engine: Engin
 
 
 @on("simulated")
-async def test_so_it_does_after_a_resume_of_a_run_that_is_stuck_at_no_exception(
+async def test_so_it_does_after_a_rollback_that_no_exception_has_preceded(
     engine: Engine,
 ) -> None:
     waiting = free_signal("go").timeout(3600)
@@ -605,8 +512,6 @@ async def test_so_it_does_after_a_resume_of_a_run_that_is_stuck_at_no_exception(
         await durable.signal(engine.id, "wake up")
         await stuck(durable, engine.id)
         await asyncio.sleep(7200)
-    async with ActorSystem() as system:
-        await Durable(system, "shop.db", []).resume(engine.id)
     async with engine.process(old) as durable:
         await asyncio.sleep(1800)
         await durable.signal(engine.id, "go", "in time")
@@ -623,16 +528,16 @@ async def test_the_timeout_of_a_parent_counts_on_while_its_child_is_stuck(engine
 
 
 @program
-def refund_that_gives_up() -> Do[str, Any]:
+def wait_that_gives_up() -> Do[str, Any]:
     try:
-        yield from fail(Timeout(1, "the order")).ensure(free_signal("no").timeout(0).or_defect())
+        return (yield from free_signal("no").timeout(0).or_defect().timeout(3600))
     except Timeout:
-        return "refunded"
+        return "too late"
 
 
 @also_under_run_free
 async def test_except_timeout_does_not_catch_one_of_or_defect(engine: Engine) -> None:
-    async with runner_of(engine, {"order": refund_that_gives_up()}) as runner:
+    async with runner_of(engine, {"order": wait_that_gives_up()}) as runner:
         with pytest.raises((Failed, RunStuck), match="failed with Timeout"):
             await runner.run("order")
 

@@ -230,7 +230,8 @@ async def test_a_finalizer_that_raises_waits_for_resume_whatever_cancels_its_run
         await engine.waits(durable, "never")
         await durable.cancel(engine.id)
         await stuck(durable, engine.id)
-        await durable.cancel(engine.id)
+        with pytest.raises(RunStuck, match="its cancellation is stored"):
+            await durable.cancel(engine.id)
         with pytest.raises(RunStuck):
             await durable.result(engine.id)
         assert provider.calls == ["book"]
@@ -563,8 +564,7 @@ def saga() -> Do[Any, Any]:
     try:
         return (yield from free_ask(virtual(Account, "ask"), Credit(0)))
     except Exception:
-        yield from step("refund")
-        raise
+        return (yield from step("refund"))
 
 
 def bank(system: ActorSystem, engine: Engine) -> Durable:

@@ -49,7 +49,7 @@ from effactor import (
 )
 from effactor.agents import AgentActor
 from effactor.coordination import Limit
-from effactor.errors import Failed, HandlerFailed, RunCancelled, RunStuck
+from effactor.errors import CleanupFailed, Failed, HandlerFailed, RunCancelled, RunStuck
 from effactor.flow import Flow, agent
 from effactor.interpreters import simulate
 from effactor.programs import Again, step_attempt, step_key
@@ -98,7 +98,7 @@ def test_a_run_whose_operator_answers_fail_ends_like_run_free(workflow: Node) ->
     async def end_of(running: Any) -> str:
         try:
             return repr(await running)
-        except (KeyError, ConnectionError, Timeout, ExceptionGroup) as error:
+        except (KeyError, ConnectionError, Timeout, CleanupFailed, ExceptionGroup) as error:
             return repr(error)
 
     async def scenario() -> None:
@@ -108,8 +108,14 @@ def test_a_run_whose_operator_answers_fail_ends_like_run_free(workflow: Node) ->
         stored = Outside()
         main = as_main(stored.unguarded(workflow))
         async with process(main) as durable:
-            assert await end_of(let_fail(durable, main())) == expected
-        assert stored.effects == live.effects
+            end = await end_of(let_fail(durable, main()))
+            state = (await durable.status("r")).state
+        assert stored.has_failed_cleanup == live.has_failed_cleanup
+        if live.has_failed_cleanup:
+            assert state == "failed"  # only `run_free` lets a program catch that, and continue
+        else:
+            assert end == expected
+            assert stored.effects == live.effects
 
     ended = simulate(scenario, jitter=0, max_delay=0)
     if ended.error is not None:
@@ -134,9 +140,6 @@ def shape(provider: Provider, name: str) -> Program[Any, Any]:
             if name == "bug after a compensation":
                 raise KeyError("bug")  # noqa: B904 - by accident
             raise
-        finally:
-            if name == "finally with a step":
-                yield from tidy
 
     others: dict[str, Program[Any, Any]] = {
         "declared": flaky.refine(ConnectionError).ensure(tidy),
@@ -150,7 +153,6 @@ def shape(provider: Provider, name: str) -> Program[Any, Any]:
 @pytest.mark.parametrize(
     ("name", "error", "calls"),
     [
-        ("finally with a step", RunStuck, ["flaky", "tidy"]),
         ("declared", ConnectionError, ["flaky", "tidy"]),
         ("compensated", RunStuck, ["flaky", "tidy"]),
         ("bug after a compensation", RunStuck, ["flaky", "tidy"]),
@@ -276,7 +278,8 @@ async def test_a_cancellation_does_not_skip_a_finalizer_that_is_stuck() -> None:
     async with process(main) as durable:
         with pytest.raises(RunStuck):
             await durable.run(main(), id="r")
-        await durable.cancel("r")
+        with pytest.raises(RunStuck, match="its cancellation is stored"):
+            await durable.cancel("r")
         await asyncio.sleep(60)
         assert (await durable.status("r")).state == "stuck"
     assert provider.calls == ["work", "flaky"]
@@ -455,9 +458,9 @@ async def test_a_run_that_is_stuck_right_after_again_keeps_its_signals_and_its_t
         for _ in range(2):
             await durable.signal("r", "next")
         await asyncio.sleep(DAY)
-        BUGS.clear()
-        fixed_at = datetime.now(UTC)
-        await durable.resume("r")
+    BUGS.clear()
+    fixed_at = datetime.now(UTC)
+    async with process(rounds) as durable:
         assert await durable.result("r") == "done"
     assert round((datetime.now(UTC) - fixed_at).total_seconds()) == 1
 

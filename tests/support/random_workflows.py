@@ -22,6 +22,7 @@ from effactor import (
     free_sleep,
     gather,
     program,
+    pure,
     race,
 )
 from effactor.programs import step_attempt, step_key
@@ -54,6 +55,7 @@ class Outside:
     def __init__(self) -> None:
         self.effects: list[str] = []
         self.calls = 0
+        self.has_failed_cleanup = False
         self._keys: set[str] = set()
         self._attempts: Counter[str] = Counter()
         self._fails: dict[str, bool] = {}
@@ -85,6 +87,9 @@ class Outside:
         if self._fails[key]:
             raise ConnectionError(label)
         return label
+
+    def _on_failed_cleanup(self, _: None) -> None:
+        self.has_failed_cleanup = True
 
     def program(self, node: Node) -> Program[str, Any]:
         """Return the whole program, which never fails."""
@@ -133,12 +138,14 @@ class Outside:
                 yield from _run(self, parts[1], given)
                 return (yield from strict.join())
             case "strict ensure":
-                return (yield from _run(self, parts[0], given).ensure(_run(self, parts[1], "")))
+                cleanup = _run(self, parts[1], "").on_error(pure(None).map(self._on_failed_cleanup))
+                return (yield from _run(self, parts[0], given).ensure(cleanup))
             case "finally":
                 try:
-                    return (yield from _run(self, parts[0], given))
+                    given = yield from _run(self, parts[0], given)
                 finally:
-                    yield from _run(self, parts[1], "")
+                    yield from free_log("debug", node.label)
+                return (yield from _run(self, parts[1], given))
             case "suppress":
                 with suppress(KeyError):
                     given = yield from _run(self, parts[0], given)

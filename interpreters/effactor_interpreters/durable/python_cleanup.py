@@ -4,8 +4,9 @@ No step may stand in `finally`, or in an `except` that takes every exception and
 cancellation would cut such a step off. It would also run for a bug, and fixed code would then no
 longer fit the journal.
 
-The syntax tree of the block decides, so the first happy test shows the refusal. Where there is no
-source, or the source is no longer that of the code, nothing is refused.
+The syntax tree of the block decides, so the first happy test shows the refusal. A plain generator
+that a block delegates to is checked at its first `yield from`. Where there is no source, or the
+source is no longer that of the code, nothing is refused.
 
 Rejected:
 
@@ -21,10 +22,10 @@ import builtins
 import dis
 import inspect
 import linecache
+from contextlib import suppress
 from functools import lru_cache
-from types import FunctionType, ModuleType
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast, final
-from weakref import WeakKeyDictionary
+from types import FunctionType, GeneratorType, ModuleType
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, Self, cast, final
 
 from typing_extensions import override
 
@@ -35,7 +36,7 @@ from effactor_interpreters.durable.global_reads import global_reads
 from effactor_interpreters.fibers.source_lines import OWN_FOLDERS
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Iterator, Sequence
+    from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
     from types import CodeType
 
 _NO_STEPS: Final = (
@@ -94,81 +95,142 @@ class RefusedBlock(RunStuck):
         return f"each run that comes to {self.id} is going to be stuck: {self.reason}"
 
 
-_FOUND: Final[WeakKeyDictionary[Any, CleanupStep | None]] = WeakKeyDictionary()
-"""What was found in each function. Its source is read once, because a deploy may replace it."""
+class _Generator(NamedTuple):
+    """The code of a generator function, and the variables that it sees before it runs."""
+
+    code: CodeType
+    module_variables: dict[str, Any]
+    free_variables: Mapping[str, object]
+
+    @classmethod
+    def of_function(cls, function: Any) -> Self:
+        code: CodeType = function.__code__
+        free_variables: dict[str, object] = {}
+        for name, cell in zip(code.co_freevars, function.__closure__ or (), strict=True):
+            with suppress(ValueError):  # the variable has no value yet
+                free_variables[name] = cell.cell_contents
+        return cls(code, function.__globals__, free_variables)
+
+    def value_of(self, dotted_name: Sequence[str]) -> object:
+        """Look up a name such as `effactor.fail`; None if that is not possible before it runs."""
+        if not dotted_name:
+            return None
+        name, *attributes = dotted_name
+        if name in self.code.co_freevars:
+            value = self.free_variables.get(name)
+        elif name in self.code.co_varnames:
+            value = getattr(programs, name, None)  # the function may import one of ours itself
+        else:
+            value = self.module_variables.get(name, getattr(builtins, name, None))
+        for attribute in attributes:
+            # Only of modules and classes: the attribute of another object may run any code.
+            if not issubclass(class_of(value), ModuleType | type):
+                return None
+            value = getattr(value, attribute, None)
+        return value
 
 
-def cleanup_step_in(function: Callable[..., object]) -> CleanupStep | None:
-    """Return the first step with which the generator function of a do-block cleans up, if any."""
-    if class_of(function) is not FunctionType:
+# With the file, because two code objects are equal if they differ only in that.
+_FOUND: Final[dict[tuple[str, CodeType], CleanupStep | None]] = {}
+"""What was found in each function that has a `try`. A deploy may replace its source file later."""
+
+
+def cleanup_step_of_function(function: Any) -> CleanupStep | None:
+    """Return the first step with which a generator function cleans up, if any."""
+    if class_of(function) is not FunctionType or not _has_try(function.__code__):
         return None
-    if function not in _FOUND:
-        _FOUND[function] = next(_cleanup_steps(inspect.unwrap(function)), None)
-    return _FOUND[function]
+    return _first_cleanup_step(_Generator.of_function(function))
+
+
+def cleanup_step_of_helpers(block: GeneratorType[Any, Any, Any]) -> CleanupStep | None:
+    """Do the same for the plain generators to which a running do-block has delegated."""
+    helper: Any = block.gi_yieldfrom
+    while class_of(helper) is GeneratorType and helper.gi_frame is not None:
+        if _has_try(helper.gi_code):
+            frame = helper.gi_frame
+            step = _first_cleanup_step(_Generator(helper.gi_code, frame.f_globals, frame.f_locals))
+            if step is not None:
+                return step
+        helper = helper.gi_yieldfrom
+    return None
 
 
 def cleanup_steps_from(workflows: Iterable[Callable[..., object]]) -> list[CleanupStep]:
-    """Search the generator functions of some workflows, and all do-blocks that these name."""
-    functions = list(dict.fromkeys(workflows))
-    for function in functions:  # the list grows meanwhile
-        functions += [named for named in _blocks_named_by(function) if named not in functions]
-    steps = map(cleanup_step_in, functions)
+    """Search the generator functions of some workflows, and all that these name, and so on."""
+    found = dict.fromkeys(workflows)
+    unvisited = list(found)
+    while unvisited:
+        named = [each for each in _generators_named_by(unvisited.pop()) if each not in found]
+        found |= dict.fromkeys(named)
+        unvisited += named
+    steps = dict.fromkeys(map(cleanup_step_of_function, found))
     return [step for step in steps if step is not None]
 
 
-def _blocks_named_by(function: Callable[..., object]) -> list[Callable[..., object]]:
-    function = inspect.unwrap(function)
+def _generators_named_by(function: Any) -> list[Callable[..., object]]:
     if class_of(function) is not FunctionType:
         return []
-    reads = global_reads(function.__code__)
-    values = [_value_of(function, [read.variable, *read.attributes]) for read in reads]
-    values += [_value_of(function, [name]) for name in function.__code__.co_freevars]
-    blocks = map(_generator_function_of, values)
-    return list(dict.fromkeys(block for block in blocks if block is not None))
+    generator = _Generator.of_function(function)
+    reads = global_reads(generator.code)
+    values = [generator.value_of([read.variable, *read.attributes]) for read in reads]
+    functions = map(_generator_function_of, [*values, *generator.free_variables.values()])
+    return list(dict.fromkeys(each for each in functions if each is not None))
 
 
-def _generator_function_of(value: object) -> Callable[..., object] | None:
-    """Return the body of a function with `@program`; None for any other value."""
-    body = vars(value).get("__effactor_program__") if class_of(value) is FunctionType else None
-    return None if body is None else body.function
+def _generator_function_of(value: Any) -> Callable[..., object] | None:
+    """Return a generator function, or the one in a function with `@program`; else None."""
+    if class_of(value) is not FunctionType:
+        return None
+    body = vars(value).get("__effactor_program__")
+    function = value if body is None else body.function
+    is_generator = class_of(function) is FunctionType and inspect.isgeneratorfunction(function)
+    return function if is_generator else None
+
+
+def _has_try(code: CodeType) -> bool:
+    """Tell quickly whether the user's code may have a `try`. Most do-blocks have none."""
+    return _BEGINS_A_HANDLER in code.co_code[::2] and not code.co_filename.startswith(OWN_FOLDERS)
 
 
 # ------------------------------------------------------------ the syntax tree
 
 
-def _cleanup_steps(function: Any) -> Iterator[CleanupStep]:
-    code: CodeType = function.__code__
-    has_try = _BEGINS_A_HANDLER in code.co_code[::2]
-    if not has_try or code.co_filename.startswith(OWN_FOLDERS):
-        return
-    for statement in _nodes_of(_body_of(function)):
+def _first_cleanup_step(generator: _Generator) -> CleanupStep | None:
+    key = generator.code.co_filename, generator.code
+    if key not in _FOUND:
+        _FOUND[key] = next(_cleanup_steps(generator), None)
+    return _FOUND[key]
+
+
+def _cleanup_steps(generator: _Generator) -> Iterator[CleanupStep]:
+    for statement in _nodes_of(_body_of(generator)):
         if not isinstance(statement, ast.Try | ast.TryStar):
             continue
-        clauses = [each.body for each in statement.handlers if _reraises_all(function, each)]
+        clauses = [each.body for each in statement.handlers if _reraises_all(generator, each)]
         for clause in *clauses, statement.finalbody:
-            for node in _nodes_of(clause):
-                if isinstance(node, ast.YieldFrom) and _is_step(function, node):
+            for node in _yielded_in(clause):
+                if not _has_no_step(generator, node, _DEEPEST_HELPER):
                     yield CleanupStep(
-                        block=function.__name__,
-                        file=code.co_filename,
+                        block=generator.code.co_name,
+                        file=generator.code.co_filename,
                         line=node.lineno,
-                        code=ast.unparse(node.value),
+                        code=ast.unparse(node),
                         is_in_finally=clause is statement.finalbody,
                     )
 
 
-def _body_of(function: Any) -> Sequence[ast.stmt]:
+def _body_of(generator: _Generator) -> Sequence[ast.stmt]:
     """Return the statements of a generator function; none if its source is gone or has changed."""
-    code: CodeType = function.__code__
-    source = "".join(linecache.getlines(code.co_filename, function.__globals__))
+    code = generator.code
+    source = "".join(linecache.getlines(code.co_filename, generator.module_variables))
     definition = _definitions_in(source).get((code.co_name, code.co_firstlineno))
     if definition is None:
         return ()
     # Python keeps the place of each instruction. It omits the columns with -X no_debug_ranges.
     places = {(line, column) for line, _, column, _ in code.co_positions()}
-    yields = [node for node in _nodes_of(definition.body) if isinstance(node, ast.YieldFrom)]
     is_compiled = any(
-        (node.lineno, node.col_offset) in places or (node.lineno, None) in places for node in yields
+        (node.lineno, node.col_offset) in places or (node.lineno, None) in places
+        for node in _yielded_in(definition.body)
     )
     return definition.body if is_compiled else ()
 
@@ -184,6 +246,13 @@ def _definitions_in(source: str) -> dict[tuple[str, int], ast.FunctionDef]:
     return {(node.name, [*node.decorator_list, node][0].lineno): node for node in definitions}
 
 
+def _yielded_in(statements: Sequence[ast.AST]) -> list[ast.expr]:
+    """List the programs that some statements run, with `yield from` or with a plain `yield`."""
+    nodes = _nodes_of(statements)
+    yields = [node for node in nodes if isinstance(node, ast.Yield | ast.YieldFrom)]
+    return [node.value for node in yields if node.value is not None]
+
+
 def _nodes_of(statements: Sequence[ast.AST]) -> Iterator[ast.AST]:
     """Yield the nodes of some statements in their order, without those of inner functions."""
     remaining = list(reversed(statements))
@@ -194,52 +263,45 @@ def _nodes_of(statements: Sequence[ast.AST]) -> Iterator[ast.AST]:
             remaining += reversed(list(ast.iter_child_nodes(node)))
 
 
-def _reraises_all(function: Any, handler: ast.ExceptHandler) -> bool:
+def _reraises_all(generator: _Generator, handler: ast.ExceptHandler) -> bool:
     """Tell whether an `except` takes every exception, and has a `raise` or a `fail`."""
     if handler.type is not None:
-        classes = _classes_in(function, handler.type)
+        classes = _classes_in(generator, handler.type)
         if not any(cls is Exception or cls is BaseException for cls in classes):
             return False
     return any(
-        isinstance(node, ast.Raise) or _called_by(function, node) is programs.fail
+        isinstance(node, ast.Raise) or _called_by(generator, node) is programs.fail
         for node in _nodes_of(handler.body)
     )
 
 
-def _classes_in(function: Any, expression: ast.expr) -> list[object]:
+def _classes_in(generator: _Generator, expression: ast.expr) -> list[object]:
     if isinstance(expression, ast.Tuple):
-        return [cls for part in expression.elts for cls in _classes_in(function, part)]
-    value = _value_of(function, _dotted_name(expression))
+        return [cls for part in expression.elts for cls in _classes_in(generator, part)]
+    value = generator.value_of(_dotted_name(expression))
     return list(cast("tuple[object, ...]", value)) if class_of(value) is tuple else [value]
 
 
-def _is_step(function: Any, node: ast.YieldFrom) -> bool:
-    return not _only_logs(function, node.value, _DEEPEST_HELPER)
-
-
-def _only_logs(function: Any, program: ast.expr, depth: int) -> bool:
+def _has_no_step(generator: _Generator, program: ast.expr, depth: int) -> bool:
     """Tell whether an expression is known to be a program without a step, such as a log line."""
     match program:
         case ast.Call(func=ast.Attribute(value=first, attr="then"), args=[second]):
-            return _only_logs(function, first, depth) and _only_logs(function, second, depth)
+            return _has_no_step(generator, first, depth) and _has_no_step(generator, second, depth)
         case _:
-            called = _called_by(function, program)
+            called = _called_by(generator, program)
     if any(called is no_step for no_step in _NO_STEPS):
         return True
-    helper = _generator_function_of(called)
-    if helper is None or not depth:
+    function = _generator_function_of(called)
+    if function is None or not depth:
         return False
-    helper = inspect.unwrap(helper)
-    yields = [node for node in _nodes_of(_body_of(helper)) if isinstance(node, ast.YieldFrom)]
-    return bool(yields) and all(_only_logs(helper, node.value, depth - 1) for node in yields)
+    helper = _Generator.of_function(function)
+    yielded = _yielded_in(_body_of(helper))
+    return bool(yielded) and all(_has_no_step(helper, node, depth - 1) for node in yielded)
 
 
-# ------------------------------------------------------------ names
-
-
-def _called_by(function: Any, node: ast.AST) -> object:
-    """Return what a call in a function calls; None if it is no call, or that is not known."""
-    return _value_of(function, _dotted_name(node.func)) if isinstance(node, ast.Call) else None
+def _called_by(generator: _Generator, node: ast.AST) -> object:
+    """Return what a call calls; None if the node is no call, or if that is not known."""
+    return generator.value_of(_dotted_name(node.func)) if isinstance(node, ast.Call) else None
 
 
 def _dotted_name(expression: ast.expr) -> list[str]:
@@ -249,28 +311,3 @@ def _dotted_name(expression: ast.expr) -> list[str]:
     if isinstance(expression, ast.Attribute) and (owner := _dotted_name(expression.value)):
         return [*owner, expression.attr]
     return []
-
-
-def _value_of(function: Any, dotted_name: Sequence[str]) -> object:
-    """Look a name up as a function would; None if that is not possible before it runs."""
-    if not dotted_name:
-        return None
-    name, *attributes = dotted_name
-    code: CodeType = function.__code__
-    if name in code.co_freevars:
-        cell = function.__closure__[code.co_freevars.index(name)]
-        try:
-            value = cell.cell_contents
-        except ValueError:  # the variable has no value yet
-            return None
-    elif name in code.co_varnames:
-        # The function may import one of our names itself.
-        value = getattr(programs, name, None)
-    else:
-        value = function.__globals__.get(name, getattr(builtins, name, None))
-    for attribute in attributes:
-        # Only of modules and classes: the attribute of another object may run any code.
-        if not issubclass(class_of(value), ModuleType | type):
-            return None
-        value = getattr(value, attribute, None)
-    return value

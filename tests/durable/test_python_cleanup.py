@@ -1,0 +1,225 @@
+"""Which do-blocks clean up in Python's own way. `test_cleanup` has what a run then does."""
+
+from __future__ import annotations
+
+import importlib.util
+import linecache
+import sys
+from itertools import count
+from textwrap import indent
+from typing import TYPE_CHECKING, Any, Final
+
+import pytest
+
+from effactor import ActorSystem
+from effactor.errors import RunStuck
+from effactor.interpreters import Durable
+from effactor_interpreters.durable.python_cleanup import (
+    CleanupStep,
+    cleanup_step_of_function,
+    cleanup_step_of_helpers,
+    cleanup_steps_from,
+)
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+    from pathlib import Path
+
+    Load = Callable[[str], Any]
+
+_HEAD: Final = """\
+import builtins, functools, effactor
+from effactor import fail, free_call, free_log, free_now, free_sleep, program, pure
+from effactor import free_log as log
+
+ALL = (KeyError, Exception)
+SOME = (KeyError, OSError)
+refund = free_call(print)
+
+class Settings:
+    errors = Exception
+
+    @property
+    def never_read(self):
+        raise AssertionError
+
+settings = Settings()
+
+@program
+def report():
+    yield from log("info", str((yield from free_now())))
+
+@program
+def report_and_refund():
+    yield from report()
+    yield from refund
+
+@program
+def recursive():
+    yield from recursive()
+
+"""
+_MODULE_NUMBERS: Final = count()
+
+
+@pytest.fixture
+def load(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Load:
+    """Import some source, which follows `_HEAD`, as a module with a file."""
+
+    def load_source(source: str) -> Any:
+        name = f"blocks_{next(_MODULE_NUMBERS)}"
+        file = tmp_path / f"{name}.py"
+        file.write_text(_HEAD + source)
+        spec = importlib.util.spec_from_file_location(name, file)
+        assert spec is not None
+        assert spec.loader is not None
+        module = importlib.util.module_from_spec(spec)
+        monkeypatch.setitem(sys.modules, name, module)
+        spec.loader.exec_module(module)
+        return module
+
+    return load_source
+
+
+def block_with(clauses: str, name: str = "block") -> str:
+    body = f"try:\n    yield from free_sleep(0)\n{clauses}\n"
+    return f"@program\ndef {name}():\n{indent(body, '    ')}"
+
+
+def body_of(function: Any) -> Any:
+    return function.__effactor_program__.function
+
+
+REFUSED: Final = [
+    "finally: yield from refund",
+    "finally: yield refund",
+    "finally: yield from free_sleep(1)",
+    "finally:\n    if False or ALL: print((yield from refund))",
+    "finally: yield from report_and_refund()",
+    "finally: yield from recursive()",
+    "finally: yield from free_log('info', '').then(refund)",
+    "finally: yield from refund.then(free_log('info', ''))",
+    "finally: yield from settings.never_read.report()",
+    "except: yield from refund; raise",
+    "except Exception: yield from refund; raise",
+    "except BaseException as error: yield from refund; raise KeyError from error",
+    "except (KeyError, Exception): yield from refund; raise",
+    "except ALL: yield from refund; raise",
+    "except builtins.Exception: yield from refund; raise",
+    "except Settings.errors: yield from refund; raise",
+    "except* Exception: yield from refund; raise",
+    "except Exception as error: yield from refund; yield from fail(error)",
+    "except Exception as error: yield from refund.then(effactor.fail(error))",
+    "except KeyError: pass\nexcept Exception:\n    yield from refund\n    if ALL: raise",
+    "except KeyError:\n    try: pass\n    finally: yield from refund",
+]
+ALLOWED: Final = [
+    "finally: pass",
+    "finally: yield from free_log('info', '')",
+    "finally: yield from log('info', '')",
+    "finally: yield from effactor.free_log('info', '').then(pure(1))",
+    "finally:\n    from effactor import free_uuid\n    yield from free_uuid()",
+    "finally: yield from report()",
+    "finally:\n    def later(): yield from refund",
+    "except Exception: yield from refund",
+    "except Exception: yield from refund; return 1",
+    "except Exception: yield from report(); raise",
+    "except Exception as error: yield from fail(error)",
+    "except Exception:\n    yield from refund\n    def later(): raise",
+    "except KeyError: yield from refund; raise",
+    "except SOME as error: yield from refund; yield from fail(error)",
+    "except Exception: raise\nelse: yield from refund",
+]
+
+
+@pytest.mark.parametrize("clauses", [*REFUSED, *ALLOWED])
+def test_which_clauses_are_refused(clauses: str, load: Load) -> None:
+    step = cleanup_step_of_function(body_of(load(block_with(clauses)).block))
+    assert (step is not None) == (clauses in REFUSED)
+
+
+def test_the_first_step_is_named_with_its_line_and_its_cure(load: Load) -> None:
+    clauses = "except Exception:\n    yield from free_call(print, 1)\n    raise\n"
+    module = load(block_with(clauses + "finally:\n    yield from refund"))
+    line = _HEAD.count("\n") + 6
+    step = cleanup_step_of_function(body_of(module.block))
+    assert step == CleanupStep("block", module.__file__, line, "free_call(print, 1)", False)
+    assert step is not None
+    assert step.refusal.endswith("write `yield from work().on_error(free_call(print, 1))`")
+
+
+def test_equal_blocks_of_two_files_each_name_their_own(load: Load) -> None:
+    modules = [load(block_with(REFUSED[0])) for _ in range(2)]
+    steps = cleanup_steps_from([body_of(module.block) for module in modules])
+    assert [step.file for step in steps] == [module.__file__ for module in modules]
+
+
+def test_the_variables_of_a_closure_are_looked_up(load: Load) -> None:
+    block = indent(
+        block_with("except errors: yield from note('info', ''); yield from x; raise"), " "
+    )
+    module = load(f"def make(errors, note):\n{block} return block\n x = refund\n")
+    step = cleanup_step_of_function(body_of(module.make(Exception, module.log)))
+    assert step is not None
+    assert step.code == "x"
+
+
+def test_a_search_follows_the_blocks_and_generators_that_a_workflow_names(load: Load) -> None:
+    plain = block_with(REFUSED[0], "plain").removeprefix("@program\n")
+    module = load(
+        block_with(REFUSED[0], "far")
+        + block_with(REFUSED[0], "unnamed")
+        + block_with(REFUSED[0], "captured")
+        + plain
+        + "@program\ndef near():\n    yield from pure(1).bind(lambda _: far())\n"
+        + "    yield from plain()\n    yield from far()\n"
+        + "def make(helper):\n    @program\n    def workflow():\n"
+        + "        yield from near()\n        yield from helper()\n    return workflow\n"
+    )
+    steps = cleanup_steps_from([body_of(module.make(module.captured))])
+    assert sorted(step.block for step in steps) == ["captured", "far", "plain"]
+
+
+def test_a_running_block_is_searched_through_all_its_plain_generators(load: Load) -> None:
+    inner = block_with("except errors: yield from refund; raise", "inner").removeprefix(
+        "@program\n"
+    )
+    module = load(
+        f"def middle(errors):\n{indent(inner, '    ')}    yield from inner()\n"
+        "def block():\n    yield from pure(1)\n    yield from middle(Exception)\n"
+    )
+    running = module.block()
+    next(running)
+    assert cleanup_step_of_helpers(running) is None
+    next(running)
+    step = cleanup_step_of_helpers(running)
+    assert step is not None
+    assert step.block == "inner"
+
+
+def test_nothing_is_refused_without_source() -> None:
+    variables: dict[str, Any] = {}
+    exec(_HEAD + block_with(REFUSED[0]), variables)  # noqa: S102 - as a notebook may
+    assert cleanup_step_of_function(body_of(variables["block"])) is None
+
+
+@pytest.mark.parametrize("new_source", ["def (", "", block_with(REFUSED[0]).replace("    ", "  ")])
+def test_nothing_is_refused_for_a_file_that_was_replaced(
+    new_source: str, load: Load, tmp_path: Path
+) -> None:
+    module = load(block_with(ALLOWED[0]))
+    (tmp_path / f"{module.__name__}.py").write_text(_HEAD + new_source)
+    assert cleanup_step_of_function(body_of(module.block)) is None
+
+
+async def test_durable_reads_the_source_before_a_deploy_can_replace_it(
+    load: Load, tmp_path: Path
+) -> None:
+    module = load(block_with(REFUSED[0]) + "@program\ndef order():\n    yield from block()\n")
+    async with ActorSystem() as system:
+        durable = Durable(system, tmp_path / "runs.db", [module.order])
+        (tmp_path / f"{module.__name__}.py").write_text("")
+        linecache.clearcache()
+        async with durable:
+            with pytest.raises(RunStuck, match="has a step in `finally`"):
+                await durable.run(module.order(), id="r")
