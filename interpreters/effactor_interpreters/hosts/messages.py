@@ -102,7 +102,7 @@ def _forwarded(
     options = envelope.options or SendOptions()
     return ForwardedEnvelope(
         kind=envelope.kind,
-        chosen_id=options.id,
+        chosen_id=None if envelope.key is None else str(envelope.key),
         correlation_id=envelope.correlation_id,
         id=envelope.id,
         headers=envelope.outgoing_headers(),

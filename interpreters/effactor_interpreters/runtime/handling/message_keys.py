@@ -10,6 +10,7 @@ from effactor_interpreters.runtime.persistence.encoding import encoding_of
 from effactor_interpreters.runtime.persistence.persistent_classes import is_stable
 
 if TYPE_CHECKING:
+    from effactor.programs._step_keys import StepKey
     from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.runtime.state.envelope import MessageEnvelope
 
@@ -18,13 +19,17 @@ def scope_of(envelope: MessageEnvelope, cell: Cell) -> KeyScope | None:
     """Return the scope in which *cell* handles a message; None if the message has no key."""
     if envelope.scope is not None:
         return envelope.scope
-    options = envelope.options
-    if options is None or not options.id:
+    if envelope.key is None:
         return None
+    return new_scope(envelope, envelope.key, cell)
+
+
+def new_scope(envelope: MessageEnvelope, key: StepKey, cell: Cell) -> KeyScope:
+    """Make the scope in which *cell* handles a message that has this key."""
     records = envelope.checkpoints
     digest = partial(digest_for, cell) if records is None else records.digest
     subject = partial(_receiver_and_message, envelope.cell, type(cell.actor), envelope.message)
-    return KeyScope(KeyedWork(envelope.id, digest, records, subject))
+    return KeyScope(KeyedWork(key, digest, records, subject))
 
 
 def digest_for(cell: Cell, value: object) -> str:

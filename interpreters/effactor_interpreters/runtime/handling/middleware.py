@@ -82,7 +82,7 @@ def _checked(call: Callable[[MessageEnvelope, object], object]) -> Next:
 
 
 def _innermost(envelope: MessageEnvelope, message: object) -> object:
-    if envelope.options is None:  # then the message has no key
+    if envelope.options is None and envelope.key is None:  # then it has no `KeyScope`
         return _call_handler(envelope, message)
     return _attempt(envelope, message)
 

@@ -18,7 +18,7 @@ from effactor_interpreters.fibers.outcomes import DEFECT, FAILURE, INTERRUPT, SU
 from effactor_interpreters.fibers.spans import CurrentSpan
 from effactor_interpreters.fibers.topic_spans import process_span
 from effactor_interpreters.runtime.handling.handler_calls import call_handler, finish_work
-from effactor_interpreters.runtime.handling.message_keys import scope_of
+from effactor_interpreters.runtime.handling.message_keys import new_scope, scope_of
 from effactor_interpreters.runtime.handling.middleware import (
     HANDLER_RUNS,
     MAY_BE_UNAWAITED,
@@ -51,8 +51,12 @@ def receive(envelope: MessageEnvelope, cell: Cell, *, is_prepared: bool = False)
     """
     configuration = envelope.cell.configuration
     has_limits = configuration is not None and configuration.has_limits
-    if not is_prepared and (has_limits or not envelope.is_simple):
-        return (yield from _outermost_layer(envelope, cell))
+    if not is_prepared:
+        if has_limits or not envelope.is_simple:
+            return (yield from _outermost_layer(envelope, cell))
+        if envelope.key is not None:  # an ask under `retry`, which needs only this layer
+            scope = new_scope(envelope, envelope.key, cell)
+            return (yield from _receive_with_key(envelope, cell, scope))
 
     system = cell.system
     message = envelope.message
@@ -269,8 +273,11 @@ def _receive_within_limits(envelope: MessageEnvelope, cell: Cell) -> Steps[Any]:
 def _receive_with_key(envelope: MessageEnvelope, cell: Cell, scope: KeyScope) -> Steps[Any]:
     """Handle a message that has an idempotency key, and so may have checkpoints."""
     try:
-        with scope.entered():
+        outer = scope.enter()  # `with scope.entered()` would add a tenth to an ask under `retry`
+        try:
             return (yield from receive(envelope, cell, is_prepared=True))
+        finally:
+            scope.leave(outer)
     except Exception as error:
         yield from scope.work.end_attempt(error).__await__()
         raise

@@ -1,10 +1,10 @@
 """`MessageEnvelope`: a message with its sender, deadline, headers and the like.
 
 Most messages travel bare. One is put into an envelope if its sender adds something (headers, a
-priority, a cancellation token; a deadline, if the message has to wait), or if its receiver needs
-more than the message: it has middleware, its handlers read `self.context.message`, its mailbox has
-priorities, or somebody listens to events. An actor whose handlers overlap also needs to know which
-message has caused another: see `MessageQueue.takes_bare`.
+priority, a cancellation token, the key of a `retry`; a deadline, if the message has to wait), or if
+its receiver needs more than the message: it has middleware, its handlers read
+`self.context.message`, its mailbox has priorities, or somebody listens to events. An actor whose
+handlers overlap also needs to know which message has caused another: see `MessageQueue.takes_bare`.
 
 So a mailbox item is one of three things: a bare message, a `Question` (a bare message and its reply
 object), or an envelope. `item_of` and `unpack_item` convert them.
@@ -35,7 +35,7 @@ if TYPE_CHECKING:
     from effactor.actors._envelope import CancellationToken, MessageKind
     from effactor.actors._mailbox_order_and_overflow import Full
     from effactor.actors._ref import ActorRef
-    from effactor.programs._step_keys import CheckpointRecords, KeyScope
+    from effactor.programs._step_keys import CheckpointRecords, KeyScope, StepKey
     from effactor_interpreters.fibers.context_variables import Carried
     from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.runtime.state.configuration import Routing
@@ -109,6 +109,7 @@ class MessageEnvelope:
         "handled_by",
         "is_handled",
         "is_simple",
+        "key",
         "kind",
         "limit",
         "message",
@@ -163,6 +164,7 @@ class MessageEnvelope:
         sender: Sender | None,
         options: SendOptions | None,
         limit: float | None,
+        key: StepKey | None = None,
     ) -> None:
         system = cell.system
         self.cell: Cell = cell
@@ -170,6 +172,8 @@ class MessageEnvelope:
         self.kind: MessageKind = kind
         self.sender_cell: Sender | None = sender
         self.options: SendOptions | None = options
+        # Its id, if that stays when it is sent again: from its options, or else from its `retry`.
+        self.key: StepKey | None = key
         self.limit: float | None = limit  # when its sender stops waiting, on the loop's clock
         self.sent: float = system.time()
         # None for a tell, and for an ask while it is handled on its sender's stack.
@@ -195,9 +199,11 @@ class MessageEnvelope:
             self.caused_by = cause
             if type(cause) is MessageEnvelope:
                 self._inherit_from(cause)
-        if options is not None and options.id and kind == "ask":
+        if options is not None and options.id:
+            self.key = options.id
             scope = current_scope.get()
-            self.checkpoints = None if scope is None else scope.work.records_for(options.id)
+            if kind == "ask" and scope is not None:
+                self.checkpoints = scope.work.records_for(options.id)
         if system.traced:
             self._trace_sending()
 
@@ -239,8 +245,7 @@ class MessageEnvelope:
     def id(self) -> str:
         """What names this sending; drawn when it is first asked for."""
         if self._id is None:
-            chosen = None if self.options is None else self.options.id
-            self._id = chosen or self.cell.system.world.identity()
+            self._id = str(self.key or self.cell.system.world.identity())
         return self._id
 
     @property
