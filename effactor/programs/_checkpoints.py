@@ -68,7 +68,8 @@ async def checkpoint(name: str, function: Callable[..., Any], /, *args: Any, **k
     The code between checkpoints runs again, and must make the same calls. A checkpoint is known by
     its name, its arguments, and a count of equal ones. So its function may change in a deployment,
     but with another name or other arguments it is another call. Checkpoints may be nested, and may
-    run concurrently.
+    run concurrently. If the step has returned, and a `retry` repeats it because the workflow has
+    rejected its result, its checkpoints run again, with the same keys.
 
     Args:
         name: Names the call, also in `effactor runs show`.

@@ -263,7 +263,8 @@ class Program(structure.ProgramNode, ResultLikeProgram[A_co, E_co, F_co]):
         """Turn each failure into a defect: the opposite of `refine`, like `orDie` in ZIO.
 
         A defect that nothing catches makes a durable run stuck. So `retry(...).or_defect()` waits
-        for an operator after a long outage, and `Durable.resume` repeats the last attempt.
+        for an operator after a long outage, and `Durable.resume` repeats the last attempt. In a
+        finalizer, any error makes the run stuck, and only a type checker needs `or_defect`.
 
         Returns:
             A program that raises the failures of this one. A failure that is no exception is
@@ -274,6 +275,13 @@ class Program(structure.ProgramNode, ResultLikeProgram[A_co, E_co, F_co]):
 
     def ensure(self, finalizer: Program[Any, Never, F2]) -> Program[A_co, E_co, F_co | F2]:
         """Always run *finalizer* when this program ends, exactly once.
+
+        If this program does not succeed, the forks that it has begun end first. The finalizer waits
+        for its own forks.
+
+        If the finalizer fails or raises, a durable run is stuck there, whatever the code further
+        out would catch. Any other run ends with the finalizer's error after a success, and
+        otherwise with the defect `CleanupFailed`. To tolerate an error, pass `finalizer.exit()`.
 
         Args:
             finalizer: Runs after success, failure, defect and interrupt. It cannot be interrupted.
@@ -292,6 +300,10 @@ class Program(structure.ProgramNode, ResultLikeProgram[A_co, E_co, F_co]):
         It catches nothing. A durable run that is stuck or suspended has not ended, so the finalizer
         runs only when the run is failed or cancelled. `terminate` skips it.
 
+        The forks that this program has begun end first. If the finalizer fails or raises, a durable
+        run is stuck there until you resume it. Any other run logs an error, and ends with the
+        defect `CleanupFailed`. To tolerate an error, pass `finalizer.exit()`.
+
         Args:
             finalizer: Runs once after a failure, a defect or an interrupt, before outer finalizers.
                 It cannot be interrupted.
@@ -303,6 +315,9 @@ class Program(structure.ProgramNode, ResultLikeProgram[A_co, E_co, F_co]):
 
     def on_interrupt(self, finalizer: Program[Any, Never, F2]) -> Program[A_co, E_co, F_co | F2]:
         """Run *finalizer* only if this program is interrupted.
+
+        The forks that this program has begun then end first. An error of the finalizer is treated
+        as in `on_error`.
 
         Args:
             finalizer: Runs once, before outer finalizers. It cannot be interrupted.
@@ -363,7 +378,8 @@ class Program(structure.ProgramNode, ResultLikeProgram[A_co, E_co, F_co]):
             to the nearest scope: `scoped`, a branch of `gather` and the like, another fork, or the
             run. At the end of the scope, a running fork is interrupted. `join` reports the fork's
             failure. If no program joins a fork that raised a defect, the scope raises the defect at
-            its end.
+            its end. If a program that has a finalizer does not succeed, the forks that it has begun
+            end before the finalizer runs. A finalizer waits for its own forks.
         """
         return Fork(self)
 
@@ -381,17 +397,20 @@ class Program(structure.ProgramNode, ResultLikeProgram[A_co, E_co, F_co]):
     ) -> Program[A_co, E_co, F_co]:
         """Run this program again after an error, until it succeeds or *schedule* ends.
 
-        Put it around one call or ask, which may have a timeout, a permit and log lines. All its
-        attempts then have the same `step_key()`, unless the program has rejected a result, as in
-        polling. A durable run refuses a second step, a finalizer, concurrent branches and child
-        runs inside of a `retry`. `run_free` accepts them, and then gives each step a new key.
+        Put it around one call or ask, which may have a timeout, a permit and log lines. A call has
+        the same `step_key()` in all attempts. An ask or a transaction gets a new key if it has
+        returned and the program has rejected its result, as in polling. A durable run refuses a
+        second step, a finalizer, concurrent branches and child runs inside of a `retry`. `run_free`
+        accepts them, and then gives each step a new key.
 
         Args:
             schedule: A schedule, or the maximum number of retries without a delay, as in
                 `recurs(number)`. Its times count from the start of the first run.
             on: An exception class or a tuple of them, as in `except`. Then only these are retried,
                 whether they are defects or failures. Without it, each failure is retried, and no
-                defect. An interrupt is never retried.
+                defect. An interrupt and a `CleanupFailed` are never retried. If a durable workflow
+                raises after its step has succeeded, only a class that is narrower than `Exception`
+                retries that.
 
         Returns:
             A program that returns the first successful result, or ends with the last error. A

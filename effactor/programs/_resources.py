@@ -119,8 +119,8 @@ def bracket(
             *release* does not run.
         use: Called with the resource; returns a program, which may be interrupted.
         release: Called with the resource after success, failure, defect or interrupt of the use.
-            Its program runs exactly once, cannot be interrupted and must not fail. To handle
-            failures in it, use for example `free_ask(...).attempt()`.
+            Its program runs exactly once and cannot be interrupted. Forks and errors are treated
+            as in `Program.ensure`: to tolerate an error, end that program with `exit()`.
 
     Returns:
         A program that ends with the result, failure or defect of the use, after the release.
@@ -165,7 +165,8 @@ def acquire_release(
         acquire: A program that returns the resource. It cannot be interrupted. If it fails,
             *release* does not run.
         release: Called with the resource when the nearest `scoped`, branch, fork or run
-            ends. Its program runs exactly once and cannot be interrupted.
+            ends. Its program runs exactly once and cannot be interrupted. Its errors are treated
+            as in `Program.ensure`.
 
     Returns:
         A program that returns the resource.

@@ -86,6 +86,9 @@ def free_run(call: Program[Any, Any, Any], *, id: str | None = None) -> Program[
     `fork` work as with any program. If the child returns `Again`, the parent waits for its last
     round.
 
+    A durable child is stuck at an exception that it does not catch, whatever its parent would
+    catch. A child that a finalizer starts is stuck at any error, and cannot be cancelled.
+
     Args:
         call: A call of a function with `@program`. In a durable run, that is one of the `programs`.
         id: The id of the durable child; by default one that begins with the parent's.
