@@ -39,6 +39,7 @@ from effactor import (
     ActorSystem,
     Do,
     SendOptions,
+    fail,
     free_call,
     free_signal,
     free_sleep,
@@ -220,6 +221,23 @@ async def test_a_retry_finds_the_commit_of_an_attempt_that_has_timed_out(
 
     assert await life(bank.transaction(deposit)().timeout(1).retry(9), path=journal) == 1
     assert await bank.cents() == 1
+
+
+@pytest.mark.parametrize("url", SQLITE, indirect=True)
+@pytest.mark.parametrize("place", ["a step", "inside of a call", "run_free"])
+async def test_after_a_rejected_result_a_transaction_runs_again(
+    bank: Bank, journal: Path, place: str
+) -> None:
+    deposit = bank.transaction(add)
+
+    async def deposit_in_a_call() -> int:
+        return await in_a_system(deposit())
+
+    poll = free_call(deposit_in_a_call) if place == "inside of a call" else deposit()
+    polling: Any = poll.bind(lambda cents: pure(cents) if cents == 3 else fail("not yet")).retry(5)
+    running = in_a_system(polling) if place == "run_free" else life(polling, path=journal)
+    assert await running == 3
+    assert await bank.cents() == 3
 
 
 async def test_a_cancelled_attempt_does_not_commit(bank: Bank, journal: Path) -> None:

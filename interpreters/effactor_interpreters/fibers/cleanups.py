@@ -95,6 +95,9 @@ def after_failed_cleanup(
         set_context(failed.__cause__, as_exception(kind_before, value_before))
     # Always, because `exit()`, `except Exception` or an interrupt may keep it from the caller.
     lost(fiber, "a cleanup has failed", failed)
+    system = getattr(fiber.owner, "system", None)  # a dry run has none
+    if system is not None:
+        system.world.record_failed_cleanup(system, failed)
     if not is_interrupted:
         return DEFECT, failed
 

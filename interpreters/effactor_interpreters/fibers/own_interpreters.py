@@ -28,7 +28,6 @@ from effactor.programs._operation import Operation
 from effactor.programs._program import Program
 from effactor.programs._structure import a_program, function_name
 from effactor.programs._time_random_log import Sleep
-from effactor_interpreters.fibers.cleanups import next_moment
 from effactor_interpreters.fibers.coordination import Contents
 from effactor_interpreters.fibers.durable_branches import DurableBranch
 from effactor_interpreters.fibers.effects import perform_effect
@@ -335,14 +334,11 @@ class Stepping(Generic[A, E]):
         new_fiber: Callable[[Any, Any], Fiber] = Fiber,
         branch: DurableBranch | None = None,
         table: dict[type[Any], Any] | None = None,
-        *,
-        is_cleanup: bool = False,
     ) -> None:
         """Run the program until it first waits. `step` is the way to make one.
 
         A durable run passes *on_request*, which is called with each new request, and may complete
-        it at once. Its exception is a defect of the program. A child run *is_cleanup* if a cleanup
-        has started it.
+        it at once. Its exception is a defect of the program.
         """
         self._stepper = _Stepper(on_request)
         if contents is not None:
@@ -351,8 +347,6 @@ class Stepping(Generic[A, E]):
             table = requesting_table(_AskTimeouts().table())
         self._fiber = new_fiber(table, self._stepper)
         self._fiber.branch = branch
-        if is_cleanup:
-            self._fiber.cleanup = next_moment()
         self._stepper.run_until_waiting(partial(self._fiber.start, program))
 
     @property

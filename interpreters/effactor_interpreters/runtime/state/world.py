@@ -245,6 +245,9 @@ class World(Protocol):
     def record_restart(self, cell: Cell, error: BaseException) -> None:
         """Record that an actor has got a new instance, because of *error*."""
 
+    def record_failed_cleanup(self, system: System, error: BaseException) -> None:
+        """Record a `CleanupFailed`, whether or not a program then catches it."""
+
     def record_found_closed(self, cell: Cell) -> None:
         """Record that this step depends on *cell* having stopped, so that their order matters."""
 

@@ -184,7 +184,8 @@ class Oracles:
 
         By default, a run fails at its end if an exception was raised in a handler after a `tell`,
         or in a task that was never awaited. Exceptions that a supervisor strategy names are
-        allowed, and so are exceptions after an injected fault. `Verdict.allowed` counts them.
+        allowed, and so are exceptions after an injected fault. `Verdict.allowed` counts them. A run
+        also fails for a `CleanupFailed`, even if a program has caught it or a fault has caused it.
 
         Args:
             errors: Classes of exceptions; subclasses are included. `Unhandled` allows messages

@@ -759,6 +759,11 @@ class SimulatedWorld:
         """Record that an actor has lost its memory, because of *error*."""
         self.record.note("restart", cell.ref.path, cell.ref.path, error)
 
+    def record_failed_cleanup(self, system: System, error: BaseException) -> None:
+        """Record a `CleanupFailed`, which fails the run even if a program catches it."""
+        if not self.record.has_ended:
+            self.unheard.on_failed_cleanup(error, is_in_shutdown=system.closing)
+
     def record_found_closed(self, cell: Cell) -> None:
         """Record that somebody has found out that *cell* accepts no messages any more."""
         self.record_state_read(cell)

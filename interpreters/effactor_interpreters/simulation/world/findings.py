@@ -184,6 +184,14 @@ class Unheard:
         )
         self._found.append((error, story, self._after_fault))
 
+    def on_failed_cleanup(self, error: BaseException, *, is_in_shutdown: bool) -> None:
+        """Record a `CleanupFailed`. No fault excuses it, because a refund must survive faults."""
+        story = (
+            "a cleanup has failed, so what it was to undo may remain: retry its steps, tolerate "
+            "the error with cleanup.exit()"
+        )
+        self._found.append((error, story, " (in a shutdown)" if is_in_shutdown else ""))
+
     def changed(self, event: MessageArrival) -> None:
         """Learn of a message that is not as it was sent."""
         error = MessageChanged(event.target, event.subject, event.source)
