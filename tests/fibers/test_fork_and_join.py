@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from common import Broken, log
+from common import Broken, cleanup_errors, log
 from worlds import World
 
 from effactor import (
@@ -443,7 +443,9 @@ def test_a_defect_that_was_seen_is_nobody_elses(world: World) -> None:
 
 def test_a_fork_that_dies_at_the_end_of_its_scope_is_not_lost(world: World) -> None:
     value = scoped(never().ensure(die("finalizer")).fork().then(free_sleep(1)))
-    assert str(run(world, value).defect) == "finalizer"
+    original, error = cleanup_errors(run(world, value).defect)
+    assert original is None
+    assert str(error) == "finalizer"
 
 
 def test_forks_of_forks_end_from_the_inside(world: World) -> None:
@@ -631,7 +633,7 @@ def test_shutdown_ends_the_forks_of_runs(world: World) -> None:
         assert task.cancelled()
 
     world.run(body)
-    assert log == ["run ended", "fork ended"]
+    assert log == ["fork ended", "run ended"]
 
 
 def test_a_fork_ends_with_the_handler_that_started_it(world: World) -> None:

@@ -17,7 +17,7 @@ from dataclasses import dataclass
 from typing import Any
 
 import pytest
-from common import Lost, Work, Worker, log, timed
+from common import Lost, Work, Worker, cleanup_errors, log, timed
 from worlds import World, in_one_of_each
 
 from effactor import (
@@ -396,6 +396,10 @@ def test_what_except_star_does_not_match_stays_a_failure(world: World) -> None:
 # ------------------------------------------------------------ losers that die
 
 
+def logged_errors(caplog: pytest.LogCaptureFixture) -> list[BaseException | None]:
+    return [record.exc_info[1] if record.exc_info else None for record in caplog.records]
+
+
 @program
 def dies_in_finally(error: BaseException) -> Do[None]:
     try:
@@ -422,10 +426,16 @@ def test_a_loser_that_dies_becomes_the_outcome(
     error = Lost("in the end")
     decision = fail("no") if name in FAIL_FAST else say("won")
     value = combinators_of(dying(error), after(1, decision), after(9, "never"))[name]
-    assert run(world, value) == Died(error)
+    outcome = run(world, value)
+    assert isinstance(outcome, Died)
+    if kind == "masked":  # the only one that does not die in a cleanup
+        assert outcome.defect is error
+        assert caplog.records == []
+    else:
+        assert cleanup_errors(outcome.defect) == (None, error)
+        assert logged_errors(caplog) == [outcome.defect]
     assert "never" not in log
     assert ("outer" in log) == (kind == "outer")
-    assert caplog.records == []
 
 
 def test_several_losers_that_die_become_an_exception_group(world: World) -> None:
@@ -434,11 +444,15 @@ def test_several_losers_that_die_become_an_exception_group(world: World) -> None
     outcome = run(world, value)
     assert isinstance(outcome, Died)
     assert isinstance(outcome.defect, ExceptionGroup)
-    assert outcome.defect.exceptions == tuple(errors)
+    first, second = outcome.defect.exceptions
+    assert cleanup_errors(first) == (None, errors[0])
+    assert cleanup_errors(second) == (None, errors[1])
     outcome = run(world, zip_(after(1, die(errors[0])), free_sleep(9).ensure(die(errors[1]))))
     assert isinstance(outcome, Died)
     assert isinstance(outcome.defect, ExceptionGroup)
-    assert outcome.defect.exceptions == tuple(errors)
+    first, second = outcome.defect.exceptions
+    assert first is errors[0]
+    assert cleanup_errors(second) == (None, errors[1])
 
 
 def test_two_finalizers_of_one_loser_that_die_become_an_exception_group(world: World) -> None:
@@ -447,27 +461,34 @@ def test_two_finalizers_of_one_loser_that_die_become_an_exception_group(world: W
     outcome = run(world, race(after(1, 1), loser))
     assert isinstance(outcome, Died)
     assert isinstance(outcome.defect, ExceptionGroup)
-    assert outcome.defect.exceptions == tuple(errors)
+    first, second = outcome.defect.exceptions
+    assert cleanup_errors(first) == (None, errors[0])
+    assert cleanup_errors(second) == (None, errors[1])
 
 
 def test_a_failure_that_led_to_a_losers_death_is_its_context(world: World) -> None:
     failure = Lost("failure")
     error = Lost("defect")
     value = gather([after(1, fail(failure)), free_sleep(9).ensure(die(error))])
-    assert run(world, value) == Died(error)
-    assert error.__context__ is failure
+    outcome = run(world, value)
+    assert isinstance(outcome, Died)
+    assert cleanup_errors(outcome.defect) == (None, error)
+    assert outcome.defect.__context__ is failure
 
 
 @pytest.mark.parametrize(
-    "value",
+    ("value", "text"),
     [
-        gather([free_sleep(9).ensure(die(Lost("late"))), free_sleep(9)]),
-        gather([after(1, die(Lost("late"))), free_sleep(9).ensure(free_sleep(9))]),
+        (
+            gather([free_sleep(9).ensure(die(Lost("late"))), free_sleep(9)]),
+            "the cleanup after an interrupt has failed with Lost: late",
+        ),
+        (gather([after(1, die(Lost("late"))), free_sleep(9).ensure(free_sleep(9))]), "late"),
     ],
     ids=["after the interrupt", "before the interrupt"],
 )
 def test_a_defect_in_an_interrupted_run_is_logged(
-    world: World, value: Any, caplog: pytest.LogCaptureFixture
+    world: World, value: Any, text: str, caplog: pytest.LogCaptureFixture
 ) -> None:
     async def body(system: ActorSystem) -> None:
         task = asyncio.ensure_future(system.run_free(value))
@@ -478,7 +499,10 @@ def test_a_defect_in_an_interrupted_run_is_logged(
 
     with caplog.at_level(logging.ERROR, "effactor.program"):
         world.run(body)
-    assert [str(record.exc_info[1]) for record in caplog.records if record.exc_info] == ["late"]
+    *earlier, last = logged_errors(caplog)
+    assert str(last) == text
+    # The error of a cleanup is logged when it happens, and again when the interrupt replaces it.
+    assert earlier == ([] if text == "late" else [last])
 
 
 # ------------------------------------------------------------ asks and calls of losers

@@ -11,7 +11,7 @@ from typing import Any
 from uuid import UUID
 
 import pytest
-from common import Count, Lost, Sql, log, run
+from common import Count, Lost, Sql, cleanup_errors, log, run
 from returns.result import Failure, Success
 from worlds import World, in_one_world
 
@@ -225,12 +225,13 @@ def test_ensure_runs_once_however_it_ends(world: World, source: Any, expected: A
     assert log == ["inner", "outer"]
 
 
-def test_a_defect_in_a_finalizer_wins(world: World) -> None:
+def test_a_defect_in_a_finalizer_ends_the_program_and_hides_no_earlier_one(world: World) -> None:
     broken = pure(1).ensure(free_call(int, "x"))
     assert isinstance(run(world, broken.exit()), Died)
     outcome = run(world, free_call(int, "first").ensure(free_call(int, "second")).exit())
-    assert "second" in str(outcome.defect)
-    assert "first" in str(outcome.defect.__context__)
+    original, error = cleanup_errors(outcome.defect)
+    assert "first" in str(original)
+    assert "second" in str(error)
 
 
 def test_cancelling_a_run_interrupts_it_and_waits_for_its_finalizers(world: World) -> None:

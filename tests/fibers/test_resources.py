@@ -13,7 +13,7 @@ from itertools import count
 from typing import Any
 
 import pytest
-from common import Broken, log
+from common import Broken, cleanup_errors, log
 from effort import scaled
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
@@ -43,7 +43,7 @@ from effactor import (
     scoped,
     zip_,
 )
-from effactor.errors import Failed
+from effactor.errors import CleanupFailed, Failed
 from effactor.programs import acquire_release, never
 from effactor.programs._resources import Bracket
 
@@ -415,8 +415,10 @@ def test_a_release_that_raises_is_a_defect_after_which_the_others_are_released(
         return "never"
 
     outcome = run(world, scoped(work()))
-    assert str(outcome.defect) == "release"
-    assert isinstance(outcome.defect.__context__, Failed)
+    original, error = cleanup_errors(outcome.defect)
+    assert original == "use"
+    assert str(error) == "release"
+    assert isinstance(outcome.defect.__cause__.__context__, Failed)
     names = [("acquired", "one"), ("acquired", "three"), ("released", "three"), ("released", "one")]
     assert log == names
 
@@ -456,10 +458,11 @@ def raise_frozen(text: str) -> None:
 
 def test_defects_of_finalizers_are_chained_as_python_does(world: World) -> None:
     value = die("use").ensure(die("inner")).ensure(pure(1)).ensure(die("outer"))
-    defect = run(world, value).defect
-    assert str(defect) == "outer"
-    assert str(defect.__context__) == "inner"
-    assert str(defect.__context__.__context__) == "use"
+    outer = run(world, value).defect.__cause__
+    assert str(outer) == "outer"
+    inner = outer.__context__.__cause__
+    assert str(inner) == "inner"
+    assert str(inner.__context__) == "use"
 
     def in_except() -> None:
         try:
@@ -467,7 +470,8 @@ def test_defects_of_finalizers_are_chained_as_python_does(world: World) -> None:
         except Broken:
             raise Broken("outer")  # noqa: B904 - the context is what is tested
 
-    defect = run(world, die("use").ensure(pure(None).map(lambda _: in_except()))).defect
+    value = die("use").ensure(pure(None).map(lambda _: in_except()))
+    defect = run(world, value).defect.__cause__
     assert str(defect) == "outer"
     assert str(defect.__context__) == "inner"
     assert str(defect.__context__.__context__) == "use"
@@ -486,16 +490,24 @@ def test_one_defect_raised_by_program_and_finalizers_has_no_circle_of_contexts(
         return pure(None).map(raises)
 
     value = throw(one).ensure(throw(other)).ensure(throw(one)).ensure(throw(other))
-    assert run(world, value).defect is other
+    after_second, third = cleanup_errors(run(world, value).defect)
+    after_first, second = cleanup_errors(after_second)
+    assert cleanup_errors(after_first) == (one, other)
+    assert second is one
+    assert third is other
     assert other.__context__ is one
-    assert one.__context__ is None
+    assert one.__context__ is after_first
+    assert isinstance(after_first, CleanupFailed)
+    assert after_first.__context__ is after_second
+    assert isinstance(after_second, CleanupFailed)
+    assert after_second.__context__ is None
 
 
 def test_a_frozen_exception_is_a_defect_like_any_other(world: World) -> None:
     broken = free_call(raise_frozen, "x").named("a").ensure(free_call(raise_frozen, "y"))
     defect = run(world, broken.named("b")).defect
-    assert defect == Frozen("y")
-    assert defect.__context__ == Frozen("x")
+    assert cleanup_errors(defect) == (Frozen("x"), Frozen("y"))
+    assert defect.__cause__.__context__ == Frozen("x")
     failing: Any = free_call(raise_frozen, "x").refine(Frozen)
     both = gather([never().ensure(free_call(raise_frozen, "y")), failing])
     assert run(world, both).defect.__context__ == Frozen("x")
@@ -506,10 +518,12 @@ def test_a_finalizer_that_fails_all_the_same_hides_no_defect(
 ) -> None:
     failing: Any = fail("no")  # a finalizer's type forbids it
     assert run(world, pure(1).ensure(failing).ensure(say("outer"))) == FailedWith("no")
-    assert run(world, fail("first").ensure(failing)) == FailedWith("no")
     assert caplog.messages == []
-    assert str(run(world, die("first").ensure(failing).lash(pure)).defect) == "first"
-    assert "a finalizer failed after a defect" in caplog.text
+    assert cleanup_errors(run(world, fail("first").ensure(failing)).defect) == ("first", "no")
+    original, error = cleanup_errors(run(world, die("first").ensure(failing).lash(pure)).defect)
+    assert str(original) == "first"
+    assert error == "no"
+    assert caplog.text.count("a cleanup has failed") == 2
     assert log == ["outer"]
 
 
@@ -520,7 +534,7 @@ def test_what_ends_badly_after_an_interrupt_is_logged(
     value = never().ensure(die("defect")).ensure(failing).ensure(say("outer"))
     cancelled_after(world, 1, value)
     assert log == ["outer"]
-    assert caplog.messages == ["/sim/forever#1: a finalizer failed after an interrupt"] * 2
+    assert caplog.messages == ["/sim/forever#1: a cleanup has failed"] * 2
     assert "Broken: defect" in caplog.text
     assert "failed with 'failure'" in caplog.text
 
@@ -713,7 +727,7 @@ def test_what_a_finalizer_leaves_to_the_run_ends_too(world: World) -> None:
     @program
     def late() -> Do[None]:
         yield from acquire_release(*resource("late"))
-        yield from never().on_interrupt(say("late fork ended")).fork()
+        yield from free_sleep(5).then(say("late fork ended")).fork()  # a cleanup waits for it
         yield from free_sleep(1)
 
     value = acquire_release(pure("tea"), lambda _: late())

@@ -16,7 +16,7 @@ from dataclasses import dataclass
 from typing import Any
 
 import pytest
-from common import Lost, Work, Worker, log, timed
+from common import Lost, Work, Worker, cleanup_errors, log, timed
 from worlds import World, in_one_of_each
 
 from effactor import (
@@ -188,15 +188,23 @@ def test_an_uninterruptible_failure_that_comes_too_late_is_a_timeout(
     assert timed_out_after(run(world, value), 1)
 
 
-@pytest.mark.parametrize("masked", [True, False])
 def test_a_defect_goes_before_the_timeout(
-    world: World, kind: str, masked: bool, caplog: pytest.LogCaptureFixture
+    world: World, kind: str, caplog: pytest.LogCaptureFixture
 ) -> None:
     error = Lost("late")
     slow = free_sleep(3).then(die(error)).uninterruptible()
-    dying = slow if masked else free_sleep(9).ensure(die(error))
-    assert run(world, limited(kind, dying, 1)) == Died(error)
+    assert run(world, limited(kind, slow, 1)) == Died(error)
     assert caplog.records == []
+
+
+def test_a_failed_cleanup_goes_before_the_timeout(
+    world: World, kind: str, caplog: pytest.LogCaptureFixture
+) -> None:
+    error = Lost("late")
+    outcome = run(world, limited(kind, free_sleep(9).ensure(die(error)), 1))
+    assert isinstance(outcome, Died)
+    assert cleanup_errors(outcome.defect) == (None, error)
+    assert [record.exc_info[1] for record in caplog.records if record.exc_info] == [outcome.defect]
 
 
 def test_a_limit_inside_of_an_uninterruptible_program_interrupts(world: World, kind: str) -> None:
@@ -512,7 +520,10 @@ def test_an_interrupt_that_overtakes_a_timeout_logs_what_dies(
 
     with caplog.at_level(logging.ERROR, "effactor.program"):
         world.run(body)
-    assert [str(record.exc_info[1]) for record in caplog.records if record.exc_info] == ["late"]
+    # It is logged when it happens, and again when the interrupt replaces it.
+    first, second = (record.exc_info[1] for record in caplog.records if record.exc_info)
+    assert str(first) == "the cleanup after an interrupt has failed with Lost: late"
+    assert second is first
 
 
 # ------------------------------------------------------------ from actor to actor

@@ -345,10 +345,20 @@ def test_the_body_of_a_durable_program_has_no_key() -> None:
 
 
 @pytest.mark.parametrize("seconds", [0, 1])
-async def test_a_rejected_result_that_came_in_time_is_not_asked_for_with_the_same_key(
+async def test_a_call_keeps_its_key_after_a_rejected_result_that_came_in_time(
     system: ActorSystem, seconds: float
 ) -> None:
     keys: list[str] = []
     poll = free_call(lambda: keys.append(step_key())).timeout(seconds)
+    await system.run_free(poll.then(fail("not yet")).retry(3).attempt())
+    assert keys == [keys[0]] * 4
+
+
+async def test_an_ask_gets_a_new_key_after_a_rejected_result_that_came_in_time(
+    system: ActorSystem,
+) -> None:
+    keys: list[str] = []
+    ref = await system.spawn(Keys)
+    poll = free_ask(ref, InPlain()).timeout(5).map(keys.append)
     await system.run_free(poll.then(fail("not yet")).retry(3).attempt())
     assert len(set(keys)) == 4

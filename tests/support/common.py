@@ -12,6 +12,7 @@ import pytest
 from worlds import World
 
 from effactor import Actor, ActorSystem, Effect, Message, handler
+from effactor.errors import CleanupFailed
 from effactor.programs import Exit
 
 log: list[Any] = []
@@ -118,6 +119,12 @@ async def outcome(ask: Awaitable[Any]) -> Any:
         return await ask
     except Exception as error:
         return error
+
+
+def cleanup_errors(defect: object) -> tuple[object, object]:
+    """Expect a `CleanupFailed`. Return the error of its program, and that of its cleanup."""
+    assert isinstance(defect, CleanupFailed)
+    return defect.original, defect.error
 
 
 def refused(*parts: str) -> Any:

@@ -16,10 +16,10 @@ from lives import as_main, process
 from worlds import ONE_OF_EACH
 
 from effactor import Program, free_call, free_log, free_now, free_random, free_self
-from effactor.errors import RunStuck
 from effactor.interpreters import simulate
 from effactor.programs import Exit
 from effactor_interpreters.durable.interpreter import observe
+from effactor_interpreters.fibers.outcomes import WorkflowRefused
 
 if TYPE_CHECKING:
     from worlds import World
@@ -49,11 +49,14 @@ class AnswersFail:
     async def before_step(self, run: str, step: object) -> None:
         pass
 
-    async def after_step(self, machine: object, step: object, outcome: Any) -> Any:
-        return outcome
+    async def perform(self, machine: object, step: object, attempt: Any) -> Any:
+        return await attempt()
 
     def answers_fail(self, raised: object) -> bool:
         return True
+
+    def answers_resume(self, raised: object) -> bool:
+        return False
 
 
 def durable(program: Program[Any, Any]) -> Exit[Any, Any]:
@@ -68,7 +71,7 @@ def durable(program: Program[Any, Any]) -> Exit[Any, Any]:
 
     error = simulate(scenario, jitter=0).error
     # A durable run refuses such a program, so no law speaks of it there.
-    assume(not (isinstance(error, RunStuck) and "a retry repeats one step" in error.reason))
+    assume(not isinstance(error, WorkflowRefused))
     assert error is None
     return exits[0]
 
@@ -88,11 +91,24 @@ operations: st.SearchStrategy[Program[Any, Any]] = st.sampled_from(
     ]
 )
 
+NOT_DURABLE = {
+    # A durable run refuses a step in `finally`.
+    "resources: finally in a program function equals ensure",
+    # A durable run is stuck at the error of a cleanup, and no `exit()` outside of it sees that.
+    "resources: the other finalizers run after a defect in a finalizer",
+    "concurrency: race raises the defect of an interrupted program",
+}
+DURABLE_LAWS = tuple(
+    law
+    for law in program_laws(durable, operations=st.just(free_call(seven)))
+    if str(law) not in NOT_DURABLE
+)
+
 # Each with the examples of a quick run: more of those that are quick.
 INTERPRETERS: dict[str, tuple[tuple[Law, ...], int]] = {
     "virtual": (program_laws(virtual, waits=False), 6),
     "stepping": (program_laws(stepping), 4),
-    "durable": (program_laws(durable, operations=st.just(free_call(seven))), 2),
+    "durable": (DURABLE_LAWS, 2),
     # Their programs ask no actors, so the other worlds would do the same.
     **{
         world.name: (program_laws(within(world), operations=operations), 3) for world in ONE_OF_EACH

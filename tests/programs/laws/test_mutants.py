@@ -51,16 +51,15 @@ MUTANTS = [
         "a finalizer is skipped after success",
         "resources",
         ENGINE + "frames",
-        "return EVALUATE, payload, _finalizing(fiber, SUCCESS, value, frames)",
-        "return EVALUATE, Pure(None), _finalizing(fiber, SUCCESS, value, frames)",
+        "return EVALUATE, finalizer, _begin_cleanup(fiber, SUCCESS, value, frames)",
+        "return EVALUATE, Pure(None), _begin_cleanup(fiber, SUCCESS, value, frames)",
     ),
     Mutant(
         "a finalizer runs twice after a bad end",
         "resources",
         ENGINE + "frames",
-        "fiber.frames = _finalizing(fiber, kind, error, frames)\n            return payload",
-        "fiber.frames = (ENSURE, payload, _finalizing(fiber, kind, error, frames))\n"
-        "            return payload",
+        "fiber.frames = _begin_cleanup(fiber, kind, error, frames)",
+        "fiber.frames = (ENSURE, payload, _begin_cleanup(fiber, kind, error, frames))",
     ),
     Mutant(
         "an interrupt that waited for a finalizer is forgotten",
@@ -225,14 +224,14 @@ MUTANTS = [
         "a scope does not interrupt its forks",
         "concurrency: a scope interrupts its forks at its end and waits for them",
         ENGINE + "fork_and_join",
-        "for member in members:\n            member.fiber.interrupt()",
-        "",
+        "fork.fiber.interrupt()",
+        "pass",
     ),
     Mutant(
         "a scope does not await its forks",
         "concurrency: a scope interrupts its forks at its end and waits for them",
         ENGINE + "fork_and_join",
-        "if member.when_ended(self):",
+        "if fork.when_ended(self):",
         "if False:",
     ),
     Mutant(

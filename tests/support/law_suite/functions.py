@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Never, TypeAlias
 
 from effactor import Died, FailedWith, Interrupted, Program, Succeeded, fail, perform, pure
+from effactor.errors import CleanupFailed
 from effactor.programs import Exit
 from law_suite.effects import Add, Broken, Take, Wrong
 
@@ -158,6 +159,25 @@ def as_it_ended(outcome: Exit[Any, Any]) -> AnyProgram:
             # `exit` does not catch an interrupt, so this case never happens.
             msg = "an interrupted program answered its own exit"
             raise AssertionError(msg)
+
+
+def after_cleanup_died(outcome: Exit[Any, Any], defect: BaseException) -> AnyProgram:
+    """Make a program that ends as another one does whose cleanup raises an exception.
+
+    Args:
+        outcome: The exit of that program before its cleanup.
+        defect: What the cleanup raises.
+
+    Returns:
+        The program, which always ends with a defect.
+    """
+    match outcome:
+        case Succeeded():
+            return pure(defect).map(_raise)
+        case FailedWith(original) | Died(original):
+            return pure(CleanupFailed(defect, original)).map(_raise)
+        case Interrupted():
+            return pure(CleanupFailed(defect)).map(_raise)
 
 
 def _raise(defect: BaseException) -> Never:

@@ -21,8 +21,8 @@ from effactor.coordination import Deferred, Queue
 from effactor.errors import Timeout
 from effactor.programs import Quorum, first_success, never
 from law_suite.blocks import binding, in_turn
-from law_suite.effects import Add, Ledger, Take, elsewhere
-from law_suite.functions import Raises
+from law_suite.effects import Add, Broken, Ledger, Take, elsewhere
+from law_suite.functions import Raises, after_cleanup_died
 from law_suite.law import Same, law
 from law_suite.waiting import HOUR, later, stuck
 
@@ -154,10 +154,11 @@ def race_runs_the_finalizers_of_interrupted_programs_before_it_returns(
     )
 
 
-@law("concurrency", "race(never().ensure(dying), pure(a)) ~ dying")
+@law("concurrency", "race(never().ensure(dying), pure(a)) ~ dying, as a CleanupFailed")
 def race_raises_the_defect_of_an_interrupted_program(same: Same, a: Any) -> None:
     dying = pure(a).map(Raises("dying"))
-    same(race(never().ensure(dying), pure(a)), dying)
+    expected = after_cleanup_died(Interrupted(), Broken("dying", a))
+    same(race(never().ensure(dying), pure(a)), expected)
 
 
 @law("concurrency", "race(race(never().ensure(p), never()), pure(a)) ~ p, then pure(a)")

@@ -7,7 +7,8 @@ from typing import TYPE_CHECKING, Any
 from effactor import bracket, fail, pure, race, scoped
 from effactor.programs import acquire_release, never
 from law_suite.blocks import finishing
-from law_suite.functions import Adds, Closes, Raises, as_it_ended
+from law_suite.effects import Broken
+from law_suite.functions import Adds, Closes, Raises, after_cleanup_died, as_it_ended
 from law_suite.law import Same, law
 from law_suite.waiting import later
 
@@ -53,12 +54,15 @@ def inner_finalizers_run_before_outer_finalizers_after_an_interrupt(
     )
 
 
-@law("resources", "p.ensure(dying).ensure(q) ~ p.exit(), then q, then dying")
+@law("resources", "p.ensure(dying).ensure(q) ~ p.exit(), then q, then the defect, with that of p")
 def the_other_finalizers_run_after_a_defect_in_a_finalizer(
     same: Same, p: AnyProgram, q: AnyProgram, a: Any
 ) -> None:
     dying = pure(a).map(Raises("dying"))
-    same(p.ensure(dying).ensure(q.exit()), p.exit().then(q.exit()).then(dying))
+    same(
+        p.ensure(dying).ensure(q.exit()),
+        p.exit().bind(lambda x: q.exit().then(after_cleanup_died(x, Broken("dying", a)))),
+    )
 
 
 @law("resources", "race(pure(a).ensure(p).then(q), pure(b)) ~ p, then pure(b)")
