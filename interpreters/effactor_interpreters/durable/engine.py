@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import re
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime
 from typing import TYPE_CHECKING, Final, Literal, NamedTuple, Protocol, final
@@ -129,14 +129,18 @@ class RunObserver(Protocol):
     async def before_step(self, run: str, step: DurableStep) -> None:
         """Learn that a step is to start; it waits for this call."""
 
-    async def after_step(
-        self, machine: Machine, step: DurableStep, outcome: StepOutcome
+    async def perform(
+        self, machine: Machine, step: DurableStep, attempt: Callable[[], Awaitable[StepOutcome]]
     ) -> StepOutcome:
-        """Return the outcome that the program is to get for a step that was performed."""
+        """Return the outcome that the program is to get. Only *attempt* has the step's effect."""
         ...
 
     def answers_fail(self, raised: RunRaised) -> bool:
         """Tell whether to raise an exception at once, at which a run would be stuck."""
+        ...
+
+    def answers_resume(self, raised: RunRaised) -> bool:
+        """Tell whether to resume a run in the very transaction that would store it as stuck."""
         ...
 
 

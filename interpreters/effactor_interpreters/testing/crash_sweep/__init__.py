@@ -2,7 +2,7 @@
 
 * `sweep`: the public function, its defaults and its verdict; whether cancellation is tried
 * `subject`: the programs under test, their releases, and the calls of `setup` and `check`
-* `search`: which trials are run: crashes, downtimes, late signals, cancellations, lost answers
+* `search`: which trials are run: crashes, downtimes, late signals, cancellations, outages
 * `trials`: the description of one trial, and its token
 * `execution`: runs one trial: the crash, the next process, the check; the story of a failure
 * `world`: the simulation and the database of a trial; what each transaction has stored
@@ -10,6 +10,7 @@
 * `awaits`: notices the awaits inside of a step, also those that never wait
 * `sender`: sends the signals of a trial
 * `lost_answers`: which error a step gets in place of its lost answer
+* `outages`: lets a step fail in all its attempts, as in a cleanup, and resumes the stuck run
 * `history`: what the runs of a trial have done, such as steps that ran twice
 * `audit`: replays the journals, to find bodies that read a clock, use `random` or call `hash()`
 * `coverage`: the lines, recoveries and timeouts that no trial has reached

@@ -26,6 +26,7 @@ from effactor.programs._errors import Livelock, RunStuck
 from effactor.programs._exits import Died, Interrupted
 from effactor.programs._signals import Signal
 from effactor_interpreters.durable.engine import RunFilter
+from effactor_interpreters.durable.held_exceptions import RunRaised
 from effactor_interpreters.durable.interpreter import observe
 from effactor_interpreters.durable.run_steps import ReservedSignal
 from effactor_interpreters.durable.sql.engine import SqlEngine
@@ -38,6 +39,7 @@ from effactor_interpreters.simulation.scenario import server_setup
 from effactor_interpreters.simulation.scenario.run import run_in
 from effactor_interpreters.simulation.scenario.simulation import perform_anew
 from effactor_interpreters.testing.crash_sweep.history import TrialHistory
+from effactor_interpreters.testing.crash_sweep.outages import Outages
 from effactor_interpreters.testing.crash_sweep.points import PointCounter
 from effactor_interpreters.testing.crash_sweep.sender import Sender
 from effactor_interpreters.testing.crash_sweep.subject import FILE, RUN
@@ -102,6 +104,7 @@ class Execution:
 
     Attributes:
         trial: What is to happen.
+        outages: The steps that fail in it, and the runs that it resumes.
         history: What its runs have done.
         counter: The points of the latest process.
         points: Those that a trial without a crash has passed, from its cancellation or the arrival
@@ -122,7 +125,8 @@ class Execution:
         if trial.order is not None:
             seed = Random(f"{seed}/{trial.order}").getrandbits(32)
         self.trial: Final = trial
-        self.history: Final = TrialHistory(trial.lost, self._draw_delay)
+        self.outages: Final = Outages(trial, self._send_late_signals)
+        self.history: Final = TrialHistory(trial, self.outages, self._draw_delay)
         self.points: list[Point] = []
         self.resumption: Resumption | None = None
         self.has_started: bool = False
@@ -151,6 +155,8 @@ class Execution:
             return "cancellation"
         if self.trial.lost is not None and self.history.lost is None:
             return "lost answer"
+        if self.trial.outage is not None and not self.outages.has_begun_in_cleanup:
+            return "outage"
         return None
 
     # ------------------------------------------------------------ processes
@@ -236,7 +242,7 @@ class Execution:
             environment.programs.call_of(SWEEP, release.program, "")
         moments = [self._next_crash(), *(() if self.crashes else (trial.cancel, self._arrival))]
         planned = [each for each in moments if isinstance(each, RunMoment)]
-        lists = not trial.crashes and trial.lost is None
+        lists = not trial.crashes and trial.lost is None and trial.outage is None
         self.counter = PointCounter(self, self._world, environment.system, planned, lists=lists)
         if not self.crashes:
             return
@@ -257,6 +263,7 @@ class Execution:
     def _crash(self, text: str) -> NoReturn:
         world = self._world
         self.crashes.append(text)
+        self.outages.on_disturbance()
         self.counter.close()
         world.observer = None
         world.record.note("crash", "/run", "/run", None)
@@ -392,6 +399,7 @@ class Execution:
             self._sender.send_withheld(point.text)
         if not self.crashes and moment == self.trial.cancel and self._is_stored():
             self._cancelled_at = point.text
+            self.outages.on_disturbance()
             self._world.record.note("io", "/run", "/run", "the run is cancelled")
             self._world.disk.at_once(self._latest.durable.cancel(RUN))
             if point.is_in_thread:  # so that a cleanup which does not wait for it comes first
@@ -432,6 +440,9 @@ class Execution:
         except LookupError:  # the run has ended
             return False
         return True
+
+    def _send_late_signals(self) -> None:
+        self._sender.send_withheld("only when a cleanup had timed out")
 
     def _needs_signal(self) -> bool:
         """Tell whether it waits only for signals, although the process may be busy."""
@@ -500,11 +511,14 @@ class Execution:
         if not self.crashes and trial._replace(crashes=()) == trial.undisturbed():
             yield "it fails without a crash"
         yield from self.history.repetitions()
+        yield from self.outages.story()
         for wait in self._waits:
             yield f"the run waits for {wait}"
         if RUN in self._exits and not self.crashes:
             yield f"the run ended with {quoted(self._exits[RUN])}"
-        if self._cancelled_at:
+        if isinstance(self.error, RunRaised) and self.error.held.is_in_cleanup:
+            yield "production would be stuck there too, so the sweep has not answered fail"
+        elif self._cancelled_at:
             yield "undo its steps with on_error, or pass cancel=False if nobody cancels this run"
         elif trial.late is not None:
             yield "if your signals are never late, pass late_signals=False"

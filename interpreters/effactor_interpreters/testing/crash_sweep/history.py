@@ -8,25 +8,27 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, final
 from effactor._internal.quoting import quoted
 from effactor.programs._errors import RunStuck
 from effactor.programs._exits import Succeeded
-from effactor.topics._errors import Unencodable
 from effactor_interpreters.durable.child_ids import default_id
 from effactor_interpreters.durable.events import Reaction
 from effactor_interpreters.durable.metrics import function_of
-from effactor_interpreters.durable.performer import StepOutcome
 from effactor_interpreters.durable.run_steps import EngineStep, StartRun
 from effactor_interpreters.fibers.outcomes import WorkflowRefused
 from effactor_interpreters.testing.crash_sweep.lost_answers import loss_of
+from effactor_interpreters.testing.crash_sweep.outages import has_cleanup_around
 from effactor_interpreters.testing.crash_sweep.subject import RUN, of_run
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator, Mapping
+    from collections.abc import Awaitable, Callable, Iterator, Mapping
 
     from effactor.programs._exits import Exit
     from effactor_interpreters.durable.engine import Environment
     from effactor_interpreters.durable.events import JournalEvent
     from effactor_interpreters.durable.held_exceptions import RunRaised
+    from effactor_interpreters.durable.performer import StepOutcome
     from effactor_interpreters.durable.state_machine import Machine
     from effactor_interpreters.durable.steps import DurableStep
+    from effactor_interpreters.testing.crash_sweep.outages import Outages
+    from effactor_interpreters.testing.crash_sweep.trials import Trial
     from effactor_interpreters.testing.crash_sweep.world import SweptWorld
 
 _SHOWN_REPETITIONS: Final = 3
@@ -55,6 +57,18 @@ class RepeatedStep(NamedTuple):
     has_same_key: bool
 
 
+class RetriedAnswer(NamedTuple):
+    """A step that has returned, and that a `retry` would repeat.
+
+    Attributes:
+        text: That of the step.
+        leads_to_cleanup: Whether a cleanup would follow if all its attempts failed.
+    """
+
+    text: str
+    leads_to_cleanup: bool
+
+
 class Generation(NamedTuple):
     """A run from its start, or from an `Again`, to its end or the next `Again`.
 
@@ -79,20 +93,17 @@ class TrialHistory:
         generations: Of all runs, the oldest first.
         steps: Those that were started, but for those of child runs and limits.
         fired_timers: The number of sleeps, pauses and timeouts that have ended.
-        retried_answers: The texts of the steps that have returned, and that a `retry` would repeat.
+        retried_answers: In the order in which their steps have returned.
         lost: The step whose answer was lost, or None.
     """
 
-    def __init__(self, lost_answer: int | None, draw_delay: Callable[[], float]) -> None:
-        """Begin a trial.
-
-        Args:
-            lost_answer: The index in `retried_answers` of the one to lose, if any.
-            draw_delay: Returns the seconds for which the next step waits.
-        """
-        self.retried_answers: list[str] = []
+    def __init__(self, trial: Trial, outages: Outages, draw_delay: Callable[[], float]) -> None:
+        """Begin a trial. *draw_delay* returns the seconds for which the next step waits."""
+        self.retried_answers: list[RetriedAnswer] = []
         self.lost: DurableStep | None = None
-        self._lost_answer = lost_answer
+        self._trial = trial
+        self._outages = outages
+        self._children_before_cleanup: set[str] = set()  # whose failure would start a cleanup
         self._retried: DurableStep | None = None  # the next attempt after that loss
         self._raised: dict[str, RunRaised] = {}  # by the run; the sweep has answered `fail`
         self._parents: dict[str, str] = {}  # by the child that they wait for
@@ -163,34 +174,64 @@ class TrialHistory:
                 RepeatedStep(run, step.text, step.operation, has_same_key=bool(same))
             )
 
-    async def after_step(
-        self, machine: Machine, step: DurableStep, outcome: StepOutcome
+    async def perform(
+        self, machine: Machine, step: DurableStep, attempt: Callable[[], Awaitable[StepOutcome]]
     ) -> StepOutcome:
-        """Lose the answer of a step that has returned, if that is planned."""
-        if isinstance(step.operation, EngineStep) or not machine.is_open(step.position):
-            return outcome
+        """Perform a step. If that is planned, it fails without its effect, or loses its answer."""
+        if not machine.is_open(step.position):
+            return await attempt()
+        if isinstance(step.operation, StartRun) and self._leads_to_cleanup(machine, step):
+            self._children_before_cleanup.add(step.operation.id or default_id(step.key))
+        if isinstance(step.operation, EngineStep):
+            return await attempt()
+        generation = self.generations[self._latest[machine.run]]
+        failure = await self._outages.before_effect(machine, step, generation)
+        if failure is not None:
+            return failure
+        outcome = await attempt()
         has_returned = outcome.body.startswith('{"$ok"')
-        loss = loss_of(step, machine.fiber_at(step.position)) if has_returned else None
+        if not has_returned or not machine.is_open(step.position):
+            return outcome
+        self._note_answer(machine, step)
+        return await self._outages.after_effect(machine, step) or outcome
+
+    def _leads_to_cleanup(self, machine: Machine, step: DurableStep) -> bool:
+        fiber = machine.fiber_at(step.position)
+        if fiber.cleanup:
+            return False
+        return has_cleanup_around(fiber) or machine.run in self._children_before_cleanup
+
+    def _note_answer(self, machine: Machine, step: DurableStep) -> None:
+        """Count the answer of a step that a `retry` would repeat; lose it if that is planned."""
+        loss = loss_of(step, machine.fiber_at(step.position))
         if loss is None:
-            return outcome
-        self.retried_answers.append(step.text)
-        if len(self.retried_answers) - 1 != self._lost_answer:
-            return outcome
-        self.lost = step
-        if loss == "silence":
-            await asyncio.Event().wait()  # until its timeout cancels it
-            return outcome
-        try:
-            return StepOutcome(machine.values.dumps_exit(loss))
-        except Unencodable:
-            return outcome
+            return
+        if len(self.retried_answers) == self._trial.lost:
+            self.lost = step
+            self._outages.begin_to_lose(machine, step, loss)
+        self.retried_answers.append(RetriedAnswer(step.text, self._leads_to_cleanup(machine, step)))
 
     def answers_fail(self, raised: RunRaised) -> bool:
-        """Let each exception unwind its run, as under `run_free`. A refusal fails the sweep."""
+        """Let an exception of the body unwind its run, as under `run_free`.
+
+        A refusal makes the run stuck. So does the error of a cleanup, whose rest `fail` would skip.
+        """
         assert raised.live is not None
-        if isinstance(raised.live.error, WorkflowRefused):
+        if isinstance(raised.live.error, WorkflowRefused) or raised.held.is_in_cleanup:
+            return False
+        if self._outages.can_resume(raised):
             return False
         self._raised.setdefault(raised.id, raised)
+        return True
+
+    def answers_resume(self, raised: RunRaised) -> bool:
+        """Resume a run that the sweep has made stuck. Any other stuck run fails the sweep."""
+        assert self._world is not None
+        if not self._outages.can_resume(raised):
+            return False
+        text = f"the stuck program{of_run(raised.id)} is resumed"
+        self._world.record.note("io", "/run", "/run", text)
+        self._outages.on_resumed(raised)
         return True
 
     def check_no_success_after_fail(self, exits: Mapping[str, Exit[Any, Any]]) -> None:
@@ -213,7 +254,7 @@ class TrialHistory:
 
     def repetitions(self) -> Iterator[str]:
         """Tell of the steps of a dead process that a later one has started again, or anew."""
-        if self.lost is not None:
+        if self.lost is not None and not self._trial.loses_all:
             yield f"the answer of the step `{self.lost.text}` was lost after its effect"
             if self._retried is None:
                 yield "no retry has repeated that step"

@@ -25,30 +25,36 @@ if TYPE_CHECKING:
 _TEXT: Final = "crash_sweep has lost the answer of this step"
 
 
-def loss_of(step: DurableStep, waiting: Fiber) -> Loss | None:
+def loss_of(step: DurableStep, waiting: Fiber, text: str = _TEXT) -> Loss | None:
     """Return what a step gets instead of its answer; None if no `retry` would then repeat it.
 
     An error of the user's that the policy does not repeat, such as a declined card, does not follow
     an effect. A broken connection and a timeout may, whatever the policy says.
     """
-    losses: list[Loss] = []
-    operation = step.operation
-    if isinstance(operation, Ask):
-        losses = [FailedWith(AskTimeout(operation.ref.path, _TEXT, 0.0))]
-    elif isinstance(operation, AskEphemeral):
-        losses = [FailedWith(AskTimeout("a new actor", _TEXT, 0.0))]
+    ask_timeout = ask_timeout_of(step, text)
+    losses: list[Loss] = [] if ask_timeout is None else [ask_timeout]
     for fiber in outwards(waiting):
         if not losses and isinstance(fiber.pending, TimeoutWait):
             losses = ["silence"]
         for kind, payload in frames_of(fiber):
             if not losses and kind == frames.REFINE:
-                losses = [Died(error) for error in _errors_of(payload)]
+                losses = [Died(error) for error in errors_of(payload, text)]
             elif kind == frames.RETRY:
                 retried: list[Loss] = [loss for loss in losses if _is_retried(loss, payload)]
-                errors = _errors_of(payload.on) if isinstance(operation, Call) else []
+                errors = errors_of(payload.on, text) if isinstance(step.operation, Call) else []
                 retried += [Died(e) for e in errors if _is_expected(payload, e, is_defect=True)]
                 if retried:
                     return retried[0]
+    return None
+
+
+def ask_timeout_of(step: DurableStep, text: str) -> FailedWith[AskTimeout] | None:
+    """Return how an ask ends that gets no reply; None for any other step."""
+    operation = step.operation
+    if isinstance(operation, Ask):
+        return FailedWith(AskTimeout(operation.ref.path, text, 0.0))
+    if isinstance(operation, AskEphemeral):
+        return FailedWith(AskTimeout("a new actor", text, 0.0))
     return None
 
 
@@ -69,8 +75,8 @@ def _is_expected(attempt: RetryAttempt[Any, Any, Any], error: object, *, is_defe
         return False
 
 
-def _errors_of(classes: tuple[type[BaseException], ...]) -> list[BaseException]:
+def errors_of(classes: tuple[type[BaseException], ...], text: str) -> list[BaseException]:
     """Make exceptions that `refine` or `retry` names, first those of a connection."""
     likeliest = sorted(classes, key=lambda cls: not issubclass(cls, OSError))
-    errors = [put_together(ExceptionParts(cls, [_TEXT], {}), text=_TEXT) for cls in likeliest]
-    return [ConnectionError(_TEXT), *errors] if issubclass(ConnectionError, classes) else errors
+    errors = [put_together(ExceptionParts(cls, [text], {}), text=text) for cls in likeliest]
+    return [ConnectionError(text), *errors] if issubclass(ConnectionError, classes) else errors

@@ -15,6 +15,10 @@ A client has several orders. An order is a seed: of the scheduler, and of the de
 The process dies at each point of each order. Each later crash is drawn from the transactions that
 the last process of such a trial has made. Answers are lost in the first order.
 
+Outages come last, for both. A retried step that has a cleanup around it loses its answer in all
+attempts. Then each step of a cleanup fails, once for each way in which the cleanup was reached.
+Many trials reach it in the same way; the one with the most to undo is used.
+
 Rejected: drawing the first crash, too. A race of three runs then showed in 1 of 300 trials.
 """
 
@@ -22,7 +26,7 @@ from __future__ import annotations
 
 from collections import deque
 from random import Random
-from typing import TYPE_CHECKING, Final, final
+from typing import TYPE_CHECKING, Final, NamedTuple, final
 
 from effactor_interpreters.testing.crash_sweep.trials import (
     AFTER,
@@ -40,6 +44,7 @@ if TYPE_CHECKING:
         Execution,
         Resumption,
     )
+    from effactor_interpreters.testing.crash_sweep.history import RetriedAnswer
     from effactor_interpreters.testing.crash_sweep.trials import Point
 
 _MINUTE: Final = 60
@@ -114,7 +119,8 @@ class ProgramSearch:
             if point.can_cancel:
                 self._cancellations.append(trial._replace(cancel=point.moment))
 
-    def _add_lost_answers(self, trial: Trial, steps: list[str]) -> None:
+    def _add_lost_answers(self, trial: Trial, answers: list[RetriedAnswer]) -> None:
+        steps = [answer.text for answer in answers]
         new_steps = [number for number, step in enumerate(steps) if step not in self._lost_steps]
         self._lost_steps.update(steps)
         self._trials += [trial._replace(lost=number) for number in new_steps]
@@ -207,6 +213,58 @@ class ClientSearch:
         if trial.order == 0 or self._random.choice((True, False)):
             return 0
         return self._random.choice(self._downtimes)
+
+
+class _Merit(NamedTuple):
+    """How well a trial suits the outage of a step that it has reached. The greatest is used."""
+
+    has_no_crash: bool
+    steps_before: int
+    cancelled_at: RunMoment
+
+
+class _Candidate(NamedTuple):
+    trial: Trial
+    merit: _Merit
+
+
+@final
+class OutageSearch:
+    """The trials with an outage that are still to run, of one program or of a client."""
+
+    def __init__(self) -> None:
+        self._lost_steps: set[str] = set()
+        self._losses: deque[Trial] = deque()
+        self._failures: dict[str, _Candidate] = {}  # by the place of the cleanup's step
+
+    def __len__(self) -> int:
+        """Count the trials that are known to be left."""
+        return len(self._losses) + len(self._failures)
+
+    def trials(self) -> Iterator[Trial]:
+        """Yield the trials. Call `learn` after each, and before that with all other trials."""
+        while self._losses:
+            yield self._losses.popleft()
+        for place in list(self._failures):
+            yield self._failures.pop(place).trial
+
+    def learn(self, execution: Execution) -> None:
+        """Add the trials that follow from one that has passed."""
+        trial = execution.trial
+        if trial.outage is not None:
+            return
+        if not trial.crashes and trial.cancel is None and trial.lost is None:
+            self._add_losses(trial, execution.history.retried_answers)
+        for step in execution.outages.cleanup_steps:
+            merit = _Merit(not trial.crashes, step.steps_before, trial.cancel or RunMoment(0, 0))
+            if step.place not in self._failures or merit > self._failures[step.place].merit:
+                self._failures[step.place] = _Candidate(trial._replace(outage=step.number), merit)
+
+    def _add_losses(self, trial: Trial, answers: list[RetriedAnswer]) -> None:
+        for number, answer in enumerate(answers):
+            if answer.leads_to_cleanup and answer.text not in self._lost_steps:
+                self._lost_steps.add(answer.text)
+                self._losses.append(trial._replace(lost=number, loses_all=True))
 
 
 def _down_for(trial: Trial, seconds: int) -> Trial:

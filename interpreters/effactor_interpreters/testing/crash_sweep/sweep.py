@@ -59,7 +59,11 @@ from effactor_interpreters.storage.django_databases import django_test_servers
 from effactor_interpreters.testing.crash_sweep.audit import Audit
 from effactor_interpreters.testing.crash_sweep.execution import Execution
 from effactor_interpreters.testing.crash_sweep.points import MAX_ROUNDS
-from effactor_interpreters.testing.crash_sweep.search import ClientSearch, ProgramSearch
+from effactor_interpreters.testing.crash_sweep.search import (
+    ClientSearch,
+    OutageSearch,
+    ProgramSearch,
+)
 from effactor_interpreters.testing.crash_sweep.subject import (
     GivenSignal,
     Release,
@@ -118,9 +122,14 @@ def crash_sweep(
     * The run is cancelled at each point, also while a step runs in a thread, and the process dies
       at each point of its finalizers.
     * The answer of each step that a `retry` would repeat is lost after its effect, in any run.
+    * Each step of a cleanup fails without its effect, as in an outage, until the run is stuck. The
+      sweep then ends the outage, and resumes the run. To reach a cleanup, a retried step that it
+      guards also loses its answer in all attempts. If the workflow handles such an error itself, as
+      `ensure(close.exit())` does, and the check rejects the result, the verdict only warns.
 
     An exception that nothing catches would make the run stuck. The sweep answers `fail`, so that
-    the check sees the finalizers. It fails if the run, or a parent, then succeeds.
+    the check sees the finalizers. It fails if the run, or a parent, then succeeds. A cleanup that
+    fails by itself fails the sweep, because `fail` would skip it.
 
     For several runs, pass a client, `async def scenario(durable)`, which starts, signals and
     cancels them, and begins again after each crash. Each step then waits for up to 10 virtual
@@ -404,6 +413,7 @@ class _Sweep:
         self._needs_travel = needs_travel
         self._runs = 0
         self._audit = Audit()
+        self._outages = OutageSearch()
         self._failure: Failure | None = None
         # It waits for the end of the search, because a crash shows better what the harm is.
         self._impure: Failure | None = None
@@ -447,12 +457,14 @@ class _Sweep:
         else:
             reason = "the check rejects a run that is cancelled before it has done anything"
             self._leave_out(f"cancellation, because {reason}")
+        self._run_outages()
         return self._verdict(seed, "a second crash of one run, other orders of events")
 
     def search_client(self, seed: int, orders: int, crashes: int, max_downtime: float) -> Verdict:
         """The same for a client."""
         search = ClientSearch(seed, orders, crashes, max_downtime)
         self._run_all(search, search.trials())
+        self._run_outages()
         self._leave_out("cancellations and late signals, other than those of the client")
         if orders == 1 and crashes and max_downtime:
             self._leave_out("downtimes, because of orders=1")
@@ -462,7 +474,7 @@ class _Sweep:
 
     def _run_all(self, search: ProgramSearch | ClientSearch, trials: Iterable[Trial]) -> None:
         for trial in trials:
-            self._progress.least = self._runs + 1 + len(search)
+            self._progress.least = self._runs + 1 + len(search) + len(self._outages)
             execution = Execution(self._subject, trial)
             if not self._passes(execution):
                 return
@@ -472,6 +484,30 @@ class _Sweep:
                     "a run leaves behind, such as rows and caches"
                 )
             search.learn(execution)
+            self._outages.learn(execution)
+
+    def _run_outages(self) -> None:
+        """Run the trials with an outage. One that the workflow handles gives at most a warning."""
+        warned_of: set[str] = set()
+        for trial in self._outages.trials():
+            if self._failure or self._impure:
+                return
+            self._progress.least = self._runs + 1 + len(self._outages)
+            execution = Execution(self._subject, trial)
+            run = self._run(execution)
+            handled = "" if execution.error is None else execution.outages.handled_by_workflow()
+            if not handled:
+                if self._inspect(execution, run):
+                    self._outages.learn(execution)
+                continue
+            if handled not in warned_of:
+                warned_of.add(handled)
+                warning = f"a run does not pass when {handled}; see token={trial.token()!r}"
+                self._warnings[warning] = None
+            if self._subject.setup is None and self._subject.servers.reset is None:
+                # The check may be what resets the fakes, and it has failed before it could.
+                self._leave_out("further outages after that warning, because there is no setup=")
+                return
 
     def _check_accepts_cancellation(self, seed: int) -> bool:
         if self._subject.check is None:
@@ -485,6 +521,9 @@ class _Sweep:
 
     def _passes(self, execution: Execution) -> bool:
         """Run a trial; return whether the search continues."""
+        return self._inspect(execution, self._run(execution))
+
+    def _run(self, execution: Execution) -> Run[Any]:
         self._runs += 1
         if execution.trial.crashes:
             self._unraisable.hide()
@@ -493,6 +532,10 @@ class _Sweep:
         run = execution.run()
         self._progress(self._runs, 0)
         self._warnings |= dict.fromkeys(run.recorded.warnings)
+        return run
+
+    def _inspect(self, execution: Execution, run: Run[Any]) -> bool:
+        """Keep what a trial has shown; return whether it has passed."""
         error = execution.error
         if error is not None and not execution.has_started:
             raise error  # an argument is wrong

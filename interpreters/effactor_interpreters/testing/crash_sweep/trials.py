@@ -15,7 +15,8 @@ _TOKEN: Final = re.compile(
     r"(crash-0-down-0|crash-\d+\.\d+-down-\d+(-crash-\d+\.\d+-down-\d+)*)"
     r"(-cancel-(?P<cancel>\d+\.\d+))?"
     r"(-signal-(?P<signal>\d+)-(?P<arrival>last|down|restart|\d+\.\d+))?"
-    r"(-lost-(?P<lost>\d+))?"
+    r"(-lost-(?P<lost>\d+)(?P<loses_all>-all)?)?"
+    r"(-outage-(?P<outage>\d+))?"
     r"-seed-(?P<seed>\d+)"
 )
 _CRASH: Final = re.compile(r"crash-(\d+\.\d+)-down-(\d+)")
@@ -107,6 +108,8 @@ class Trial(NamedTuple):
         cancel: When the run is cancelled; None for never.
         late: None if each signal is sent as soon as the run exists.
         lost: The index of the retried step whose answer is lost; None for none.
+        loses_all: Whether that step loses its answer in all attempts, and not only in one.
+        outage: The index of the step of a cleanup that fails without its effect; None for none.
     """
 
     seed: int
@@ -115,6 +118,8 @@ class Trial(NamedTuple):
     cancel: RunMoment | None = None
     late: LateSignal | None = None
     lost: int | None = None
+    loses_all: bool = False
+    outage: int | None = None
 
     @property
     def crash(self) -> RunMoment | None:
@@ -139,6 +144,10 @@ class Trial(NamedTuple):
             token += f"-signal-{self.late.number}-{when}"
         if self.lost is not None:
             token += f"-lost-{self.lost}"
+        if self.loses_all:
+            token += "-all"
+        if self.outage is not None:
+            token += f"-outage-{self.outage}"
         return f"{token}-seed-{self.seed}"
 
     @classmethod
@@ -152,7 +161,12 @@ class Trial(NamedTuple):
             for moment, downtime in _CRASH.findall(token)
         )
         trial = cls(
-            int(found["seed"]), _number(found["order"]), crashes, lost=_number(found["lost"])
+            int(found["seed"]),
+            _number(found["order"]),
+            crashes,
+            lost=_number(found["lost"]),
+            loses_all=bool(found["loses_all"]),
+            outage=_number(found["outage"]),
         )
         if found["cancel"]:
             trial = trial._replace(cancel=RunMoment.loads(found["cancel"]))

@@ -1,0 +1,320 @@
+"""`Outages`: lets a step fail in all its attempts, and resumes the run that is then stuck.
+
+In an outage, a step of a cleanup fails without its effect. It gets an error that the workflow could
+take for that of its body, because such an error is the one that an `except` would swallow. To reach
+that cleanup, a retried step of the body may first lose its answer in all attempts.
+
+Invariants:
+
+* An outage ends when a run is resumed, or after `MAX_ATTEMPTS`, so no `retry` hangs the sweep.
+* The sweep resumes a run only if it may itself have made the run stuck: by an error that it has put
+  in, or by a delay that has let a cleanup time out.
+
+Rejected: failing the sweep if the check rejects an outage that the workflow handles, as with
+`ensure(close.exit())`. The workflow has chosen that outcome, so the verdict only warns.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from contextlib import closing
+from types import NoneType
+from typing import TYPE_CHECKING, Final, NamedTuple, final
+
+from effactor._internal.errors import EffactorError
+from effactor._internal.quoting import class_of
+from effactor.actors._ref import Ask
+from effactor.actors._sending import AskEphemeral
+from effactor.programs._call import Call
+from effactor.programs._effects import Perform
+from effactor.programs._errors import Timeout
+from effactor.programs._exits import Died
+from effactor.topics._errors import Unencodable
+from effactor_interpreters.durable.performer import StepOutcome, causes_of, error_of
+from effactor_interpreters.durable.state_machine import Machine
+from effactor_interpreters.fibers import frames
+from effactor_interpreters.fibers.catching import frames_of, is_caught, outwards
+from effactor_interpreters.fibers.outcomes import DEFECT, FAILURE, INTERRUPT
+from effactor_interpreters.fibers.timeouts import TimeoutWait
+from effactor_interpreters.testing.crash_sweep.lost_answers import (
+    ask_timeout_of,
+    errors_of,
+    loss_of,
+)
+from effactor_interpreters.testing.crash_sweep.subject import of_run
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterator
+
+    from effactor_interpreters.durable.held_exceptions import RunRaised
+    from effactor_interpreters.durable.steps import DurableStep
+    from effactor_interpreters.fibers.fiber import Fiber
+    from effactor_interpreters.testing.crash_sweep.history import Generation
+    from effactor_interpreters.testing.crash_sweep.lost_answers import Loss
+    from effactor_interpreters.testing.crash_sweep.trials import Trial
+
+MAX_ATTEMPTS: Final = 20
+"""How many attempts of a step fail at most, and how often a cleanup that times out is resumed."""
+_TEXT: Final = "crash_sweep has let this step fail"
+_CAN_FAIL: Final = frozenset({Call, Perform, Ask, AskEphemeral})
+
+
+class CleanupStep(NamedTuple):
+    """A step that a cleanup has begun.
+
+    Attributes:
+        number: Its `Trial.outage`.
+        place: Equal in two trials if the same kind of event has started the same cleanup.
+        steps_before: How many steps had returned. The more there are, the more there is to undo.
+    """
+
+    number: int
+    place: str
+    steps_before: int
+
+
+@final
+class _Outage:
+    """The failure of one step. All attempts of that step have the same key."""
+
+    def __init__(self, run: str, step: DurableStep, loss: Loss) -> None:
+        self.run: Final = run
+        self.step: Final = step
+        self.loss: Final = loss
+        self.failed_attempts: int = 0
+        self.is_over: bool = False
+
+    def applies_to(self, step: DurableStep) -> bool:
+        return step.key == self.step.key and not self.is_over
+
+    def describe_attempts(self) -> str:
+        return "1 attempt" if self.failed_attempts == 1 else f"{self.failed_attempts} attempts"
+
+
+@final
+class Outages:
+    """The outages of one trial.
+
+    Attributes:
+        cleanup_steps: Those that have begun after the last crash or cancellation of the trial.
+    """
+
+    def __init__(self, trial: Trial, send_late_signals: Callable[[], None]) -> None:
+        self.cleanup_steps: list[CleanupStep] = []
+        self._trial = trial
+        self._send_late_signals = send_late_signals
+        self._cleanup_keys: set[str] = set()
+        self._returned_steps = 0
+        self._of_answer: _Outage | None = None
+        self._of_cleanup: _Outage | None = None
+        self._before_cleanup_step: Generation | None = None
+        self._runs_with_error: set[str] = set()  # of the sweep's making, and not resumed since
+        self._resumed: list[RunRaised] = []
+
+    @property
+    def has_begun_in_cleanup(self) -> bool:
+        """Whether the planned step of a cleanup has failed."""
+        return self._of_cleanup is not None
+
+    def on_disturbance(self) -> None:
+        """Forget the cleanup steps so far. Their outage would move this crash or cancellation."""
+        self.cleanup_steps.clear()
+
+    # ------------------------------------------------------------ steps
+
+    async def before_effect(
+        self, machine: Machine, step: DurableStep, generation: Generation
+    ) -> StepOutcome | None:
+        """Return the outcome of an attempt that is to fail without its effect; otherwise None."""
+        fiber = machine.fiber_at(step.position)
+        can_fail = fiber.cleanup and class_of(step.operation) in _CAN_FAIL
+        if can_fail and step.key not in self._cleanup_keys:
+            number = len(self._cleanup_keys)
+            self._cleanup_keys.add(step.key)
+            place = _place_of(machine, step)
+            self.cleanup_steps.append(CleanupStep(number, place, self._returned_steps))
+            if number == self._trial.outage:
+                self._of_cleanup = _Outage(machine.run, step, _error_for(step, fiber))
+                journal = generation.journal[: machine.next_number]
+                self._before_cleanup_step = generation._replace(journal=journal)
+        if self._of_cleanup is None or not self._of_cleanup.applies_to(step):
+            return None
+        return await self._fail_attempt(machine, self._of_cleanup)
+
+    def begin_to_lose(self, machine: Machine, step: DurableStep, loss: Loss) -> None:
+        """Lose the answer of this attempt, and of the later ones if the trial says so."""
+        self._of_answer = _Outage(machine.run, step, loss)
+
+    async def after_effect(self, machine: Machine, step: DurableStep) -> StepOutcome | None:
+        """Return the outcome of an attempt that has returned, if its answer is to be lost."""
+        self._returned_steps += 1
+        outage = self._of_answer
+        if outage is None or not outage.applies_to(step):
+            return None
+        outage.is_over = not self._trial.loses_all
+        return await self._fail_attempt(machine, outage)
+
+    async def _fail_attempt(self, machine: Machine, outage: _Outage) -> StepOutcome | None:
+        outage.failed_attempts += 1
+        if outage.failed_attempts >= MAX_ATTEMPTS:
+            outage.is_over = True
+        self._runs_with_error.add(machine.run)
+        if outage.loss == "silence":
+            await asyncio.Event().wait()  # until its timeout cancels it
+            return None
+        try:
+            return StepOutcome(machine.values.dumps_exit(outage.loss))
+        except Unencodable:
+            return None
+
+    # ------------------------------------------------------------ stuck runs
+
+    def can_resume(self, raised: RunRaised) -> bool:
+        """Tell whether the sweep may have made a run stuck, and `resume` would repeat something."""
+        held = raised.held
+        if not held.is_resumable or not (held.is_in_cleanup or self._trial.loses_all):
+            return False
+        if raised.id in self._runs_with_error:
+            return True
+        trial = self._trial
+        has_delays = trial._replace(cancel=None) != trial.undisturbed()
+        has_timed_out = held.is_in_cleanup and _is_timeout(raised)
+        return has_delays and has_timed_out and len(self._resumed) < MAX_ATTEMPTS
+
+    def on_resumed(self, raised: RunRaised) -> None:
+        """End the outages that have begun, and whatever else may have kept a cleanup waiting."""
+        self._resumed.append(raised)
+        self._runs_with_error.discard(raised.id)
+        for outage in self._of_answer, self._of_cleanup:
+            if outage is not None:
+                outage.is_over = True
+        if _is_timeout(raised):
+            self._send_late_signals()
+
+    # ------------------------------------------------------------ after the trial
+
+    def handled_by_workflow(self) -> str:
+        """Describe the latest outage if the workflow decides what comes of it; otherwise empty."""
+        outage = self._of_cleanup
+        if outage is not None:
+            assert self._before_cleanup_step is not None
+            if _is_tolerated(outage, self._before_cleanup_step):
+                return f"a cleanup handles the failure of its step {_text_of(outage)}"
+        elif self._of_answer is not None and self._trial.loses_all:
+            return f"the step {_text_of(self._of_answer)} loses its answer in all attempts"
+        return ""
+
+    def story(self) -> Iterator[str]:
+        """Tell which steps have failed in all their attempts, and which run was resumed."""
+        outage = self._of_answer
+        if outage is not None and self._trial.loses_all:
+            attempts = outage.describe_attempts()
+            yield f"the step {_text_of(outage)} had its effect, but lost its answer in {attempts}"
+        outage = self._of_cleanup
+        if outage is not None:
+            how = "got no answer"
+            if outage.loss != "silence":
+                how = f"failed with {type(error_of(outage.loss)).__name__}"
+            how += f" in {outage.describe_attempts()}"
+            yield f"in a cleanup, the step {_text_of(outage)} had no effect, and {how}"
+        if self._resumed:
+            last = self._resumed[-1]
+            yield f"the sweep resumed the stuck program{of_run(last.id)}: {last.held.cause}"
+        elif outage is not None:
+            yield "that failure has made no run stuck"
+
+
+def has_cleanup_around(waiting: Fiber) -> bool:
+    """Tell whether an error of this fiber would start a cleanup."""
+    kinds = {kind for fiber in outwards(waiting) for kind, _ in frames_of(fiber)}
+    return frames.ON_ERROR in kinds or frames.ENSURE in kinds
+
+
+def _place_of(machine: Machine, step: DurableStep) -> str:
+    """Name a step of a cleanup and its cause. The id of a child run may differ between trials."""
+    cause = _cause_of_cleanup(machine.fiber_at(step.position))
+    is_cancelled = machine.fiber is not None and machine.fiber.interrupted
+    return f"{machine.program}: {step.text} after {cause.__name__}, cancelled={is_cancelled}"
+
+
+def _text_of(outage: _Outage) -> str:
+    return f"`{outage.step.text}`{of_run(outage.run)}"
+
+
+def _is_timeout(raised: RunRaised) -> bool:
+    assert raised.live is not None
+    return any(isinstance(link, Timeout) for link in causes_of(raised.live.error))
+
+
+def _cause_of_cleanup(waiting: Fiber) -> type[object]:
+    """Return the class of the error that has started the cleanup; `NoneType` if there is none."""
+    for fiber in outwards(waiting):
+        for frame_kind, payload in frames_of(fiber):
+            if frame_kind == frames.CLEANUP:
+                kind, value, _ = payload
+                if kind == INTERRUPT:
+                    return asyncio.CancelledError
+                cause: type[object] = class_of(value) if kind in {FAILURE, DEFECT} else NoneType
+                return cause
+    return NoneType
+
+
+def _timeout_in_cleanup(waiting: Fiber) -> Fiber | None:
+    """Return the fiber of the innermost timeout. One around the cleanup cannot interrupt it."""
+    for fiber in outwards(waiting):
+        if isinstance(fiber.pending, TimeoutWait) and fiber.cleanup == waiting.cleanup:
+            return fiber
+    return None
+
+
+def _error_for(step: DurableStep, waiting: Fiber) -> Loss:
+    """Choose how a step of a cleanup fails: like the body, unless its `retry` expects otherwise."""
+    ask_timeout = ask_timeout_of(step, _TEXT)
+    if ask_timeout is not None:
+        return ask_timeout
+    retried = loss_of(step, waiting, _TEXT)
+    cause = _cause_of_cleanup(waiting)
+    if issubclass(cause, Exception) and not issubclass(cause, EffactorError):
+        like_body = errors_of((cause,), _TEXT)[-1]
+        if retried is None or _is_named_by_retry(like_body, waiting):
+            return Died(like_body)
+    if retried is not None:
+        return retried
+    if _timeout_in_cleanup(waiting) is not None:
+        return "silence"
+    return Died(ConnectionError(_TEXT))
+
+
+def _is_named_by_retry(error: BaseException, waiting: Fiber) -> bool:
+    return any(
+        kind == frames.RETRY and payload.takes(error, is_defect=True)
+        for fiber in outwards(waiting)
+        for kind, payload in frames_of(fiber)
+    )
+
+
+def _is_tolerated(outage: _Outage, before: Generation) -> bool:
+    """Tell whether code inside of the cleanup catches the error of the step's last attempt.
+
+    Only a throw into a do-block can tell, and that spoils it. So this asks a replayed copy.
+    """
+    with closing(Machine(before.run, before.environment, before.journal, is_silent=True)) as copy:
+        for _ in copy.replay():
+            pass
+        fiber = copy.fiber_at(outage.step.position)
+        for each in outwards(fiber):
+            _remove_retries(each)
+        loss = outage.loss
+        if loss == "silence":
+            fiber = _timeout_in_cleanup(fiber) or fiber
+            return bool(is_caught(fiber, FAILURE, Timeout(0.0, _TEXT), may_spoil=True))
+        kind = DEFECT if isinstance(loss, Died) else FAILURE
+        return bool(is_caught(fiber, kind, error_of(loss), may_spoil=True))
+
+
+def _remove_retries(fiber: Fiber) -> None:
+    """Let an error pass as it does after the last attempt."""
+    kept = [(kind, payload) for kind, payload in frames_of(fiber) if kind != frames.RETRY]
+    fiber.frames = None
+    for kind, payload in reversed(kept):
+        fiber.frames = (kind, payload, fiber.frames)
