@@ -15,8 +15,10 @@ from effactor.traces import Trace, TraceRecord
 from effactor_interpreters.durable.damage import is_time, reaction_in
 from effactor_interpreters.durable.events import (
     PERMIT_SIGNAL,
+    RESUMED,
     SUCCEEDED,
     JournalEvent,
+    is_success,
 )
 from effactor_interpreters.durable.run_steps import TAKE_PERMIT, signal_text, ticket_in
 from effactor_interpreters.durable.sql.inbox import InboxItem
@@ -38,8 +40,12 @@ class JournalLine(NamedTuple):
 def _line_of_event(event: JournalEvent, step_name: str) -> JournalLine:
     """Describe an event of the journal."""
     what = event.key if event.kind == "end" else event.what
-    if event.is_resumed_step:
+    if event.is_resumed_step and is_success(event.body):
+        what += ", rejected and set aside by resume"
+    elif event.is_resumed_step:
         what += ", set aside by resume"
+    elif event.kind == "continued" and event.detail == RESUMED:
+        what += " in a cleanup, set aside by resume"
     # The text of a start already contains its arguments.
     body = "" if event.kind == "start" else event.body
     value = _value(event.key, body)

@@ -456,7 +456,8 @@ def test_an_owner_in_another_process_notices_signals_and_cancellations(shop: She
 def test_a_stuck_run_says_why_and_can_be_terminated(shop: Shell) -> None:
     python("resume([], 'waiting', lambda status: status.state == 'stuck')")
     assert lines(shop, "show shop.db waiting")[-1].startswith("stuck: its program order is not")
-    assert lines(shop, "cancel shop.db waiting") == ["cancel: stored; the run is stuck"]
+    [answer] = lines(shop, "cancel shop.db waiting", status=1)
+    assert "its cancellation is stored, but has to wait: its program order is not" in answer
     assert data(shop, "terminate shop.db waiting")["state"] == "cancelled"
 
 

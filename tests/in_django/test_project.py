@@ -32,6 +32,20 @@ FOLDER: Final = Path(__file__).parent
 SQLITE: Final = {"ENGINE": "django.db.backends.sqlite3", "NAME": "shop.db"}
 POOL: Final = {"OPTIONS": {"pool": {"min_size": 1, "max_size": 5}}}
 PRELUDE: Final = "from effactor.django import durable; from shop.workflows import *; "
+REFUSING_SETTINGS: Final = """
+from settings import *
+from effactor import free_call, program
+
+EFFACTOR_WORKFLOWS = ["refusing"]
+
+
+@program
+def order():
+    try:
+        yield from free_call(print, "charge")
+    finally:
+        yield from free_call(print, "refund")
+"""
 
 
 def postgres(url: str) -> dict[str, object]:
@@ -196,6 +210,26 @@ def test_the_command_knows_the_database_and_the_workflows(project: Project) -> N
     (project.folder / "shop.db").unlink()
     project.migrate()
     assert project.effactor("runs", "list") == "no runs\n"
+
+
+@pytest.mark.process
+@pytest.mark.parametrize("way", ["client", "command"])
+def test_the_verbs_give_the_answers_of_durable(project: Project, way: str) -> None:
+    project.use(SQLITE)
+    project.variables["PYTHONPATH"] += f"{os.pathsep}{FOLDER.parent / 'support'}"
+    project.migrate()
+    assert project.shell(f"import verbs; print(verbs.wrong_answers_of({way!r}))") == "[]"
+
+
+@pytest.mark.process
+def test_check_fails_for_a_step_in_finally_and_other_commands_work(project: Project) -> None:
+    project.use(SQLITE)
+    (project.folder / "refusing.py").write_text(REFUSING_SETTINGS)
+    project.migrate()
+    report = project.effactor("check", "--settings=refusing", status=1)
+    assert report.startswith("each run that comes to order is going to be stuck: line 13 of")
+    assert report.count("has a step in `finally`") == 1
+    assert project.effactor("runs", "list", "--settings=refusing") == "no runs\n"
 
 
 @pytest.mark.parametrize("options", [{"CONN_MAX_AGE": None}, POOL], ids=["persistent", "pool"])

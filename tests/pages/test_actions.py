@@ -169,7 +169,8 @@ async def test_a_stuck_run_keeps_its_finalizers_if_it_is_only_cancelled(where: s
         async with Durable(system, where, []) as durable, mounted(durable) as web:
             with pytest.raises(RunStuck):
                 await durable.result("a")
-            await post(web, "cancel?id=a", hidden_fields(await web.get("cancel?id=a")))
+            answer = await post(web, "cancel?id=a", hidden_fields(await web.get("cancel?id=a")))
+            assert "its cancellation is stored, but has to wait" in text_of(answer)
             assert (await durable.status("a")).state == "stuck"
 
 

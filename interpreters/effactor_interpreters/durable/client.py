@@ -206,6 +206,7 @@ class DurableClient:
             timeout: The most seconds to wait; None for no limit.
 
         Raises:
+            RunStuck: If the run is stuck, or waits for nothing but stuck descendants.
             TimeoutError: If the run has not ended by then. It continues.
         """
         limit = seconds("result", "timeout", timeout)
@@ -270,15 +271,32 @@ class DurableClient:
     # ------------------------------------------------------------ repairing
 
     def resume(self, id: str) -> None:  # noqa: A002
-        """Let a stuck run try again, as `Durable.resume` does."""
+        """Let a stuck run try again, as `Durable.resume` does.
+
+        Raises:
+            ValueError: If the run is not stuck, or has no step, attempt or timeout to repeat.
+        """
         self._call_about("resume", id, lambda each: each.resume(id))
 
     def fail(self, id: str) -> None:  # noqa: A002
-        """Raise the exception at which a run is stuck in its program, as `Durable.fail` does."""
+        """Raise the exception at which a run is stuck in its program, as `Durable.fail` does.
+
+        If the run is stuck in a cleanup, **the rest of that cleanup is skipped**.
+
+        Raises:
+            ValueError: If the run is not stuck at an exception, or the code does not fit it.
+        """
         self._call_about("fail", id, lambda each: each.fail(id))
 
     def cancel(self, id: str) -> bool:  # noqa: A002
-        """Store the cancellation of a run, whose finalizers then run; False if it had ended."""
+        """Store the cancellation of a run, whose finalizers then run; False if it had ended.
+
+        Raises:
+            RunStuck: If the run is stuck in a cleanup, or the code does not fit it. The
+                cancellation is stored, and acts when the run continues.
+            ValueError: If the run is a child that a cleanup has started. If such a child is stuck,
+                the error is `RunStuck`. Nothing is stored.
+        """
         return self._call_about("cancel", id, lambda each: each.cancel(id))
 
     def terminate(self, id: str) -> bool:  # noqa: A002

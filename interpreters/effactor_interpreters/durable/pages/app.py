@@ -29,7 +29,7 @@ from starlette.routing import Route
 from effactor._internal.quoting import Redact, quoted, redacted, without
 from effactor_interpreters.durable.interpreter import store_of
 from effactor_interpreters.durable.pages import actions, run_list, stored_actors
-from effactor_interpreters.durable.pages.actions import VERBS, Verb
+from effactor_interpreters.durable.pages.actions import VERBS, Forecast, Verb
 from effactor_interpreters.durable.pages.causes import GROUPED_RUNS, CauseGroup, read_causes
 from effactor_interpreters.durable.pages.limits import read_limits
 from effactor_interpreters.durable.pages.one_run import EVENTS_PER_PAGE, NoSuchRun, read_run
@@ -42,6 +42,7 @@ from effactor_interpreters.storage.errors import StoreFailed
 from effactor_interpreters.storage.urls import is_url
 
 if TYPE_CHECKING:
+    from effactor_interpreters.durable.held_exceptions import StoredState
     from effactor_interpreters.durable.interpreter import Durable
     from effactor_interpreters.durable.sql.engine import SqlEngine
 
@@ -183,11 +184,18 @@ class RunsApp:
 
     async def _cause(self, request: Request) -> Response:
         group = await self._group_of(request)
-        verbs = [verb for verb in _verbs_for(group) if await self._user(request, verb)]
         ids = [run.id for run in group.runs[:_LISTED_OF_CAUSE]]
         runs = await run_list.read_listed(self._database, ids)
+        states = await actions.read_states(self._database, ids)
+        possible = _verbs_that_can_act(states)
+        verbs = [verb for verb in possible if await self._user(request, verb)]
         return await self._page(
-            "cause", group=group, runs=runs, verbs=verbs, grouped_runs=GROUPED_RUNS
+            "cause",
+            group=group,
+            runs=runs,
+            verbs=verbs,
+            refusals=_refusals_to_explain(states, possible),
+            grouped_runs=GROUPED_RUNS,
         )
 
     async def _run(self, request: Request) -> Response:
@@ -195,11 +203,18 @@ class RunsApp:
         opened = _number(request, "open") or -1
         now = self._engine.now()
         view = await read_run(self._database, run, now, _number(request, "last"), opened)
+        states = await actions.read_states(self._database, [run])
+        verbs = _verbs_that_can_act(states)
         possible: list[Action] = ["signal"] if view.record.is_unfinished else []
-        possible += actions.verbs_for(view.record.state, has_exception=view.record.held is not None)
+        possible += verbs
         allowed = [action for action in possible if await self._user(request, action)]
         return await self._page(
-            "run", view=view, actions=allowed, opened=opened, events_per_page=EVENTS_PER_PAGE
+            "run",
+            view=view,
+            actions=allowed,
+            refusals=_refusals_to_explain(states, verbs),
+            opened=opened,
+            events_per_page=EVENTS_PER_PAGE,
         )
 
     async def _actors(self, request: Request) -> Response:
@@ -258,7 +273,9 @@ class RunsApp:
 
         async def act(form: _Form) -> Response:
             fields.update(form)
-            await self._perform(user, action, run, fields)
+            why_it_waits = await self._perform(user, action, run, fields)
+            if why_it_waits:
+                return await self._page("cancel_waits", 202, run=run, reason=why_it_waits)
             return RedirectResponse(address("run", id=run), 303, HEADERS)
 
         try:
@@ -266,25 +283,30 @@ class RunsApp:
         except actions.ActionRefused as refusal:
             return await self._confirmation(action, run, fields, str(refusal))
 
-    async def _perform(self, user: str, action: _Change, run: str, form: dict[str, str]) -> None:
-        await actions.perform(self._durable, self._database, action, run, form)
+    async def _perform(self, user: str, action: _Change, run: str, form: dict[str, str]) -> str:
+        """Act and log it. Return why a cancellation has to wait, if it has to."""
+        why_it_waits = await actions.perform(self._durable, self._database, action, run, form)
         # Not the value of a signal, which may be a secret.
         details = f" with {quoted({'name': form.get('name')})}" if action == "signal" else ""
         _LOG.warning("%s has asked to %s the run %s%s", quoted(user), action, quoted(run), details)
+        return why_it_waits
 
     async def _confirmation(
         self, action: _Change, run: str, form: dict[str, str], problem: str
     ) -> Response:
         view = await read_run(self._database, run, self._engine.now(), _LARGEST_NUMBER)
-        fitting = actions.verbs_for(view.record.state, has_exception=view.record.held is not None)
+        if action == "signal":
+            refusal = "" if view.record.is_unfinished else "the run has ended"
+            forecast = Forecast(run, actions.position_for_signals(view.record), refusal)
+        else:
+            [forecast] = await actions.read_forecasts(self._database, action, [view.record])
         return await self._page(
             "confirm",
             409 if problem else 200,
             action=action,
             view=view,
-            position=await actions.position_of(self._database, action, view.record),
+            forecast=forecast,
             signals=actions.awaited_signals(view),
-            is_possible=view.record.is_unfinished if action == "signal" else action in fitting,
             form=form,
             problem=problem,
         )
@@ -293,18 +315,19 @@ class RunsApp:
         user = await self._require(request, verb)
         if request.method != "POST":
             group = await self._group_of(request)
-            if verb not in _verbs_for(group):
-                raise HTTPException(409, f"{verb} does not fit these runs, which are {group.state}")
-            positions = {run.id: actions.position_for_verbs(run) for run in group.runs}
-            return await self._page("confirm_all", verb=verb, group=group, positions=positions)
+            forecasts = await actions.read_forecasts(self._database, verb, group.runs)
+            if all(each.refusal for each in forecasts):
+                raise HTTPException(409, f"{verb} fits none of these runs: {forecasts[0].refusal}")
+            return await self._page("confirm_all", verb=verb, group=group, forecasts=forecasts)
 
         async def act(form: _Form) -> Response:
             # Only the runs that the confirmation has listed, and none that has got stuck since.
             refusals: dict[str, str] = {}
+            waiting: dict[str, str] = {}
             done = 0
             for run, position in form:
                 try:
-                    await self._perform(user, verb, run, {"position": position})
+                    why_it_waits = await self._perform(user, verb, run, {"position": position})
                 except actions.ActionRefused as refusal:
                     refusals[run] = str(refusal)
                 except StoreFailed as error:
@@ -314,13 +337,33 @@ class RunsApp:
                     raise HTTPException(503, redacted(f"{error}; {so_far}; {way_out}")) from None
                 else:
                     done += 1
-            return await self._page("applied", verb=verb, done=done, refusals=refusals)
+                    if why_it_waits:
+                        waiting[run] = why_it_waits
+            return await self._page(
+                "applied", verb=verb, done=done, waiting=waiting, refusals=refusals
+            )
 
         return await self._once(request, user, act)
 
 
-def _verbs_for(group: CauseGroup) -> tuple[Verb, ...]:
-    return actions.verbs_for(group.state, has_exception=group.runs[0].has_exception)
+def _verbs_that_can_act(states: list[StoredState]) -> list[Verb]:
+    """List the verbs that can act on at least one of some runs."""
+    return [verb for verb in VERBS if not all(actions.refusal_of(verb, each) for each in states)]
+
+
+def _refusals_to_explain(states: list[StoredState], possible: list[Verb]) -> dict[Verb, str]:
+    """Say for the first run why each verb is missing that its state alone would allow."""
+    if not states:
+        return {}
+    stored = states[0]
+    expected: dict[str, tuple[Verb, ...]] = {"stuck": VERBS, "running": ("cancel", "terminate")}
+    # A refusal may end with the reason why the run is stuck, which the page shows already.
+    reason = stored.misfit or ("" if stored.held is None else stored.held.reason)
+    return {
+        verb: actions.refusal_of(verb, stored).removesuffix(f": {reason}")
+        for verb in expected.get(stored.state, ())
+        if verb not in possible
+    }
 
 
 async def _style_sheet(_request: Request) -> Response:

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from effactor._internal.quoting import one_line, redacted
 from effactor_interpreters.durable.damage import difference_in, readable
 from effactor_interpreters.durable.engine import State
+from effactor_interpreters.durable.held_exceptions import HeldException
 from effactor_interpreters.durable.pages.queries import select
 from effactor_interpreters.durable.positions import PAUSE
 
@@ -31,7 +32,7 @@ _OF_LAST_EVENT: Final = "FROM effactor_events WHERE run = id ORDER BY n DESC LIM
 # A run retries if it waits in the pause of a schedule, after a step that has failed or timed out.
 # Only the beginnings of bodies are read: they have the kind of the exit, and the error's class.
 _CAUSE_COLUMNS: Final = f"""
-    id, program, state, started, state_changed, reason, difference, exception <> '',
+    id, program, state, started, state_changed, reason, difference, exception,
     CASE WHEN state = 'failed' THEN (SELECT substr(body, 1, 8) {_OF_LAST_EVENT}) END,
     CASE WHEN state = 'running' AND (SELECT waits {_OF_LAST_EVENT}) LIKE '%{PAUSE}%' THEN (
         SELECT substr(body, 1, 200) || '\n' || what FROM effactor_events
@@ -49,7 +50,7 @@ class RunInList(NamedTuple):
     """A run in a list.
 
     Attributes:
-        has_exception: Whether it is stuck at one.
+        exception: The encoded `HeldException` at which it is stuck, or empty.
         exit_start: How the encoded exit of a failed run begins.
         attempt: If it waits in a pause, two lines about the step or timeout before that: how its
             encoded exit begins, and its text.
@@ -63,7 +64,7 @@ class RunInList(NamedTuple):
     state_changed: float
     reason: str
     difference: str
-    has_exception: bool
+    exception: str
     exit_start: str | None
     attempt: str | None
     changed: float | None = None
@@ -83,7 +84,8 @@ class RunInList(NamedTuple):
         stored = "" if difference is None else difference.stored
         if stored.startswith("`"):
             return f"The code has changed at {_step_name(stored.strip('`'))}"
-        reason = self.reason.rpartition("; ")[0] if self.has_exception else self.reason
+        held = HeldException.loads(self.exception) if self.state == "stuck" else None
+        reason = self.reason if held is None else held.cause
         # Redacted first: the pattern may not match a secret of which a part has been replaced.
         reason = redacted(reason)[:_LONGEST_REASON]
         reason = _RANDOM_ID.sub("<uuid>", _without_id(reason, self.id))

@@ -13,6 +13,7 @@ from effactor_interpreters.durable.pages.timeline import TimelineRow
 from effactor_interpreters.durable.pages.times import duration_text
 
 _LINE_WIDTH: Final = 160
+_LONGEST_STATE: Final = 1_000  # characters of the last line
 
 
 @final
@@ -33,8 +34,11 @@ class RunHistory:
         if self._view.first:
             lines.append(f"{self._view.first:,} earlier events are not shown")
         lines += map(_line_of, self._view.rows)
-        lines.append(f"{record.state}: {record.reason}".removesuffix(": "))
-        return "\n".join(one_line(line, _LINE_WIDTH) for line in lines)
+        shortened = [one_line(line, _LINE_WIDTH) for line in lines]
+        reason = self._view.stuck_descendants or record.reason
+        # The end of a reason says what to do, and what `fail` would skip.
+        state = one_line(f"{record.state}: {reason}".removesuffix(": "), _LONGEST_STATE)
+        return "\n".join([*shortened, state])
 
     def _repr_html_(self) -> str | None:
         """Return the picture; or None without Jinja2, so that a notebook shows the text."""

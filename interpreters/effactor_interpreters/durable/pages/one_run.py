@@ -46,9 +46,12 @@ _READ_RUN: Final = """
         AND n = (SELECT max(n) FROM effactor_events WHERE run = $1)
     WHERE id = $1
 """
+# Only its body tells a rejected result from an exception that was set aside, so that body is read.
 _READ_EVENTS: Final = """
     SELECT n, at, kind, key, what,
-        CASE WHEN length(body) <= $4 OR n = $5 THEN body ELSE '' END, detail, reaction
+        CASE WHEN length(body) <= $4 OR n = $5
+            OR kind = 'set aside' AND substr(body, 3, 3) = '$ok' THEN body ELSE '' END,
+        detail, reaction
     FROM effactor_events WHERE run = $1 AND n >= $2 AND n <= $3 ORDER BY n
 """
 _READ_REACTIONS: Final = """
@@ -161,6 +164,7 @@ class RunView:
         failed_row: The step that it retries, or with whose error it has failed.
         attempts: How often the step that it retries has failed, among these events.
         checkpoints: The latest ones, by the position of their step.
+        stuck_descendants: As `read_stuck_descendants` returns it.
     """
 
     record: RunRow
@@ -181,6 +185,7 @@ class RunView:
     tickets: list[HeldTicket]
     checkpoints: dict[str, list[CheckpointLine]]
     omitted_checkpoints: int
+    stuck_descendants: str
 
     @property
     def arguments(self) -> list[tuple[str, ValueTree]]:
@@ -217,14 +222,26 @@ async def read_record(database: Database, run: str) -> RunRow:
     """Read the row of a run, or raise `NoSuchRun`."""
     rows = await select(database, _READ_RUN, run)
     if not rows:
-        raise _no_such_run(run)
+        raise no_such_run(run)
     return readable(RunRow(*rows[0]))
 
 
-def _no_such_run(run: str) -> NoSuchRun:
+def no_such_run(run: str) -> NoSuchRun:
+    """Make the error for an id that the database lacks."""
     return NoSuchRun(
         f"the database has no run with the id {quoted(run)}; it was never started, or was pruned"
     )
+
+
+async def read_stuck_descendants(database: Database, run: str, state: State) -> str:
+    """Name the stuck descendants of a run that waits for nothing else, as `Durable.result` does.
+
+    For any other run, the text is empty.
+    """
+    if state != "running":
+        return ""
+    outcome = (await database.read(partial(statuses.outcomes, [run]))).get(run)
+    return "" if outcome is None or outcome.error is None else outcome.error.reason
 
 
 async def read_run(
@@ -291,6 +308,7 @@ async def read_run(
         tickets=[HeldTicket(str(limit), bool(is_held)) for limit, is_held in tickets],
         checkpoints=_by_step(latest),
         omitted_checkpoints=latest.total - len(latest.checkpoints),
+        stuck_descendants=await read_stuck_descendants(database, run, record.state),
     )
 
 

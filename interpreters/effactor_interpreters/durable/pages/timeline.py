@@ -23,6 +23,7 @@ from effactor_interpreters.durable.events import (
     EXIT_SIGNAL,
     PERMIT_SIGNAL,
     PERMIT_STEP,
+    RESUMED,
     SUCCEEDED,
     JournalEntry,
     Reaction,
@@ -182,7 +183,8 @@ class TimelineBuilder:
             note = f"attempt {attempt}"
             self._rows.append(TimelineRow("retry", "", event.at, event.at, note=note))
         for mark in self._marks.get(event.number + 1, ()):
-            note = mark.explanation
+            is_resumed = event.is_resumed_step and mark.position == event.key
+            note = "because it was resumed" if is_resumed else mark.explanation
             self._rows.append(TimelineRow(mark.kind, mark.what, mark.at, mark.at, note=note))
 
     def _row_of_event(self, event: JournalEvent) -> TimelineRow | None:
@@ -201,6 +203,13 @@ class TimelineBuilder:
                 rank = record_in(TimeoutRank, event.detail)
                 seconds = 0 if rank is None else rank.seconds
                 return TimelineRow("timeout", "", event.at - seconds, event.at)
+            case "continued" if event.detail == RESUMED:
+                # The answer has replaced the length of the timeout, which only its text still has.
+                row = TimelineRow(
+                    "timeout", event.what.removeprefix("timeout "), event.at, event.at
+                )
+                row.note = "has passed, and was resumed"
+                return row
             case "signal" | "set aside":
                 return self._row_of_signal(event)
             case "cancel":
@@ -223,9 +232,12 @@ class TimelineBuilder:
 
     def _row_of_resumed_step(self, event: JournalEvent) -> TimelineRow:
         row = self._begun_row(event.key, event.what, event.at)
-        row.has_failed = True
         _set_value(row, event.body)
-        row.note = "has raised, and was resumed"
+        if is_success(event.body):
+            row.note = "was rejected, and was resumed"
+        else:
+            row.has_failed = True
+            row.note = "has raised, and was resumed"
         # The time for which the run was stuck is no part of the next attempt.
         resumed_at = reaction_in(event.reaction).continued_at
         if resumed_at and event.key in self._beginnings:
