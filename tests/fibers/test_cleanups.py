@@ -534,6 +534,14 @@ async def test_a_cleanup_under_two_timeouts_ends_the_forks_of_its_program(
     assert log == ["first ended", "second ended", "cleanup"]
 
 
+async def test_a_cleanup_in_a_scope_under_a_timeout_ends_the_forks_of_its_program(
+    system: ActorSystem,
+) -> None:
+    value = scoped(two_forks().then(fail("no")).on_error(say("cleanup"))).timeout(99)
+    assert await system.run_free(value.exit()) == FailedWith("no")
+    assert log == ["first ended", "second ended", "cleanup"]
+
+
 async def test_each_of_two_cleanups_ends_the_forks_of_its_own_program(system: ActorSystem) -> None:
     inner = slow_to_end("inner").fork().then(free_sleep(1)).then(fail("no"))
     outer = slow_to_end("outer").fork().then(inner.on_error(say("inner cleanup")))
@@ -587,6 +595,16 @@ async def test_a_fork_that_a_stream_begins_beside_the_program_is_not_touched(
     forking = free_sleep(2).then(slow_to_end("beside").fork()).then(never())
     stream = stream_of([1]).merge(stream_of([2]).traverse(lambda _: forking))
     await system.run_free(stream.take(1).for_each(lambda _: failing).then(say("end")))
+    assert log == ["cleanup", "end", "beside ended"]
+
+
+async def test_a_cleanup_in_the_source_of_a_stream_does_not_touch_a_fork_of_its_consumer(
+    system: ActorSystem,
+) -> None:
+    failing = free_sleep(5).then(fail("no")).on_error(say("cleanup")).exit()
+    stream = stream_of([1]).merge(stream_of([2]).traverse(lambda _: failing))
+    consumer = free_sleep(2).then(slow_to_end("beside").fork()).then(free_sleep(9))
+    await system.run_free(stream.take(1).for_each(lambda _: consumer).then(say("end")))
     assert log == ["cleanup", "end", "beside ended"]
 
 
