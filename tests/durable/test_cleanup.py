@@ -889,6 +889,33 @@ async def test_cancel_says_that_a_run_is_stuck_in_a_cleanup_and_acts_later(engin
     assert provider.calls == ["charge", "refund", "refund"]
 
 
+@program
+def failing_to_clean_up() -> Do[str]:
+    return (yield from CHARGE.ensure(REFUND))
+
+
+@on_each_engine
+async def test_cancel_says_so_too_if_a_child_is_stuck_in_a_cleanup(engine: Engine) -> None:
+    reset(refund=ALWAYS, corrupt=ALWAYS)
+    bodies: Bodies = {
+        "in its body": free_run(failing_to_clean_up()).then(NEVER),
+        "in its cleanup": CHARGE.ensure(free_run(parse(1))).then(NEVER),  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
+        "at a bug": free_run(parse(1)),
+    }
+    async with started(engine, bodies, failing_to_clean_up, parse) as durable:
+        children = {run: await stuck_descendant(durable, run) for run in bodies}
+        assert await durable.cancel("at a bug")
+        del children["at a bug"]
+        for run, child in children.items():
+            with pytest.raises(RunStuck, match="its cancellation is stored") as raised:
+                await durable.cancel(run)
+            assert raised.value.reason.endswith(f"do that for the run {child!r}, not for this one")
+        provider.outages.clear()
+        for child in children.values():
+            await durable.resume(child)
+        assert await ends_of(durable, bodies) == dict.fromkeys(bodies, RunCancelled)
+
+
 @on_each_engine
 async def test_each_verb_says_that_the_code_does_not_fit(engine: Engine) -> None:
     old = as_main(CHARGE.then(free_signal("go")).on_error(REFUND))

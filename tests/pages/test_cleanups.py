@@ -95,7 +95,7 @@ async def test_a_run_names_the_stuck_grandchild_for_which_it_waits(where: str) -
     async with ActorSystem() as system:
         history = repr(await Durable(system, where, []).history("grandparent-1"))
     assert f"\nrunning: {reason}" in history
-    assert history.endswith("so do that part yourself first")
+    assert history.endswith("do that for the run 'child-of-inner-grandparent-1', not for this one")
 
 
 @pytest.mark.parametrize(

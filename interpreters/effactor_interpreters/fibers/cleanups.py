@@ -62,9 +62,12 @@ def _has_begun_since(fork: Fiber, fiber: Fiber, moment: int) -> bool:
     """
     if not fork.is_fork:
         return False  # a stream ends its own background parts
-    ancestor: Fiber | None = fork
+    if fork.forked_at < moment:
+        return False
+    ancestor = fork.parent
     while ancestor is not None and ancestor is not fiber:
-        if 0 < ancestor.forked_at < moment:
+        # A part of a stream that still runs may be waiting for the fork. The stream ends it first.
+        if ancestor.outcome is None or 0 < ancestor.forked_at < moment:
             return False
         ancestor = ancestor.parent
     return ancestor is fiber
@@ -82,7 +85,7 @@ def after_failed_cleanup(
         kind: How the cleanup has ended.
         error: The error of the cleanup.
     """
-    if kind == INTERRUPT:  # a do-block has raised the interrupt again
+    if kind == INTERRUPT:  # its code has raised `Interruption` itself
         return INTERRUPT, None
     is_interrupted = kind_before == INTERRUPT or (fiber.interrupted and not fiber.masked)
     if kind_before == SUCCESS and not is_interrupted:

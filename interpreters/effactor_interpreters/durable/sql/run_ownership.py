@@ -368,7 +368,8 @@ def stuck_error(run: str, reason: str, difference: str, exception: str) -> RunSt
     if held is not None:
         return RunRaised(run, held)
     where = difference_in(difference) or StoredDifference()
-    return RunStuck(run, str(reason), where.position, where.stored, where.found)
+    error_class = Misfit if where.misfit else RunStuck
+    return error_class(run, str(reason), where.position, where.stored, where.found)
 
 
 def damaged_row_reason(columns: list[str]) -> str:

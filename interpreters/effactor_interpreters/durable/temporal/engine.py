@@ -365,10 +365,13 @@ class TemporalEngine:
 
     async def cancel(self, run: str) -> bool:
         """Store a cancellation; return False if the run has ended."""
-        stored = await _stored_state(await WorkflowReader.of(self._connection, run))
+        reader = await WorkflowReader.of(self._connection, run)
+        stored = await _stored_state(reader)
         if stored.state not in {"running", "stuck"}:
             return False
         stored.check_can_be_cancelled()
+        if stored.state == "running" and _awaited_children(reader):
+            stored = stored._replace(stuck_descendants=await self._stuck_runs_under(run))
         try:
             async with self._connection.workflow(run) as handle:
                 await handle.cancel()
