@@ -395,7 +395,6 @@ async def test_two_failures_in_the_cleanups_of_a_lost_branch_are_only_logged(
     assert list(map(cleanup_errors, logged(caplog))) == [(None, "inner"), (None, "outer")]
 
 
-@pytest.mark.xfail(strict=True, reason="issue 82: the second release turns both into a defect")
 async def test_two_failed_releases_in_one_scope_of_a_lost_branch_leave_the_result_alone(
     system: ActorSystem,
 ) -> None:
@@ -608,7 +607,6 @@ async def test_a_cleanup_in_the_source_of_a_stream_does_not_touch_a_fork_of_its_
     assert log == ["cleanup", "end", "beside ended"]
 
 
-@pytest.mark.xfail(strict=True, reason="issue 82: the fork ends before the pull that joins it")
 async def test_a_pull_that_joins_a_fork_is_interrupted_when_its_stream_fails(
     system: ActorSystem,
 ) -> None:
@@ -677,12 +675,7 @@ async def test_a_cleanup_waits_for_its_forks_after_a_success(
     assert log == ["first", "second", "paid"]
 
 
-NOT_IN_FINALLY = pytest.mark.xfail(strict=True, reason="issue 82: the interrupt skips the wait")
-
-
-@pytest.mark.parametrize(
-    "guard", [*AFTER_INTERRUPT, pytest.param(with_finally, marks=NOT_IN_FINALLY)]
-)
+@pytest.mark.parametrize("guard", [*AFTER_INTERRUPT, with_finally])
 async def test_a_cleanup_waits_for_its_forks_after_an_interrupt(
     system: ActorSystem, guard: Guard
 ) -> None:

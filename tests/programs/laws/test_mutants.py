@@ -238,8 +238,8 @@ MUTANTS = [
         "a scope releases in order of acquisition",
         "resources",
         ENGINE + "scopes",
-        "for finalizer in reversed(self.finalizers.values()):",
-        "for finalizer in self.finalizers.values():",
+        "list(self.finalizers.values())",
+        "list(reversed(self.finalizers.values()))",
     ),
     # ------------------------------------------------------------ programs
     Mutant(
