@@ -587,11 +587,12 @@ async def test_the_fork_of_an_acquire_is_not_touched_before_the_release(
     assert log == ["served"]
 
 
+@pytest.mark.parametrize("rest", [never(), pure(2)], ids=["its pull runs", "its pull has ended"])
 async def test_a_fork_that_a_stream_begins_beside_the_program_is_not_touched(
-    system: ActorSystem,
+    system: ActorSystem, rest: AnyProgram
 ) -> None:
     failing = free_sleep(5).then(fail("no")).on_error(say("cleanup")).exit()
-    forking = free_sleep(2).then(slow_to_end("beside").fork()).then(never())
+    forking = free_sleep(2).then(slow_to_end("beside").fork()).then(rest)
     stream = stream_of([1]).merge(stream_of([2]).traverse(lambda _: forking))
     await system.run_free(stream.take(1).for_each(lambda _: failing).then(say("end")))
     assert log == ["cleanup", "end", "beside ended"]
