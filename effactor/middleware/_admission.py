@@ -21,7 +21,7 @@ from effactor._internal.quoting import quoted
 from effactor.actors._envelope import Middleware, MiddlewareContext, Next
 from effactor.actors._errors import MessageDropped, Unhandled
 from effactor.actors._ref import ActorRef
-from effactor.programs._errors import is_one_of
+from effactor.programs._errors import has_failed_cleanup, is_one_of
 from effactor.programs._structure import a_function
 from effactor.schedules._schedule import Schedule
 
@@ -129,7 +129,7 @@ class RetryMiddleware(Middleware):
             try:
                 return await next_fn(ctx, message)
             except self._on as error:
-                if not is_one_of(error, self._on):
+                if not is_one_of(error, self._on) or has_failed_cleanup(error):
                     raise
                 if isinstance(error, MessageDropped | Unhandled) and error.message is message:
                     raise  # another attempt would end in the same way

@@ -4,7 +4,7 @@
 
 from __future__ import annotations
 
-from typing import Any, Generic, Self
+from typing import Any, Generic, Self, cast
 
 from typing_extensions import TypeVar, override
 
@@ -128,8 +128,25 @@ class CleanupFailed(EffactorError):
 
     @override
     def __str__(self) -> str:
-        before = "an interrupt" if self.original is None else error_text(self.original)
-        return f"the cleanup after {before} has failed with {error_text(self.error)}"
+        before = "an interrupt"
+        if isinstance(self.original, CleanupFailed):  # there may be a long chain of these
+            before = "another failed cleanup"
+        elif self.original is not None:
+            before = _text_of(self.original)
+        return f"the cleanup after {before} has failed with {_text_of(self.error)}"
+
+
+def _text_of(error: object) -> str:
+    return error_text(error) if isinstance(error, BaseException) else quoted(error)
+
+
+def has_failed_cleanup(error: object) -> bool:
+    """Tell whether an error is a `CleanupFailed`, or has one in its group or in its handler."""
+    if isinstance(error, BaseExceptionGroup):
+        return any(map(has_failed_cleanup, cast("BaseExceptionGroup[Any]", error).exceptions))
+    if isinstance(error, EffactorError) and "cause" in vars(error):  # a `HandlerFailed`
+        return has_failed_cleanup(vars(error)["cause"])
+    return isinstance(error, CleanupFailed)
 
 
 class FiberInterrupted(EffactorError):

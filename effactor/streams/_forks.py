@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, final
 from typing_extensions import override
 
 from effactor.programs._do import Do, program
+from effactor.programs._errors import has_failed_cleanup
 from effactor.programs._exits import Died, FailedWith, Succeeded
 from effactor.programs._operation import InternalOperation
 from effactor.programs._parallel import gather
@@ -85,7 +86,11 @@ class Forks:
         """Interrupt the running programs at once, and wait for their end."""
         fibers = [self.fibers.pop(key) for key in keys if key in self.fibers]
         self.ended = deque((key, end) for key, end in self.ended if key in self.fibers)
-        yield from gather([fiber.interrupt() for fiber in fibers])
+        ends = yield from gather([fiber.interrupt() for fiber in fibers])
+        # Their results and errors are no longer needed. But nothing may hide a failed cleanup.
+        for end in ends:
+            if isinstance(end, Died) and has_failed_cleanup(end.defect):
+                raise end.defect
 
     @program
     def close(self, *runs: Running) -> Do[None, Any, Any]:

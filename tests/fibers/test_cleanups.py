@@ -13,6 +13,7 @@ from common import Broken, Lost, cleanup_errors, log
 from worlds import in_one_world
 
 from effactor import (
+    Actor,
     ActorSystem,
     Died,
     Do,
@@ -24,16 +25,19 @@ from effactor import (
     bracket,
     catch,
     fail,
+    free_ask,
     free_call,
     free_sleep,
     gather,
     program,
     pure,
     race,
+    recurs,
     scoped,
 )
 from effactor.errors import CleanupFailed, Failed
 from effactor.interpreters import Simulation, dry_run, simulate
+from effactor.middleware import RetryMiddleware
 from effactor.programs import acquire_release, first_success, never
 from effactor.streams import stream_of
 
@@ -475,6 +479,43 @@ async def test_no_retry_repeats_a_group_in_which_a_cleanup_has_failed(
         with pytest.raises(ExceptionGroup):
             await system.run_free(RETRIES[retry](value))
         assert log == ["charge"]
+
+
+async def test_no_retry_repeats_an_ask_whose_handler_has_a_failed_cleanup(
+    system: ActorSystem,
+) -> None:
+    class Till(Actor[int]):
+        def on_receive(self, _message: int) -> AnyProgram:
+            return with_on_error(say("charge").then(fail("declined")), die(Lost("refund")))
+
+    retrying = RetryMiddleware(recurs(2), on=Exception)
+    till = await system.spawn(Till, "till", middlewares=[retrying])
+    with pytest.raises(CleanupFailed):
+        await system.run_free(free_ask(till, 1).retry(2))
+    assert log == ["charge"]
+
+
+async def test_a_stream_does_not_hide_the_failed_cleanup_of_a_part_that_it_stops(
+    system: ActorSystem,
+) -> None:
+    parts = [
+        with_on_error(say("charge").then(never()), die(Lost("refund"))),
+        free_sleep(1).then(fail("declined")),
+    ]
+    stream = stream_of([0, 1]).traverse(parts.__getitem__, concurrency=2, ordered=False)
+    assert isinstance(await defect_of(system, stream.to_list().retry(1)), CleanupFailed)
+    assert log == ["charge"]
+
+
+@in_one_world
+async def test_the_log_line_of_a_failed_release_does_not_repeat_the_earlier_ones(
+    system: ActorSystem, caplog: pytest.LogCaptureFixture
+) -> None:
+    value: AnyProgram = fail("declined")
+    for number in range(30):
+        value = with_ensure(value, die(Lost(f"release {number}.")))
+    await defect_of(system, value)
+    assert caplog.text.count("Lost: release 0.") == 2  # in its own traceback and in its own text
 
 
 async def test_a_retry_ends_at_a_cleanup_that_fails_in_a_later_attempt(system: ActorSystem) -> None:

@@ -5,8 +5,9 @@ whatever a do-block does while it is interrupted. `frames` runs it, and asks thi
 
 Invariants:
 
-* A program that does not succeed ends its forks before its cleanup begins. Otherwise a refund could
-  overtake the charge in a fork. A fork that began before the program is not touched.
+* A program that does not succeed ends its forks before its finalizer begins. Otherwise a refund
+  could overtake the charge in a fork. A fork that began before the program is not touched. Nor is
+  any fork before a `finally`, because nothing tells where its `try` has begun.
 * A cleanup that succeeds has waited for its own forks, and the error of such a fork is its error.
 * The error of a cleanup never looks like an error of the program that it cleans up after. An outage
   lets a charge and its refund raise the same class, and the `except` for the charge must not match.
@@ -94,10 +95,11 @@ def after_failed_cleanup(
     has_failed_before = kind_before in {FAILURE, DEFECT}
     failed = CleanupFailed(error, value_before if has_failed_before else None)
     failed.__cause__ = as_exception(kind, error)
+    # Always, because `exit()`, `except Exception` or an interrupt may keep it from the caller.
+    # Before it has its context, or each of many failed releases would log all earlier ones again.
+    lost(fiber, "a cleanup has failed", failed)
     if has_failed_before:
         set_context(failed.__cause__, as_exception(kind_before, value_before))
-    # Always, because `exit()`, `except Exception` or an interrupt may keep it from the caller.
-    lost(fiber, "a cleanup has failed", failed)
     system = getattr(fiber.owner, "system", None)  # a dry run has none
     if system is not None:
         system.world.record_failed_cleanup(system, failed)

@@ -9,7 +9,7 @@ from traceback import extract_tb
 from typing import Final
 
 from effactor._internal.module_names import module_of
-from effactor.programs._retries import has_failed_cleanup
+from effactor.programs._errors import has_failed_cleanup
 from effactor_interpreters.fibers.exception_notes import note
 from effactor_interpreters.fibers.source_lines import OWN_FOLDERS
 
