@@ -143,7 +143,8 @@ def _text_of(error: object) -> str:
 def has_failed_cleanup(error: object) -> bool:
     """Tell whether an error is a `CleanupFailed`, or has one in its group or in its handler."""
     if isinstance(error, BaseExceptionGroup):
-        return any(map(has_failed_cleanup, cast("BaseExceptionGroup[Any]", error).exceptions))
+        group = cast("BaseExceptionGroup[BaseException]", error)
+        return any(map(has_failed_cleanup, group.exceptions))
     if isinstance(error, EffactorError) and "cause" in vars(error):  # a `HandlerFailed`
         return has_failed_cleanup(vars(error)["cause"])
     return isinstance(error, CleanupFailed)

@@ -181,8 +181,8 @@ def _generator_function_of(value: Any) -> Callable[..., object] | None:
     """Return a generator function, or the one in a function with `@program`; else None."""
     if class_of(value) is not FunctionType:
         return None
-    body = vars(value).get("__effactor_program__")
-    function = value if body is None else body.function
+    body = getattr(value, "__effactor_program__", None)
+    function: Any = value if body is None else body.function
     is_generator = class_of(function) is FunctionType and inspect.isgeneratorfunction(function)
     return function if is_generator else None
 
@@ -237,13 +237,18 @@ def _body_of(generator: _Generator) -> Sequence[ast.stmt]:
 
 @lru_cache(maxsize=_CACHED_FILES)
 def _definitions_in(source: str) -> dict[tuple[str, int], ast.FunctionDef]:
-    """Find the functions of a file, by their name and the line of their first decorator."""
+    """Find the functions of a file, by their name and their first line."""
     try:
         module = ast.parse(source)
     except (SyntaxError, ValueError):
         return {}
     definitions = [node for node in ast.walk(module) if isinstance(node, ast.FunctionDef)]
-    return {(node.name, [*node.decorator_list, node][0].lineno): node for node in definitions}
+    return {(node.name, _first_line_of(node)): node for node in definitions}
+
+
+def _first_line_of(definition: ast.FunctionDef) -> int:
+    decorators = definition.decorator_list
+    return decorators[0].lineno if decorators else definition.lineno
 
 
 def _yielded_in(statements: Sequence[ast.AST]) -> list[ast.expr]:
