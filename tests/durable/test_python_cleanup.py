@@ -29,6 +29,7 @@ if TYPE_CHECKING:
 
 _HEAD: Final = """\
 import builtins, functools, effactor
+from unittest.mock import Mock
 from effactor import fail, free_call, free_log, free_now, free_sleep, program, pure
 from effactor import free_log as log
 
@@ -53,6 +54,14 @@ def report():
 def report_and_refund():
     yield from report()
     yield from refund
+
+@program
+def report_twice():
+    yield from report()
+    yield from report()
+
+exec("@program\\ndef without_source(): yield from refund")
+mock = Mock()
 
 @program
 def recursive():
@@ -100,6 +109,11 @@ REFUSED: Final = [
     "finally: yield from free_log('info', '').then(refund)",
     "finally: yield from refund.then(free_log('info', ''))",
     "finally: yield from settings.never_read.report()",
+    "finally: yield from effactor.unknown()",
+    "finally: yield from [report][0]()",
+    "finally:\n    report = lambda: refund\n    yield from report()",
+    "finally: yield from without_source()",
+    "finally: yield from mock()",
     "except: yield from refund; raise",
     "except Exception: yield from refund; raise",
     "except BaseException as error: yield from refund; raise KeyError from error",
@@ -120,6 +134,7 @@ ALLOWED: Final = [
     "finally: yield from effactor.free_log('info', '').then(pure(1))",
     "finally:\n    from effactor import free_uuid\n    yield from free_uuid()",
     "finally: yield from report()",
+    "finally: yield from report().then(report_twice())",
     "finally:\n    def later(): yield from refund",
     "except Exception: yield from refund",
     "except Exception: yield from refund; return 1",
@@ -146,6 +161,17 @@ def test_the_first_step_is_named_with_its_line_and_its_cure(load: Load) -> None:
     assert step == CleanupStep("block", module.__file__, line, "free_call(print, 1)", False)
     assert step is not None
     assert step.refusal.endswith("write `yield from work().on_error(free_call(print, 1))`")
+
+
+@pytest.mark.parametrize(
+    "wrapped", ["Shop().sell", "functools.wraps(Shop.sell)(functools.partial(Shop.sell, 1))"]
+)
+def test_a_block_may_be_a_bound_method_or_a_partial(wrapped: str, load: Load) -> None:
+    method = block_with(REFUSED[0], "sell").removeprefix("@program\n").replace("()", "(self)", 1)
+    module = load(f"class Shop:\n{indent(method, '    ')}block = program({wrapped})\n")
+    [step] = cleanup_steps_from([body_of(module.block)])
+    assert "has a step in `finally`" in step.refusal
+    assert step.refusal.endswith("write `yield from work().ensure(refund)`")
 
 
 def test_equal_blocks_of_two_files_each_name_their_own(load: Load) -> None:

@@ -23,8 +23,8 @@ import dis
 import inspect
 import linecache
 from contextlib import suppress
-from functools import lru_cache
-from types import FunctionType, GeneratorType, ModuleType
+from functools import lru_cache, partial
+from types import FunctionType, GeneratorType, MethodType, ModuleType
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, Self, cast, final
 
 from typing_extensions import override
@@ -137,9 +137,17 @@ _FOUND: Final[dict[tuple[str, CodeType], CleanupStep | None]] = {}
 
 def cleanup_step_of_function(function: Any) -> CleanupStep | None:
     """Return the first step with which a generator function cleans up, if any."""
+    function = _unwrapped(function)
     if class_of(function) is not FunctionType or not _has_try(function.__code__):
         return None
     return _first_cleanup_step(_Generator.of_function(function))
+
+
+def _unwrapped(function: Any) -> Any:
+    """Return the function of a bound method or of a `partial`, or else the argument."""
+    while class_of(function) in {MethodType, partial}:
+        function = function.__func__ if class_of(function) is MethodType else function.func
+    return function
 
 
 def cleanup_step_of_helpers(block: GeneratorType[Any, Any, Any]) -> CleanupStep | None:
@@ -168,6 +176,7 @@ def cleanup_steps_from(workflows: Iterable[Callable[..., object]]) -> list[Clean
 
 
 def _generators_named_by(function: Any) -> list[Callable[..., object]]:
+    function = _unwrapped(function)
     if class_of(function) is not FunctionType:
         return []
     generator = _Generator.of_function(function)
@@ -182,7 +191,7 @@ def _generator_function_of(value: Any) -> Callable[..., object] | None:
     if class_of(value) is not FunctionType:
         return None
     body = getattr(value, "__effactor_program__", None)
-    function: Any = value if body is None else body.function
+    function: Any = value if body is None else _unwrapped(body.function)
     is_generator = class_of(function) is FunctionType and inspect.isgeneratorfunction(function)
     return function if is_generator else None
 
