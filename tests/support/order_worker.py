@@ -11,7 +11,8 @@ import sys
 from multiprocessing.managers import BaseManager
 from typing import Any, Final, NamedTuple
 
-from random_orders import PROGRAMS, SESSIONS, WORKER, Wallet, here
+from order_provider import SESSIONS, WORKER, Wallet, here
+from random_orders import PROGRAMS
 from sqlalchemy import create_engine
 from temporal_worker import short_timeouts
 

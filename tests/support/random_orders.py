@@ -1,28 +1,49 @@
-"""Random orders, made only of what the guides recommend, and the provider that they pay.
+"""Orders as data, and the one workflow `fulfil` that runs them.
 
-An order is data, and the one workflow `fulfil` runs it. So the same orders run in the simulator and
-in real workers. Their times are in ticks, which are seconds in the simulator.
+So the same orders run in the simulator and in real workers. An order is a tree of parts. Each part
+returns the items that it has bought, and each `Sale` refunds its items unless it succeeds.
+
+While `here.has_bugs` is true, some parts raise, and some have code that a durable run refuses. The
+fixed code follows the advice of the refusal.
+
+`order_drawing` draws the orders, `order_provider` has their steps, and `order_ledger` is the
+oracle.
 """
 
 from __future__ import annotations
 
-import asyncio
-import time
-from collections import Counter
-from contextvars import ContextVar
-from dataclasses import dataclass, field
-from random import Random
-from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple
-from uuid import uuid4
+from dataclasses import dataclass, fields
+from itertools import chain
+from typing import TYPE_CHECKING, Any, Final, Literal, TypeAlias
 
-from sqlalchemy import text
-from sqlalchemy.orm import Session, sessionmaker
+from order_provider import (
+    GATEWAY_TIMEOUT,
+    HOUR,
+    PERMITS,
+    BusyError,
+    Claim,
+    DeclinedError,
+    Outage,
+    Pay,
+    PayBack,
+    Wallet,
+    book,
+    charge_async,
+    charge_blocking,
+    close_case,
+    close_connection,
+    decline,
+    here,
+    open_case,
+    print_label,
+    refund_card,
+    send_receipt,
+    unbook,
+)
 from typing_extensions import override
 
 from effactor import (
-    Actor,
     Do,
-    Message,
     Program,
     Timeout,
     fail,
@@ -34,8 +55,8 @@ from effactor import (
     free_sleep,
     free_thread,
     gather,
-    handler,
     program,
+    pure,
     race,
     recurs,
     spaced,
@@ -43,257 +64,81 @@ from effactor import (
 )
 from effactor.coordination import Limit
 from effactor.errors import AskFailed
-from effactor.programs import free_cron, step_key
-from effactor.sqlalchemy import transaction
+from effactor.programs import Again, Succeeded, acquire_release, bracket, free_cron, scoped
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Iterable, Iterator
 
-HOUR: Final = 3_600
-DAY: Final = 24 * HOUR
-PERMITS: Final = 1  # of the limit of each order
-BOUGHT: Final = "bought"
-DECLINED: Final = "declined"
+BUG_IN_WORKFLOW: Final = "a bug in workflow code"
+_TRY_AGAIN: Final = (ConnectionError, Timeout, AskFailed, BusyError)
 
-WORKER: Final = ContextVar("worker", default="")
-SESSIONS: Final = sessionmaker()
+# The errors of a program are not typed, because they depend on what was drawn.
+Untyped: TypeAlias = Program[Any, Any]
+Buying: TypeAlias = Program[list[int], Any]
 
 Via = Literal["async", "thread", "transaction", "ask"]
+Wrapper = Literal["permit", "timeout"]
+ChargeMistake = Literal["bug after the step", "second step"]
+AroundKind = Literal["sequence", "gather", "race", "deadline", "short deadline", "child", "fork"]
+WaitKind = Literal["sleep", "signal", "cron"]
+RefundShape = Literal["sequence", "gather", "child", "joined fork", "unjoined fork", "nested"]
+RefundPrelude = Literal["sleep", "approval", "tolerated error", "bug"]
+Guard = Literal[
+    "on_error",
+    "on_interrupt",
+    "ensure",
+    "bracket",
+    "acquire_release",
+    "release at the end of the run",
+    "finally",
+    "except and raise",
+    "except and fail",
+]
+TimeLimit = Literal["timeout", "race"]
+Catch = Literal["except declined", "except outage", "exit", "refine outside", "refine inside"]
+Verb = Literal["resume", "cancel", "fail"]
 
 
-class DeclinedError(Exception):
-    """The declared way in which an order fails."""
+def _with_options(value: Part | Refund) -> str:
+    """Write a part like `repr`, but without its inner parts and the options that are not used."""
+    options = {each.name: getattr(value, each.name) for each in fields(value)}
+    shown = [
+        f"{name}={option!r}"
+        for name, option in options.items()
+        if name not in {"parts", "body", "refund"} and option not in (None, (), Outage())
+    ]
+    return f"{type(value).__name__}({', '.join(shown)})"
 
 
-# ------------------------------------------------------------ the provider
-
-
-class Trouble(NamedTuple):
-    """What becomes of one call.
-
-    Attributes:
-        before: Ticks until its effect.
-        after: Ticks from then to its answer.
-        is_lost: Whether that answer is an error.
-    """
-
-    before: int = 0
-    after: int = 0
-    is_lost: bool = False
-
-
-class Request(NamedTuple):
-    order: str
-    item: int
-    key: str
-    lands_at: float
-
-
-class Provider:
-    """Takes money once for each key. It survives all workers."""
-
-    def __init__(self, seed: int) -> None:
-        self._seed = seed
-        self._calls = Counter[str]()  # by what they are for
-        self._under_way: dict[str, tuple[str, str]] = {}  # the order and the worker, by the call
-        self._sent: list[Request] = []
-        self._payments: dict[str, Request] = {}  # by the key
-        self._refunded: set[str] = set()  # the keys of payments and of refunds
-        self._voided: set[str] = set()  # orders
-        self._overtaken: set[str] = set()  # the keys of requests
-        self._crowded: set[str] = set()
-
-    def trouble(self, what: str) -> Trouble:
-        """Draw what becomes of a call. Only the first two of a kind have trouble."""
-        self._calls[what] += 1
-        random = Random(f"{self._seed} {what} {self._calls[what]}")
-        if self._calls[what] > 2 or random.random() < 0.4:
-            return Trouble()
-        before, after = (random.choice((0, 1, 3, 12)) for _ in range(2))
-        return Trouble(before, after, is_lost=random.random() < 0.4)
-
-    def enter(self, call: str, order: str, worker: str) -> None:
-        """Learn that a call with a permit begins."""
-        self._under_way[call] = order, worker
-        if sum(other == order for other, _ in self._under_way.values()) > PERMITS:
-            self._crowded.add(order)
-
-    def leave(self, call: str) -> None:
-        self._under_way.pop(call, None)
-
-    def forget_worker(self, killed: str) -> None:
-        for call, (_, worker) in list(self._under_way.items()):
-            if worker == killed:
-                self.leave(call)
-
-    def send(self, order: str, item: int, key: str, seconds: float) -> None:
-        """Take a charge that lands after some time, whatever becomes of its sender."""
-        self._sent.append(Request(order, item, key, time.time() + seconds))
-
-    def _land(self, now: float) -> None:
-        for request in self._sent:
-            if request.lands_at <= now and request.order not in self._voided:
-                self._payments.setdefault(request.key, request)
-        self._sent = [request for request in self._sent if request.lands_at > now]
-
-    def refund(self, order: str, key: str, is_void: bool) -> None:
-        """Give back what is paid. After a void, charges that come later are refused."""
-        if key in self._refunded:
-            return
-        self._land(time.time())
-        self._refunded.add(key)
-        self._refunded.update(each.key for each in self._payments.values() if each.order == order)
-        self._overtaken.update(each.key for each in self._sent if each.order == order)
-        if is_void:
-            self._voided.add(order)
-
-    def paid(self, order: str) -> tuple[list[int], list[int]]:
-        """List the items that are paid; and apart, those whose request a refund has overtaken."""
-        self._land(float("inf"))
-        kept = [
-            each
-            for each in self._payments.values()
-            if each.order == order and each.key not in self._refunded
-        ]
-        on_time = [each.item for each in kept if each.key not in self._overtaken]
-        return on_time, [each.item for each in kept if each.key in self._overtaken]
-
-    def is_crowded(self, order: str) -> bool:
-        return order in self._crowded
-
-
-@dataclass
-class Deployment:
-    """What the code of a worker depends on."""
-
-    provider: Provider = field(default_factory=lambda: Provider(0))
-    tick: float = 1.0  # seconds
-    has_bugs: bool = True
-
-
-here: Final = Deployment()
-
-
-# ------------------------------------------------------------ steps
-
-
-def _answer(trouble: Trouble) -> None:
-    if trouble.is_lost:
-        raise ConnectionError("the answer was lost")
-
-
-def _enter(order: str, *, has_permit: bool) -> str:
-    call = uuid4().hex
-    if has_permit:
-        here.provider.enter(call, order, WORKER.get())
-    return call
-
-
-async def charge_async(order: str, item: int, *, has_permit: bool) -> None:
-    provider = here.provider
-    trouble = provider.trouble(f"{order} {item}")
-    call = _enter(order, has_permit=has_permit)
-    try:
-        provider.send(order, item, step_key(), trouble.before * here.tick)
-        await asyncio.sleep((trouble.before + trouble.after) * here.tick)
-    finally:
-        provider.leave(call)
-    _answer(trouble)
-
-
-def charge_blocking(order: str, item: int, *, has_permit: bool) -> None:
-    provider = here.provider
-    trouble = provider.trouble(f"{order} {item}")
-    call = _enter(order, has_permit=has_permit)
-    try:
-        time.sleep(trouble.before * here.tick)
-        provider.send(order, item, step_key(), 0)
-        time.sleep(trouble.after * here.tick)
-    finally:
-        provider.leave(call)
-    _answer(trouble)
-
-
-async def refund(order: str, *, is_void: bool) -> None:
-    trouble = here.provider.trouble(f"{order} refund")
-    await asyncio.sleep(trouble.before * here.tick)
-    here.provider.refund(order, f"refund-{order}", is_void)
-    await asyncio.sleep(trouble.after * here.tick)
-    _answer(trouble)
-
-
-@transaction(SESSIONS)
-def book(session: Session, order: str, item: int) -> None:
-    # Before the first statement, because SQLite has one writer.
-    time.sleep(here.provider.trouble(f"{order} {item}").before * here.tick / 4)
-    session.execute(text("INSERT INTO bookings VALUES (:o, :i)"), {"o": order, "i": item})
-
-
-@transaction(SESSIONS)
-def unbook(session: Session, order: str) -> None:
-    session.execute(text("DELETE FROM bookings WHERE name = :o"), {"o": order})
-
-
-@dataclass(frozen=True)
-class Pay(Message[None]):
-    order: str
-    item: int
-
-
-@dataclass(frozen=True)
-class PayBack(Message[None]):
-    pass
-
-
-@dataclass(frozen=True)
-class Paid(Message[list[int]]):
-    pass
-
-
-class Wallet(Actor[Pay | PayBack | Paid], persistent="wallet"):
-    def __init__(self) -> None:
-        self.items: list[int] = []
-
-    @handler
-    async def pay(self, message: Pay) -> None:
-        trouble = here.provider.trouble(f"{message.order} {message.item}")
-        await asyncio.sleep(trouble.before * here.tick)
-        self.items.append(message.item)
-
-    @handler
-    def pay_back(self, _: PayBack) -> None:
-        self.items.clear()
-
-    @handler
-    def paid(self, _: Paid) -> list[int]:
-        return self.items
-
-    def save_state(self) -> list[int]:
-        return self.items
-
-    def load_state(self, state: list[int]) -> None:
-        self.items = state
-
-
-async def print_label() -> None:
-    await asyncio.sleep(here.tick)
+def _raise_until_fixed() -> None:
     if here.has_bugs:
-        raise KeyError("a bug in a step")
+        raise KeyError(BUG_IN_WORKFLOW)
 
 
-async def decline() -> None:
-    await asyncio.sleep(here.tick)
-    raise DeclinedError
+def _check_status(status: int) -> Untyped:
+    if status == GATEWAY_TIMEOUT:
+        return fail(BusyError())
+    return pure(None)
+
+
+def _buys_nothing(work: Untyped) -> Buying:
+    return work.map(lambda _: list[int]())
+
+
+def _concatenate(lists: Iterable[list[int]]) -> list[int]:
+    return list(chain.from_iterable(lists))
+
+
+def _race_with_decline(work: Buying, ticks: int) -> Buying:
+    return race(work, free_sleep(ticks * here.tick).then(fail(DeclinedError())))
 
 
 # ------------------------------------------------------------ the parts of an order
 
-_TRY_AGAIN: Final = (ConnectionError, Timeout, AskFailed)
-
 
 @dataclass(frozen=True)
 class Part:
-    def run(self, order: str) -> Program[Any, Any]:
+    def run(self, order: str) -> Buying:
         raise NotImplementedError
 
     def inner(self) -> tuple[Part, ...]:
@@ -304,50 +149,95 @@ class Part:
         for part in self.inner():
             yield from part.all_parts()
 
+    def charges(self) -> list[Charge]:
+        return [part for part in self.all_parts() if isinstance(part, Charge)]
+
+    def outline(self) -> Iterator[str]:
+        """Yield a line for this part, and indented lines for the parts inside it."""
+        yield _with_options(self)
+        for part in self.inner():
+            yield from (f"    {line}" for line in part.outline())
+
 
 @dataclass(frozen=True)
 class Charge(Part):
-    """One item. The permit and the timeout stand around its step in the order of *wrappers*."""
+    """Pays for one item.
+
+    Attributes:
+        wrappers: What stands around its step, from the inside out.
+        has_or_defect: Whether the declared failure of its last attempt makes the run stuck.
+        mistake: What is wrong inside its `retry` until the fix.
+    """
 
     item: int
     via: Via
-    wrappers: tuple[Literal["permit", "timeout"], ...]
+    wrappers: tuple[Wrapper, ...]
     retries: int
+    has_or_defect: bool
+    outage: Outage
+    mistake: ChargeMistake | None
 
-    def _step(self, order: str) -> Program[Any, Any]:
+    def _step(self, order: str) -> Untyped:
         has_permit = "permit" in self.wrappers
+        arguments = order, self.item, self.outage
         match self.via:
             case "async":
-                return free_call(charge_async, order, self.item, has_permit=has_permit)
+                return free_call(charge_async, *arguments, has_permit=has_permit)
             case "thread":
-                return free_thread(charge_blocking, order, self.item, has_permit=has_permit)
+                return free_thread(charge_blocking, *arguments, has_permit=has_permit)
             case "transaction":
                 return book(order, self.item)
             case "ask":
                 return free_ask(virtual(Wallet, order), Pay(order, self.item))
 
-    @override
-    def run(self, order: str) -> Program[Any, Any]:
+    def _attempt(self, order: str) -> Untyped:
         attempt = self._step(order)
         for wrapper in self.wrappers:
             if wrapper == "permit":
                 attempt = Limit(order, PERMITS).with_permit(attempt)
             else:
                 attempt = attempt.timeout(2.5 * here.tick)
-        schedule = spaced(here.tick) & recurs(self.retries)
-        return attempt.retry(schedule, on=_TRY_AGAIN).or_defect()
+        return attempt.bind(_check_status)
+
+    def _retried(self, attempt: Untyped, on: tuple[type[Exception], ...]) -> Untyped:
+        retried = attempt.retry(spaced(here.tick) & recurs(self.retries), on=on)
+        if self.has_or_defect:
+            return retried.or_defect()
+        return retried
+
+    def _pay(self, order: str) -> Untyped:
+        attempt = self._attempt(order)
+        match self.mistake:
+            case None:
+                return self._retried(attempt, _TRY_AGAIN)
+            case "bug after the step":
+                return self._retried(read_answer(attempt), (Exception,))
+            case "second step" if here.has_bugs:
+                return self._retried(attempt.then(free_call(send_receipt)), _TRY_AGAIN)
+            case "second step":
+                return self._retried(attempt, _TRY_AGAIN).then(free_call(send_receipt))
+
+    @override
+    def run(self, order: str) -> Buying:
+        return self._pay(order).map(lambda _: [self.item])
+
+
+@program
+def read_answer(attempt: Untyped) -> Do[None, Any]:
+    yield from attempt
+    _raise_until_fixed()
 
 
 @dataclass(frozen=True)
 class Bug(Part):
-    """It raises until a deployment."""
+    """Raises until the fix is deployed."""
 
     is_in_step: bool
     is_logged: bool
 
     @override
-    def run(self, order: str) -> Program[Any, Any]:
-        return with_bug(self)
+    def run(self, order: str) -> Buying:
+        return _buys_nothing(with_bug(self))
 
 
 @program
@@ -355,8 +245,8 @@ def with_bug(bug: Bug) -> Do[None]:
     try:
         if bug.is_in_step:
             yield from free_call(print_label)
-        elif here.has_bugs:
-            raise KeyError("a bug in a body")
+        else:
+            _raise_until_fixed()
     except KeyError as error:
         if bug.is_logged:
             yield from free_log("info", "no label", error=repr(error))
@@ -368,188 +258,388 @@ class Decline(Part):
     is_refined: bool
 
     @override
-    def run(self, order: str) -> Program[Any, Any]:
+    def run(self, order: str) -> Buying:
         if self.is_refined:
-            return free_call(decline).refine(DeclinedError)
+            return _buys_nothing(free_call(decline).refine(DeclinedError))
         return fail(DeclinedError())
 
 
 @dataclass(frozen=True)
 class Wait(Part):
-    what: Literal["sleep", "signal", "cron"]
+    what: WaitKind
     name: str
 
     @override
-    def run(self, order: str) -> Program[Any, Any]:
+    def run(self, order: str) -> Buying:
         match self.what:
             case "sleep":
-                return free_sleep(2 * here.tick)
+                return _buys_nothing(free_sleep(2 * here.tick))
             case "signal":
-                return free_signal(self.name).timeout(HOUR)
+                return _buys_nothing(free_signal(self.name).timeout(HOUR))
             case "cron":
-                return free_cron("* * * * *")
+                return _buys_nothing(free_cron("* * * * *"))
 
 
 @dataclass(frozen=True)
 class Around(Part):
-    """Some parts, one after another unless it says otherwise."""
+    """Runs some parts, one after another unless its kind says otherwise.
 
-    kind: Literal["sequence", "gather", "race", "deadline", "short deadline", "child"]
+    Attributes:
+        is_refined: Whether a child or a fork declares all its exceptions, as it does in a job.
+    """
+
+    kind: AroundKind
     parts: tuple[Part, ...]
+    is_refined: bool = False
 
     @override
     def inner(self) -> tuple[Part, ...]:
         return self.parts
 
     @override
-    def run(self, order: str) -> Program[Any, Any]:
-        sequence = in_sequence(order, self.parts)
+    def run(self, order: str) -> Buying:
+        run_parts = in_refined_sequence if self.is_refined else in_sequence
+        sequence = run_parts(order, self.parts)
         match self.kind:
             case "sequence":
                 return sequence
             case "gather":
-                return gather([part.run(order) for part in self.parts])
+                return gather([part.run(order) for part in self.parts]).map(_concatenate)
             case "race":
-                return race(sequence, free_sleep(6 * here.tick).then(fail(DeclinedError())))
+                return _race_with_decline(sequence, 6)
             case "deadline":
                 return sequence.timeout(HOUR)
             case "short deadline":
                 return sequence.timeout(6 * here.tick)
             case "child":
                 return free_run(sequence)
+            case "fork":
+                return beside_fork(
+                    run_parts(order, self.parts[:1]), in_sequence(order, self.parts[1:])
+                )
 
 
 @program
-def in_sequence(order: str, parts: tuple[Part, ...]) -> Do[None, Any]:
+def in_sequence(order: str, parts: tuple[Part, ...]) -> Do[list[int], Any]:
+    bought: list[int] = []
     for part in parts:
-        yield from part.run(order)
+        bought += yield from part.run(order)
+    return bought
+
+
+@program
+def in_refined_sequence(order: str, parts: tuple[Part, ...]) -> Do[list[int], Any]:
+    return (yield from in_sequence(order, parts).refine(Exception))
+
+
+@program
+def beside_fork(background: Buying, foreground: Buying) -> Do[list[int], Any]:
+    fork = yield from background.fork()
+    bought = yield from foreground
+    return bought + (yield from fork.join())
+
+
+# ------------------------------------------------------------ refunds
+
+
+@dataclass(frozen=True)
+class Refund:
+    """The cleanup of a sale. It takes one step for each way in which the sale pays.
+
+    Attributes:
+        name: Unique within its order. It is also the name of the signal of its approval.
+        prelude: What the cleanup does before it refunds.
+        retries: Those of each step; None for a step without a `retry`.
+        opens_case: Whether it tells the provider when it begins and when it has succeeded. The
+            oracle needs that wherever a refund may be left undone.
+    """
+
+    name: str
+    shape: RefundShape
+    prelude: RefundPrelude | None
+    has_timeout: bool
+    retries: int | None
+    has_or_defect: bool
+    outage: Outage
+    is_void: bool
+    opens_case: bool
+
+    def claim(self, order: str, purpose: str, charges: Iterable[Charge]) -> Claim:
+        items = tuple(charge.item for charge in charges)
+        return Claim(order, f"{order} {self.name} {purpose}", items, self.is_void, self.outage)
+
+    def _protected(self, step: Untyped, *, is_call: bool) -> Untyped:
+        attempt = step
+        if self.has_timeout:
+            attempt = attempt.timeout(5 * here.tick)
+        attempt = attempt.bind(_check_status)
+        # Without a `retry`, `resume` can repeat a call whose answer was rejected, but no ask.
+        if self.retries is not None or not is_call:
+            schedule = spaced(here.tick) & recurs(self.retries or 0)
+            attempt = attempt.retry(schedule, on=_TRY_AGAIN)
+        if self.has_or_defect:
+            return attempt.or_defect()
+        return attempt
+
+    def steps(self, order: str, charges: tuple[Charge, ...]) -> Iterator[Untyped]:
+        for via in ("async", "thread", "transaction", "ask"):
+            claim = self.claim(order, via, (each for each in charges if each.via == via))
+            if not claim.items:
+                continue
+            if via == "ask":
+                ask = free_ask(virtual(Wallet, order), PayBack(claim))
+                yield self._protected(ask, is_call=False)
+            elif via == "transaction":
+                yield self._protected(unbook(claim), is_call=False)
+            else:
+                yield self._protected(free_call(refund_card, claim), is_call=True)
+
+
+@program
+def give_back(order: str, refund: Refund, charges: tuple[Charge, ...]) -> Do[None, Any]:
+    if refund.shape == "gather":
+        yield from gather(list(refund.steps(order, charges)))
+    else:
+        for step in refund.steps(order, charges):
+            yield from step
+    if refund.opens_case:
+        yield from free_call(close_case, refund.claim(order, "case", charges))
+
+
+@program
+def undo(order: str, refund: Refund, charges: tuple[Charge, ...]) -> Do[None, Any]:
+    if refund.opens_case:
+        yield from free_call(open_case, refund.claim(order, "case", charges))
+    match refund.prelude:
+        case "sleep":
+            yield from free_sleep(20 * here.tick)
+        case "approval":
+            yield from free_signal(refund.name)
+        case "tolerated error":
+            yield from free_call(close_connection).exit()
+        case "bug":
+            _raise_until_fixed()
+        case None:
+            pass
+    work = give_back(order, refund, charges)
+    match refund.shape:
+        case "sequence" | "gather":
+            yield from work
+        case "child":
+            yield from free_run(work)
+        case "joined fork":
+            fork = yield from work.fork()
+            yield from fork.join()
+        case "unjoined fork":
+            yield from work.fork()
+        case "nested":
+            yield from free_call(send_receipt).ensure(work)
+
+
+# ------------------------------------------------------------ the ways to attach a refund
+
+
+@dataclass
+class Debt:
+    """Lets a cleanup that runs after any end refund only once, and only without a success."""
+
+    refund: Untyped
+    is_open: bool = True
+
+
+@program
+def settle(debt: Debt) -> Do[None, Any]:
+    if debt.is_open:
+        debt.is_open = False
+        yield from debt.refund
+
+
+@program
+def deliver(work: Buying, debt: Debt) -> Do[list[int], Any]:
+    bought = yield from work
+    # The reference names a limit: a cleanup that reads a flag of the body can need a rollback. That
+    # happens if fixed code gets from the bug to the flag without a step. So here is a step.
+    yield from free_call(send_receipt)
+    debt.is_open = False
+    return bought
+
+
+@program
+def with_finally(work: Buying, debt: Debt) -> Do[list[int], Any]:
+    try:
+        return (yield from deliver(work, debt))
+    finally:
+        yield from settle(debt)
+
+
+@program
+def with_except_and_raise(work: Buying, refund: Untyped) -> Do[list[int], Any]:
+    try:
+        return (yield from work)
+    except BaseException as error:
+        if not isinstance(error, GeneratorExit):
+            yield from refund
+        raise
+
+
+@program
+def with_except_and_fail(work: Buying, refund: Untyped) -> Do[list[int], Any]:
+    try:
+        return (yield from work)
+    except Exception as error:
+        yield from refund
+        return (yield from fail(error))
+
+
+@program
+def guarded(guard: Guard, work: Buying, refund: Untyped) -> Do[list[int], Any]:
+    debt = Debt(refund)
+    match guard:
+        case "finally" if here.has_bugs:
+            return (yield from with_finally(work, debt))
+        case "except and raise" if here.has_bugs:
+            return (yield from with_except_and_raise(work, refund))
+        case "except and fail" if here.has_bugs:
+            return (yield from with_except_and_fail(work, refund))
+        case "on_error" | "except and raise" | "except and fail":
+            return (yield from work.on_error(refund))
+        case "on_interrupt":
+            return (yield from work.on_interrupt(settle(debt)).on_error(settle(debt)))
+        case "ensure" | "finally":
+            return (yield from deliver(work, debt).ensure(settle(debt)))
+        case "bracket":
+            return (yield from bracket(pure(debt), lambda _: deliver(work, debt), settle))
+        case "acquire_release":
+            return (
+                yield from scoped(acquire_release(pure(debt), settle).then(deliver(work, debt)))
+            )
+        case "release at the end of the run":
+            return (yield from acquire_release(pure(debt), settle).then(deliver(work, debt)))
+
+
+@dataclass(frozen=True)
+class Sale(Part):
+    """Runs its body, and refunds the body's items unless that succeeds.
+
+    Attributes:
+        guard: How the refund is attached to the body.
+        time_limit: Stands around the body and the refund, so it can overtake the *catch*.
+        catch: What takes an error. After `except` and `exit`, the sale succeeds and has bought
+            nothing. With `refine` it is a job, which fails instead of waiting for a fix.
+    """
+
+    guard: Guard
+    time_limit: TimeLimit | None
+    catch: Catch | None
+    refund: Refund
+    body: Part
+
+    @override
+    def inner(self) -> tuple[Part, ...]:
+        return (self.body,)
+
+    @override
+    def outline(self) -> Iterator[str]:
+        yield from super().outline()
+        yield f"    {_with_options(self.refund)}"
+
+    @override
+    def run(self, order: str) -> Buying:
+        work = self.body.run(order)
+        if self.catch == "refine inside":
+            work = work.refine(Exception)
+        work = guarded(self.guard, work, undo(order, self.refund, tuple(self.charges())))
+        if self.time_limit == "timeout":
+            work = work.timeout(8 * here.tick)
+        elif self.time_limit == "race":
+            work = _race_with_decline(work, 8)
+        match self.catch:
+            case "except declined":
+                return catching(work, (DeclinedError, Timeout))
+            case "except outage":
+                return catching(work, (DeclinedError, *_TRY_AGAIN))
+            case "exit":
+                return ignoring_errors(work)
+            case "refine outside":
+                return work.refine(Exception)
+            case "refine inside" | None:
+                return work
+
+
+@program
+def catching(work: Buying, classes: tuple[type[Exception], ...]) -> Do[list[int], Any]:
+    try:
+        return (yield from work)
+    except classes:
+        return []
+
+
+@program
+def ignoring_errors(work: Buying) -> Do[list[int], Any]:
+    outcome = yield from work.exit()
+    bought: list[int] = []
+    if isinstance(outcome, Succeeded):
+        bought = outcome.value
+    return bought
+
+
+# ------------------------------------------------------------ orders
+
+
+@dataclass(frozen=True)
+class People:
+    """What the customer and the operator do to an order. Times are in ticks.
+
+    Attributes:
+        verb: What the operator answers to the first stuck run, after the time *delay*.
+        gives_up: Whether the operator refunds by hand and fails a run that is stuck in a cleanup.
+        cancelled_at: When the customer cancels the order; None for never.
+        waits: Whether the customer waits in `Durable.result`.
+    """
+
+    verb: Verb
+    delay: int
+    gives_up: bool
+    cancelled_at: float | None
+    waits: bool
 
 
 @dataclass(frozen=True)
 class Order:
-    """An order, and what people do to it.
-
-    Attributes:
-        is_void: Whether the provider refuses a charge that comes after the refund.
-        catches: Whether a declared failure ends it with a result.
-        verb: What the operator first answers if it is stuck, after *patience* ticks.
-        cancelled_at: When the customer cancels it, in ticks; None for never.
-    """
+    """If a sale of *rounds* succeeds without buying anything, the next one follows by `Again`."""
 
     id: str
-    body: Part
-    is_void: bool
-    catches: bool
-    verb: Literal["resume", "cancel", "fail"]
-    patience: int
-    cancelled_at: float | None
+    rounds: tuple[Sale, ...]
+    people: People
+
+    def all_parts(self) -> list[Part]:
+        return [part for sale in self.rounds for part in sale.all_parts()]
 
     def charges(self) -> list[Charge]:
-        return [part for part in self.body.all_parts() if isinstance(part, Charge)]
+        return [part for part in self.all_parts() if isinstance(part, Charge)]
+
+    def sales(self) -> list[Sale]:
+        return [part for part in self.all_parts() if isinstance(part, Sale)]
 
     def signals(self) -> list[str]:
-        waits = (part for part in self.body.all_parts() if isinstance(part, Wait))
+        waits = (part for part in self.all_parts() if isinstance(part, Wait))
         return [wait.name for wait in waits if wait.what == "signal"]
 
-    def certain_result(self) -> str | None:
-        """Return how it must end, however long it is stuck; None if that depends on timing."""
-        parts = list(self.body.all_parts())
-        kinds = {part.kind for part in parts if isinstance(part, Around)}
-        is_left_alone = self.verb == "resume" and self.cancelled_at is None
-        # The timeout of a parent counts on while its child is stuck.
-        if (
-            not is_left_alone
-            or kinds & {"race", "short deadline"}
-            or {"child", "deadline"} <= kinds
-        ):
-            return None
-        return DECLINED if any(isinstance(part, Decline) for part in parts) else BOUGHT
+    def approvals(self) -> list[str]:
+        """List the signals for which its refunds wait."""
+        return [sale.refund.name for sale in self.sales() if sale.refund.prelude == "approval"]
+
+    def catches_bugs(self) -> bool:
+        catches = {sale.catch for sale in self.sales()}
+        return bool(catches & {"exit", "refine outside", "refine inside"})
 
 
 @program
-def undo(order: Order) -> Do[None]:
-    steps: dict[Via, Program[Any, Any]] = {
-        "async": free_call(refund, order.id, is_void=order.is_void),
-        "transaction": unbook(order.id),
-        "ask": free_ask(virtual(Wallet, order.id), PayBack()),
-    }
-    ways = {"async" if charge.via == "thread" else charge.via for charge in order.charges()}
-    for way, step in steps.items():
-        if way in ways:
-            attempt = step.timeout(5 * here.tick)
-            yield from attempt.retry(spaced(here.tick), on=_TRY_AGAIN).or_defect()
+def fulfil(order: str, rounds: tuple[Sale, ...]) -> Do[list[int] | Again, Any]:
+    bought = yield from rounds[0].run(order)
+    if not bought and rounds[1:]:
+        return Again(fulfil(order, rounds[1:]))
+    return bought
 
 
-@program
-def fulfil(order: Order) -> Do[str, Any]:
-    try:
-        yield from order.body.run(order.id).on_error(undo(order))
-    except (DeclinedError, Timeout):
-        if order.catches:
-            return DECLINED
-        raise
-    return BOUGHT
-
-
-PROGRAMS: Final[list[Any]] = [fulfil, in_sequence]
-
-
-# ------------------------------------------------------------ drawing
-
-
-class Draw:
-    """Draws orders. Live, nothing takes days or waits for a cron schedule."""
-
-    def __init__(self, seed: int, *, is_live: bool, has_database: bool) -> None:
-        self._random = Random(seed)
-        self._is_live = is_live
-        self._vias: list[Via] = ["async", "async", "thread", "thread", "ask"]
-        if has_database:
-            self._vias += ["transaction"] * 2
-        self._numbers = iter(range(10**6))
-
-    def _flag(self) -> bool:
-        return self._random.random() < 0.5
-
-    def _charge(self) -> Charge:
-        wrappers: list[Any] = self._random.sample(["permit", "timeout"], self._random.randint(0, 2))
-        via = self._random.choice(self._vias)
-        return Charge(next(self._numbers), via, tuple(wrappers), self._random.choice((0, 1, 4)))
-
-    def _part(self, depth: int, *, is_in_child: bool) -> Part:
-        chance = self._random.random()
-        if chance < 0.35 and depth:
-            kinds = ("sequence", "gather", "gather", "race", "deadline", "short deadline", "child")
-            kind: Any = self._random.choice(kinds)
-            return Around(kind, self._parts(depth - 1, is_in_child=is_in_child or kind == "child"))
-        if chance < 0.7:
-            return self._charge()
-        if chance < 0.83:
-            return Bug(self._flag(), self._flag())
-        if chance < 0.88:
-            return Decline(self._flag())
-        waits: list[Any] = ["sleep"]
-        waits += [] if is_in_child else ["signal"]
-        waits += [] if self._is_live else ["cron"]
-        return Wait(self._random.choice(waits), f"signal {next(self._numbers)}")
-
-    def _parts(self, depth: int, *, is_in_child: bool) -> tuple[Part, ...]:
-        count = self._random.randint(1, 3)
-        return tuple(self._part(depth, is_in_child=is_in_child) for _ in range(count))
-
-    def order(self, name: str) -> Order:
-        parts = [self._charge(), *self._parts(2, is_in_child=False)]
-        if self._flag():
-            self._random.shuffle(parts)
-        kind: Any = self._random.choice(("sequence", "sequence", "gather", "deadline"))
-        verb: Any = self._random.choice(("resume", "resume", "cancel", "fail"))
-        is_cancelled = self._random.random() < 0.25
-        return Order(
-            name,
-            Around(kind, tuple(parts)),
-            is_void=self._flag(),
-            catches=self._flag(),
-            verb=verb,
-            patience=self._random.choice((0, 20, 40 if self._is_live else 3 * DAY)),
-            cancelled_at=self._random.uniform(0, 20) if is_cancelled else None,
-        )
+PROGRAMS: Final[list[Any]] = [fulfil, in_sequence, in_refined_sequence, give_back]
