@@ -130,16 +130,21 @@ class _Draw:
         kinds: list[AroundKind] = ["sequence", "gather", "gather", "child"]
         kinds.extend(["race", "deadline", "short deadline"])
         if "forks" in self._features:
-            kinds.extend(["fork"] * 4)
+            kinds.extend(["fork"] * 2)
         if "waiting" in self._features:
-            kinds.extend(["child"] * 3)
-        kind = self._one_of(kinds)
+            kinds.extend(["child"] * 2)
+        return self._around_of_kind(self._one_of(kinds), place)
+
+    def _around_of_kind(self, kind: AroundKind, place: _Place) -> Around:
         inside = _Place(place.depth - 1, place.is_in_child or kind == "child", place.is_in_job)
         parts = self._parts(inside)
         if kind == "fork":
-            parts.insert(0, self._charge())
-            if self._chance(0.3):
-                self._random.shuffle(parts)
+            # The first part is forked. The others often fail while it is about to charge.
+            parts.insert(0, Around("sequence", (self._part(inside), self._charge())))
+            if self._chance(0.4):
+                parts.insert(1, Decline(is_refined=self._chance(0.5)))
+        if kind == "child" and "waiting" in self._features and self._chance(0.5):
+            parts.append(self._bug())
         is_refined = place.is_in_job and kind in {"child", "fork"} and self._chance(0.7)
         return Around(kind, tuple(parts), is_refined)
 
@@ -214,6 +219,10 @@ class _Draw:
 
         inside = replace(place, is_in_job=place.is_in_job or is_job)
         parts = [self._charge(), *self._parts(inside)]
+        if is_outermost and "forks" in self._features and self._chance(0.4):
+            parts[-1] = self._around_of_kind("fork", inside)
+        elif is_outermost and "waiting" in self._features and self._chance(0.4):
+            parts[-1] = self._around_of_kind("child", inside)
         if self._chance(0.5):
             self._random.shuffle(parts)
         kinds: list[AroundKind] = ["sequence", "sequence", "gather", "deadline"]

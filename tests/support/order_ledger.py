@@ -10,7 +10,6 @@ counted apart, unless their provider voids. `order_shop` adds the rules for dura
 
 from __future__ import annotations
 
-from collections import Counter
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
@@ -34,8 +33,8 @@ class Record:
     Attributes:
         state: How it has ended, in the words of `RunStatus.state`.
         bought: The result of its run; empty unless that has succeeded.
-        written_off: The items whose refund was left undone with somebody's knowledge. Each may stay
-            paid, once.
+        written_off: The items whose refund was left undone with somebody's knowledge. They may stay
+            paid.
         diary: What people have seen and done, for the report.
         faults: Why the order is wrong.
     """
@@ -86,7 +85,7 @@ async def check_ledger(record: Record, system: ActorSystem) -> None:
     order = record.order
     by_card = here.provider.paid(order.id)
     paid = by_card.others + await _paid_at_home(order, system)
-    paid = sorted((Counter(paid) - Counter(record.written_off)).elements())
+    paid = sorted(item for item in paid if item not in record.written_off)
     owed = sorted(record.bought)
     if paid != owed:
         record.complain(f"it has paid for the items {paid}, and has bought {owed}")

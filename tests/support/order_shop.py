@@ -109,7 +109,7 @@ class Shop:
     def note(self, record: Record, event: str) -> None:
         ticks = (time.time() - self.opened_at) / here.tick
         code = "fixed" if self.is_fixed.is_set() else "buggy"
-        is_repeated = bool(record.diary) and record.diary[-1].endswith(event)
+        is_repeated = any(line.endswith(event) for line in record.diary[-2:])
         if len(record.diary) < _DIARY_LINES and not is_repeated:
             record.diary.append(f"at {ticks:.1f}, with {code} code: {event}")
 

@@ -207,16 +207,21 @@ def _check_failed_refunds(record: Record, log: list[logging.LogRecord]) -> None:
     failed = here.provider.open_cases(order.id)
     if not failed:
         return
-    if not any(_tells_of_cleanup(line) for line in log):
-        record.complain("a refund has failed, and no error was logged")
-        return
-    record.write_off_open_cases()
+    is_reported = any(_tells_of_cleanup(line) for line in log)
     for sale in order.rounds:
-        has_failed = sale.refund.claim(order.id, "case", sale.charges()) in failed
+        if sale.refund.claim(order.id, "case", sale.charges()) not in failed:
+            continue
+        # A cleanup that fails after a success raises its own error, as `with` does.
+        if sale.guard == "release at the end of the run" and record.state == "failed":
+            is_reported = True
         # `exit()` takes any error, and a time limit makes the sale a lost branch.
         may_succeed = sale.catch == "exit" or sale.time_limit is not None
-        if has_failed and record.state == "succeeded" and not may_succeed:
+        if record.state == "succeeded" and not may_succeed:
             record.complain("its `except` has taken the error of its refund")
+    if is_reported:
+        record.write_off_open_cases()
+    else:
+        record.complain("a refund has failed, and no error was logged")
 
 
 def _simulate_order_without_durable(order: Order, seed: int, *, has_bugs: bool) -> Record:
