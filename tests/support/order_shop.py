@@ -109,7 +109,7 @@ class Shop:
     def note(self, record: Record, event: str) -> None:
         ticks = (time.time() - self.opened_at) / here.tick
         code = "fixed" if self.is_fixed.is_set() else "buggy"
-        is_repeated = any(line.endswith(event) for line in record.diary[-2:])
+        is_repeated = any(line.endswith(event) for line in record.diary[-3:])
         if len(record.diary) < _DIARY_LINES and not is_repeated:
             record.diary.append(f"at {ticks:.1f}, with {code} code: {event}")
 
@@ -144,9 +144,7 @@ def _depends_on_timing(order: Order) -> bool:
     people = order.people
     if people.verb != "resume" or people.gives_up or people.cancelled_at is not None:
         return True
-    if any(sale.time_limit for sale in order.sales()) or order.catches_bugs():
-        return True
-    if any(sale.catch == "except outage" for sale in order.sales()):
+    if any(sale.time_limit for sale in order.sales()) or order.catches_undeclared_errors():
         return True
     if not all(charge.has_or_defect for charge in order.charges()):
         return True
@@ -302,10 +300,16 @@ class Operator:
         """Cancel or fail a run that neither the fix nor `resume` continues."""
         if await self.shop.durable.status(status.id) != status:
             return
-        # If an interrupt has overtaken the catch of a bug, fixed code raises that bug again.
-        if not self.record.order.catches_bugs():
+        # Only if an interrupt has overtaken the catch of an exception does no fix help.
+        is_advised = "cancel or fail" in status.reason
+        if not (is_advised and self.record.order.catches_undeclared_errors()):
             self.record.complain("the fix has not continued it")
-        await self._send("cancel" if self.shop.seed % 2 else "fail", status)
+        if self.shop.seed % 2:
+            if await self._send("cancel", status):
+                return
+            if is_advised:
+                self.record.complain("its status advises to cancel it, and cancel has refused")
+        await self._send("fail", status)
 
     async def _send(self, verb: Verb, status: RunStatus) -> bool:
         """Call a verb for a stuck run, and tell whether it was accepted."""

@@ -31,6 +31,7 @@ from sqlalchemy import NullPool, create_engine, text
 
 from effactor import ActorSystem
 from effactor.interpreters import Durable, Simulation, simulate
+from effactor.programs import Again
 
 if TYPE_CHECKING:
     from collections.abc import Generator
@@ -173,10 +174,20 @@ async def _be_customer(order: Order, system: ActorSystem) -> None:
         await system.signal(name)
 
 
+def _record_success(record: Record, result: list[int] | Again) -> Again | None:
+    """Record the result inside the run, because a cancellation can still reach its caller later."""
+    if isinstance(result, Again):
+        return Again(result.program.map(partial(_record_success, record)))
+    record.state = "succeeded"
+    record.bought = result
+    return None
+
+
 async def _run_free(record: Record, system: ActorSystem) -> None:
     order = record.order
+    workflow = fulfil(order.id, order.rounds).map(partial(_record_success, record))
     customer = asyncio.create_task(_be_customer(order, system))
-    run = asyncio.create_task(system.run_free(fulfil(order.id, order.rounds)))
+    run = asyncio.create_task(system.run_free(workflow))
     if order.people.cancelled_at is not None:
         await sleep(order.people.cancelled_at)
         run.cancel()
@@ -185,15 +196,12 @@ async def _run_free(record: Record, system: ActorSystem) -> None:
     if not run.done():
         record.complain("it has not ended")
     elif run.cancelled():
-        record.state = "cancelled"
+        if not record.bought:
+            record.state = "cancelled"
     elif run.exception() is not None:
         record.state = "failed"
         record.reason = repr(run.exception())
-    else:
-        record.state = "succeeded"
-        bought = run.result()
-        assert isinstance(bought, list)
-        record.bought = bought
+        record.bought = []
 
 
 def _tells_of_cleanup(line: logging.LogRecord) -> bool:

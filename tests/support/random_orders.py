@@ -629,9 +629,8 @@ class Order:
         """List the signals for which its refunds wait."""
         return [sale.refund.name for sale in self.sales() if sale.refund.prelude == "approval"]
 
-    def catches_bugs(self) -> bool:
-        catches = {sale.catch for sale in self.sales()}
-        return bool(catches & {"exit", "refine outside", "refine inside"})
+    def catches_undeclared_errors(self) -> bool:
+        return any(sale.catch not in {None, "except declined"} for sale in self.sales())
 
 
 @program
