@@ -238,18 +238,18 @@ class Customer:
             if waiting.done():
                 is_told = isinstance(waiting.exception(), RunStuck)
                 if is_told and after == before and not after.is_blocked(after.root):
-                    self._complain("RunStuck, although the run can move", after)
+                    self._complain("raised RunStuck, although the run can move", after)
                 return is_told
             silent_ticks = silent_ticks + pause if after == before else 0.0
             if silent_ticks > _SETTLING_TICKS and after.is_blocked(after.root):
-                self._complain("nothing, although the run waits only for stuck runs", after)
+                self._complain("kept waiting, although the run waits only for stuck runs", after)
             before = after
         waiting.cancel()
         await asyncio.wait([waiting])
         return False
 
     def _complain(self, answer: str, tree: RunTree) -> None:
-        self.record.complain(f"result has raised {answer}: {list(tree.root.waits)}")
+        self.record.complain(f"result has {answer}: {list(tree.root.waits)}")
 
 
 @dataclass

@@ -234,17 +234,23 @@ def _check_failed_refunds(record: Record, log: list[logging.LogRecord]) -> None:
 
 def _simulate_order_without_durable(order: Order, seed: int, *, has_bugs: bool) -> Record:
     record = Record(order)
+    is_checked = False
 
     async def scenario() -> None:
+        nonlocal is_checked
         _reset_deployment(seed, has_bugs=has_bugs)
         async with ActorSystem(store="wallets.db") as system:
             await _run_free(record, system)
             _check_failed_refunds(record, log)
             await check_ledger(record, system)
+        is_checked = True
 
     with captured_log() as log:
         ended = simulate(scenario, seed, max_steps=_MOST_STEPS)
-    if ended.error is not None:
+    # The simulator reports a failed cleanup as a finding. The class is known only by its name here,
+    # so that the generator also runs on releases that lack it.
+    is_expected = ended.error is None or type(ended.error).__name__ == "CleanupFailed"
+    if not is_checked or not is_expected:
         record.complain(f"its simulation has raised {ended.error!r}")
     record.diary.append(f"the code is {'buggy' if has_bugs else 'fixed'}")
     record.diary += [f"logged: {line.getMessage()}" for line in log]
