@@ -130,9 +130,9 @@ class _Draw:
         kinds: list[AroundKind] = ["sequence", "gather", "gather", "child"]
         kinds.extend(["race", "deadline", "short deadline"])
         if "forks" in self._features:
-            kinds.extend(["fork"] * 2)
+            kinds.extend(["fork", "fork"])
         if "waiting" in self._features:
-            kinds.extend(["child"] * 2)
+            kinds.extend(["child", "child"])
         return self._around_of_kind(self._one_of(kinds), place)
 
     def _around_of_kind(self, kind: AroundKind, place: _Place) -> Around:

@@ -13,6 +13,7 @@ oracle.
 from __future__ import annotations
 
 from dataclasses import dataclass, fields
+from functools import partial
 from itertools import chain
 from typing import TYPE_CHECKING, Any, Final, Literal, TypeAlias
 
@@ -508,7 +509,8 @@ def guarded(guard: Guard, work: Buying, refund: Untyped) -> Do[list[int], Any]:
         case "ensure" | "finally":
             return (yield from deliver(work, debt).ensure(settle(debt)))
         case "bracket":
-            return (yield from bracket(pure(debt), lambda _: deliver(work, debt), settle))
+            bracketed: Buying = bracket(pure(debt), partial(deliver, work), settle)
+            return (yield from bracketed)
         case "acquire_release":
             return (
                 yield from scoped(acquire_release(pure(debt), settle).then(deliver(work, debt)))
