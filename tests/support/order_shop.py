@@ -300,9 +300,11 @@ class Operator:
         """Cancel or fail a run that neither the fix nor `resume` continues."""
         if await self.shop.durable.status(status.id) != status:
             return
-        # Only if an interrupt has overtaken the catch of an exception does no fix help.
+        # The fix need not help in two cases. An interrupt has overtaken the catch of an exception.
+        # Or several branches have raised at once, and `except` does not match their group.
         is_advised = "cancel or fail" in status.reason
-        if not (is_advised and self.record.order.catches_undeclared_errors()):
+        is_group = "has raised ExceptionGroup" in status.reason
+        if not ((is_advised or is_group) and self.record.order.catches_undeclared_errors()):
             self.record.complain("the fix has not continued it")
         if self.shop.seed % 2:
             if await self._send("cancel", status):
