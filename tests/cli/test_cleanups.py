@@ -105,12 +105,11 @@ def test_fail_leaves_a_run_alone_that_has_changed_while_the_operator_was_asked(
     assert stuck_ids(shell) == ["cleanup-1", "cleanup-2"]
 
 
-@pytest.mark.parametrize("verb", ["fail", "terminate"])
-def test_ending_the_child_of_a_cleanup_says_that_the_parent_gives_up_its_cleanup(
-    shell: Shell, verb: str
+def test_failing_the_child_of_a_cleanup_says_that_the_parent_gives_up_its_cleanup(
+    shell: Shell,
 ) -> None:
     prepare("parent")
-    said = runs(shell, verb, "child-of-parent-1", "--yes")
+    said = runs(shell, "fail", "child-of-parent-1", "--yes")
     assert "a cleanup of the run 'parent-1', so the rest of that parent's cleanup is" in said.err
 
 

@@ -45,11 +45,12 @@ from effactor import (
     race,
     virtual,
 )
-from effactor.coordination import Limit
+from effactor.coordination import Limit, Queue
 from effactor.errors import Failed, RunCancelled, RunStuck
 from effactor.programs import (
     Again,
     acquire_release,
+    at_least,
     checkpoint,
     first_success,
     scoped,
@@ -269,13 +270,17 @@ async def test_a_run_is_stuck_before_a_sibling_of_the_failed_refund_is_cancelled
 ) -> None:
     reset(refund=ALWAYS)
     slow = step("release").delayed(1).on_error(step("gave up"))
-    refunds: Any = gather([slow, REFUND.refine(ConnectionError)])
-    async with started(engine, {"r": fail("declined").on_error(refunds)}) as durable:
-        await stuck(durable, "r")
+    refunds: Any = [slow, REFUND.refine(ConnectionError)]
+    groups: dict[str, Any] = {"gather": gather(refunds), "quorum": at_least(2, *refunds)}
+    bodies: Bodies = {name: fail("declined").on_error(group) for name, group in groups.items()}
+    async with started(engine, bodies) as durable:
+        for run in bodies:
+            await stuck(durable, run)
         provider.outages.clear()
-        await durable.resume("r")
-        assert await end_of(durable, "r") is Failed
-    assert sorted(provider.calls) == ["refund", "refund", "release"]
+        for run in bodies:
+            await durable.resume(run)
+            assert await end_of(durable, run) is Failed
+            assert sorted(calls_of(run)) == ["refund", "refund", "release"]
 
 
 @on_each_engine
@@ -401,6 +406,36 @@ async def test_a_child_run_that_a_cleanup_starts_is_a_cleanup(engine: Engine) ->
         assert await ends_of(durable, bodies) == {"resume": "not sold", "fail": ConnectionError}
     assert calls_of("resume") == ["charge", "refund", "refund", "rest"]
     assert calls_of("fail") == ["charge", "refund"]
+
+
+@on_each_engine
+async def test_to_terminate_the_child_of_a_cleanup_gives_up_no_cleanup_of_its_parent(
+    engine: Engine,
+) -> None:
+    reset(refund=ALWAYS)
+    undo: Any = free_run(refund_in_rounds(0), id="child").then(step("rest"))
+    async with started(engine, {"r": CHARGE.ensure(undo)}, refund_in_rounds) as durable:
+        await stuck_descendant(durable, "r")
+        for verb in durable.resume, durable.fail:
+            with pytest.raises(ValueError, match=r"is not stuck itself.*for the run 'child'"):
+                await verb("r")
+        await durable.terminate("child")
+        assert (await stuck(durable, "r")).reason.startswith("in a cleanup, ")
+        await durable.fail("r")
+        assert await end_of(durable, "r") is RunCancelled
+
+
+@on("simulated")
+async def test_fail_in_a_fork_of_a_cleanup_interrupts_no_other_part_of_that_fork(
+    engine: Engine,
+) -> None:
+    reset(refund=ALWAYS)
+    in_fork: Any = CHARGE.ensure(REFUND).then(step("rest of the fork").delayed(1))
+    async with started(engine, {"r": pure(1).ensure(in_fork.fork())}) as durable:
+        await stuck(durable, "r")
+        await durable.fail("r")
+        assert await end_of(durable, "r") is ConnectionError
+    assert provider.calls == ["charge", "refund", "rest of the fork"]
 
 
 @program
@@ -561,6 +596,56 @@ async def test_resume_repeats_a_call_whose_answer_a_cleanup_has_rejected(engine:
         with pytest.raises(ValueError, match="deploy code that retries that failure"):
             await durable.resume("ask")  # with a new key, the actor could refund twice
     assert len(keys_of("call", "poll")) == 1
+
+
+@on_each_engine
+async def test_resume_also_repeats_a_rejected_call_behind_or_defect(engine: Engine) -> None:
+    async with started(engine, {"r": CHARGE.ensure(REFUND.bind(until_fixed).or_defect())}) as runs:
+        assert "which repeats only that step" in (await stuck(runs, "r")).reason
+        provider.is_fixed = True
+        await runs.resume("r")
+        assert await end_of(runs, "r") == "charge"
+    assert provider.calls == ["charge", "refund", "refund"]
+
+
+@program
+def refund_or_alert() -> Do[None, Any]:
+    try:
+        yield from REFUND
+    except ConnectionError as error:
+        yield from step("alert")
+        if provider.is_fixed:
+            yield from REFUND
+        else:
+            yield from fail(error)
+
+
+@on_each_engine
+async def test_resume_does_not_repeat_the_alert_in_place_of_the_refund(engine: Engine) -> None:
+    reset(refund=1)
+    bodies: Bodies = {"r": CHARGE.ensure(refund_or_alert().or_defect())}
+    async with started(engine, bodies) as durable:
+        await stuck(durable, "r")
+        with pytest.raises(ValueError, match="takes the failed step again at the end of the"):
+            await durable.resume("r")
+    provider.is_fixed = True
+    async with started(engine, bodies) as durable:
+        await until(lambda: provider.calls == ["charge", "refund", "alert", "refund"])
+        assert await end_of(durable, "r") == "charge"
+
+
+@on("simulated")
+async def test_a_bug_before_the_step_of_a_later_attempt_is_retried(engine: Engine) -> None:
+    def raise_in_the_second_attempt(_: object) -> None:
+        attempts.append(1)
+        if len(attempts) == 2:
+            raise KeyError
+
+    attempts: list[int] = []
+    attempt = pure(1).map(raise_in_the_second_attempt).then(CHARGE)
+    polling = attempt.bind(lambda _: pure(1) if len(attempts) > 2 else fail(BusyError()))
+    async with started(engine, {"r": polling.retry(3, on=Exception)}) as durable:
+        assert await end_of(durable, "r") == 1
 
 
 async def poll_and_count() -> int:
@@ -803,6 +888,82 @@ async def test_a_cleanup_that_a_caught_bug_has_started_finishes_after_the_fix(
     assert "skipped" not in provider.calls
 
 
+BUG: Final = pure(1).map(bug)
+
+
+@program
+def bug_before_a_try() -> Do[None, Any]:
+    bug()
+    try:
+        yield from step("skipped")
+    except:  # noqa: E722 - not even this may take the stored bug
+        yield from step("skipped")
+
+
+@program
+def bug_between(wait: Callable[[Any], Program[Any, Any]]) -> Do[None, Any]:
+    fork = yield from step("skipped").fork()
+    bug()
+    yield from wait(fork)
+
+
+PLACES_OF_BUGS: Final[Bodies] = {
+    "before a try": bug_before_a_try().on_error(HANGING_REFUND),
+    "before a retry": BUG.then(step("skipped").retry(3, on=Exception)).on_error(HANGING_REFUND),
+    "before exit": BUG.then(step("skipped").timeout(5).exit()).on_error(HANGING_REFUND),
+    "before refine": BUG.then(step("skipped").refine(KeyError).attempt()).on_error(HANGING_REFUND),
+    "before a join": bug_between(lambda fork: fork.join()).on_error(HANGING_REFUND),
+    "before a queue": bug_between(lambda _: Queue[int]().get()).on_error(HANGING_REFUND),
+    "at the end of a scope": scoped(acquire_release(CHARGE, lambda _: HANGING_REFUND).map(bug)),
+    "at the end of the run": acquire_release(CHARGE, lambda _: HANGING_REFUND).map(bug),
+    "in an acquisition": bracket(CHARGE.map(bug), pure, lambda _: step("skipped")).on_error(
+        HANGING_REFUND
+    ),
+    "before a release is added": scoped(
+        acquire_release(CHARGE.map(bug), lambda _: step("skipped"))
+    ).on_error(HANGING_REFUND),
+}
+
+
+@on_each_engine
+async def test_fixed_code_finishes_the_cleanup_wherever_the_bug_was(engine: Engine) -> None:
+    bodies: Bodies = {}
+    for place, body in PLACES_OF_BUGS.items():
+        bodies[f"cancel {place}"] = body
+        bodies[f"fail {place}"] = body
+    async with started(engine, bodies) as durable:
+        for run in bodies:
+            await stuck(durable, run)
+            await getattr(durable, run.split()[0])(run)
+        await until(lambda: provider.calls.count("refund") == len(bodies))
+    provider.is_fixed = True
+    async with started(engine, bodies) as durable:
+        ends = await ends_of(durable, bodies)
+    assert ends == {run: KeyError if run.startswith("fail") else RunCancelled for run in bodies}
+    assert provider.calls.count("refund done") == len(bodies)
+    assert "skipped" not in provider.calls
+
+
+@on_each_engine
+async def test_fixed_code_unwinds_at_each_bug_that_an_operator_has_failed(engine: Engine) -> None:
+    inner = CHARGE.then(BUG).on_error(BUG.then(step("skipped")))
+    bodies: Bodies = {"r": inner.on_error(HANGING_REFUND)}
+
+    async def is_in_cleanup() -> bool:
+        return (await durable.status("r")).reason.startswith("in a cleanup")
+
+    async with started(engine, bodies) as durable:
+        await stuck(durable, "r")
+        await durable.fail("r")
+        await eventually(is_in_cleanup, True)
+        await durable.fail("r")
+        await until(lambda: "refund" in provider.calls)
+    provider.is_fixed = True
+    async with started(engine, bodies) as durable:
+        assert await end_of(durable, "r") is KeyError
+    assert provider.calls == ["charge", "refund", "refund", "refund done"]
+
+
 @on("simulated")
 async def test_a_stored_bug_is_not_raised_again_by_code_that_still_has_it(engine: Engine) -> None:
     body = BUGGY.ensure(pure(None))
@@ -839,6 +1000,17 @@ async def test_a_bug_is_held_again_if_an_interrupt_overtakes_its_catch(engine: E
             await getattr(durable, run)(run)
         assert await ends_of(durable, bodies) == {"cancel": RunCancelled, "fail": KeyError}
     assert provider.calls.count("outer") == len(bodies)
+
+
+@on("simulated")
+async def test_the_status_advises_no_cancellation_that_would_have_to_wait(engine: Engine) -> None:
+    body = catching_its_bug().fork().then(free_signal("stop")).then(fail("declined"))
+    async with started(engine, {"r": body.on_error(step("outer"))}) as durable:
+        await until(lambda: "refund" in provider.calls)
+        await durable.signal("r", "stop")
+        await eventually(lambda: count_waits(durable, "r"), 1)
+        provider.is_fixed = True
+        assert (await stuck(durable, "r")).reason.endswith("no fix can continue the run; fail it")
 
 
 async def count_waits(durable: Durable, run: str) -> int:

@@ -7,7 +7,7 @@ from typing import Any, Final
 
 import pytest
 
-from effactor_interpreters.durable.events import JournalEntry, JournalEvent, Reaction
+from effactor_interpreters.durable.events import JournalEntry, JournalEvent, Reaction, Unwinding
 from effactor_interpreters.durable.journal_comparison import Difference, ReactionRecorder
 
 
@@ -210,9 +210,7 @@ def test_the_verbs_of_an_operator_are_carried_into_the_replay() -> None:
     verbs: dict[str, Any] = {
         "raises": 2,
         "interrupts": True,
-        "unwound_at": 3,
-        "unwound_in": "1.0.",
-        "unwound_by": "error",
+        "unwindings": {"1.0.": [Unwinding(3, "error")]},
         "was_held": True,
         "continued_at": 4.0,
         "renews_key": True,

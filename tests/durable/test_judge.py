@@ -10,13 +10,13 @@ import pytest
 from effactor import Died, Failed, FailedWith
 from effactor.errors import HandlerFailed
 from effactor_interpreters.durable import uncaught
-from effactor_interpreters.durable.events import JournalEvent, Reaction
+from effactor_interpreters.durable.events import JournalEvent, Reaction, Unwinding
 from effactor_interpreters.durable.journal_comparison import ReactionRecorder
 from effactor_interpreters.durable.performer import error_of
 from effactor_interpreters.durable.positions import NumberedBranch
 from effactor_interpreters.durable.uncaught import Judge, Question, Uncaught
 from effactor_interpreters.fibers.fiber import Fiber
-from effactor_interpreters.fibers.outcomes import DEFECT, FAILURE, Interruption
+from effactor_interpreters.fibers.outcomes import DEFECT, FAILURE, StoredError
 from effactor_interpreters.fibers.synchronous import VirtualOwner
 
 if TYPE_CHECKING:
@@ -156,9 +156,9 @@ def test_a_defect_of_a_retry_is_held_back_with_its_position() -> None:
     defect = Failed("no")
     for later_events, position in (0, "3"), (1, ""):
         run = Run()
-        run.judge.made_defect(defect, "2")
+        run.judge.made_defect(run.fiber, defect, "2")
         run.judge.let_go(defect)
-        run.judge.made_defect(defect, "3")
+        run.judge.made_defect(run.fiber, defect, "3")
         if later_events:
             run.react(later_events)
         assert run.rule(defect) == "hold"
@@ -202,13 +202,19 @@ def test_the_first_exception_of_a_reaction_is_one_that_is_new() -> None:
 # ------------------------------------------------------------ the verbs of an operator
 
 
-def test_each_fail_lets_one_exception_go_and_the_first_point_is_stored() -> None:
+def at(point: int, error: str, position: str = "0") -> dict[str, list[Unwinding]]:
+    return {position: [Unwinding(point, error)]}
+
+
+def test_each_fail_lets_one_exception_go_and_its_point_is_stored() -> None:
     run = Run()
     for event in 1, 2:
         found = run.react(event, raises=2)
         run.pass_point()
         assert [run.rule(OSError(text)) for text in ("first", "second")] == ["pass", "pass"]
-        assert found == Reaction(raises=2, unwound_at=2, unwound_in="0", unwound_by="first")
+        assert found == Reaction(
+            raises=2, unwindings={"0": [Unwinding(2, "first"), Unwinding(3, "second")]}
+        )
     assert run.rule(OSError()) == "hold"
 
 
@@ -219,8 +225,9 @@ def test_an_observer_that_answers_fail_counts_as_an_operator() -> None:
     error = OSError("first")
     assert [run.rule(error), run.rule(error)] == ["pass", "pass"]
     assert found.raises == 1
-    assert run.rule(OSError()) == "pass"
-    assert found == Reaction(raises=2, unwound_at=1, unwound_in="0", unwound_by="first")
+    assert run.rule(OSError("second")) == "pass"
+    assert found.raises == 2
+    assert found.unwindings == {"0": [Unwinding(1, "first"), Unwinding(3, "second")]}
 
 
 @pytest.mark.parametrize(
@@ -252,10 +259,10 @@ def test_a_cancellation_replaces_the_first_exception_and_not_one_of_the_cleanup(
     assert run.rule(OSError()) == "interrupt"
     assert run.root.interrupted
     assert run.fiber.interrupted
-    assert found == Reaction(interrupts=True, unwound_at=1, unwound_in="0")
+    assert found == Reaction(interrupts=True, unwindings=at(1, ""))
     found.raises = 1
     assert run.rule(OSError("cleanup")) == "pass"
-    assert found == Reaction(interrupts=True, raises=1, unwound_at=1, unwound_in="0")
+    assert found.unwindings == {"0": [Unwinding(1, ""), Unwinding(2, "cleanup")]}
     assert run.rule(OSError()) == "hold"
 
 
@@ -277,13 +284,14 @@ def test_a_cancellation_reaches_a_branch_that_has_lost_its_race() -> None:
 
 def test_fixed_code_is_cancelled_at_the_same_point() -> None:
     run = Run()
-    run.react(1, is_settled=True, interrupts=True, unwound_at=2, unwound_in="0")
+    run.react(1, is_settled=True, interrupts=True, unwindings=at(2, ""))
     run.pass_point()
-    with pytest.raises(Interruption):
+    with pytest.raises(StoredError) as raised:
         run.pass_point()
+    assert run.rule(raised.value.error) == "interrupt"
     assert run.root.interrupted
     run.pass_point()
-    run.react(2, is_settled=True, interrupts=True, unwound_at=1, unwound_in="0")
+    run.react(2, is_settled=True, interrupts=True, unwindings=at(1, ""))
     assert run.rule("declared", FAILURE) == "interrupt"
 
 
@@ -293,28 +301,32 @@ def test_each_branch_counts_its_own_points() -> None:
     found = run.react(1, raises=1)
     run.pass_point()
     run.judge.rule(branch, DEFECT, OSError("stored"))
-    assert found == Reaction(raises=1, unwound_at=1, unwound_in="0.1.0", unwound_by="stored")
-    run.react(1, is_settled=True, raises=1, unwound_at=1, unwound_in="0.1.0", unwound_by="stored")
+    assert found == Reaction(raises=1, unwindings=at(1, "stored", "0.1.0"))
+    run.react(1, is_settled=True, raises=1, unwindings=at(1, "stored", "0.1.0"))
     run.pass_point()
-    with pytest.raises(OSError, match="stored"):
+    with pytest.raises(StoredError, match="stored"):
         run.judge.pass_point(branch)
 
 
 def test_fixed_code_fails_at_the_same_point_with_the_stored_exception() -> None:
     run = Run()
-    found = run.react(1, raises=1, unwound_at=1, unwound_in="0", unwound_by="stored")
-    with pytest.raises(OSError, match="stored") as raised:
+    unwindings = {"0": [Unwinding(1, "first"), Unwinding(3, "second")]}
+    found = run.react(1, is_settled=True, raises=2, unwindings=unwindings)
+    for text in "first", "second":
+        with pytest.raises(StoredError, match=text) as raised:
+            run.pass_point()
+        assert run.rule(raised.value.error) == "pass"
         run.pass_point()
-    assert run.rule(raised.value) == "pass"
-    assert run.rule(OSError("cleanup")) == "hold"
-    assert found == Reaction(raises=1, unwound_at=1, unwound_in="0", unwound_by="stored")
+    assert found == Reaction(raises=2, unwindings=unwindings)
     assert not run.root.interrupted
+    run.react(2)
+    assert run.rule(raised.value.error) == "pass"
 
 
 @pytest.mark.parametrize("point", [1, 2])
 def test_code_that_raises_at_or_before_the_stored_point_unwinds_once(point: int) -> None:
     run = Run()
-    run.react(1, is_settled=True, raises=1, unwound_at=point, unwound_in="0", unwound_by="stored")
+    run.react(1, is_settled=True, raises=1, unwindings=at(point, "stored"))
     assert run.rule(OSError()) == "pass"
     run.pass_point()
 

@@ -15,7 +15,6 @@ from effactor import ActorSystem
 from effactor.errors import RunStuck
 from effactor.interpreters import Durable
 from effactor_interpreters.durable.python_cleanup import (
-    CleanupStep,
     cleanup_step_of_function,
     cleanup_step_of_helpers,
     cleanup_steps_from,
@@ -59,6 +58,17 @@ def report_and_refund():
 def report_twice():
     yield from report()
     yield from report()
+
+def note(text):
+    return log("info", text)
+
+def note_or_refund(text):
+    if text:
+        return log("info", text)
+    return refund
+
+def decline(error):
+    return fail(error)
 
 exec("@program\\ndef without_source(): yield from refund")
 mock = Mock()
@@ -114,6 +124,9 @@ REFUSED: Final = [
     "finally:\n    report = lambda: refund\n    yield from report()",
     "finally: yield from without_source()",
     "finally: yield from mock()",
+    "finally: yield from note_or_refund('')",
+    "finally: yield from (pure(1) if ALL else refund)",
+    "except Exception as error: yield from refund; yield from decline(error)",
     "except: yield from refund; raise",
     "except Exception: yield from refund; raise",
     "except BaseException as error: yield from refund; raise KeyError from error",
@@ -134,6 +147,8 @@ ALLOWED: Final = [
     "finally: yield from effactor.free_log('info', '').then(pure(1))",
     "finally:\n    from effactor import free_uuid\n    yield from free_uuid()",
     "finally: yield from report()",
+    "finally: yield from note('')",
+    "finally: yield from (pure(1) if ALL else note(''))",
     "finally: yield from report().then(report_twice())",
     "finally:\n    def later(): yield from refund",
     "except Exception: yield from refund",
@@ -158,9 +173,31 @@ def test_the_first_step_is_named_with_its_line_and_its_cure(load: Load) -> None:
     module = load(block_with(clauses + "finally:\n    yield from refund"))
     line = _HEAD.count("\n") + 6
     step = cleanup_step_of_function(body_of(module.block))
-    assert step == CleanupStep("block", module.__file__, line, "free_call(print, 1)", False)
     assert step is not None
+    assert (step.block, step.file, step.line) == ("block", module.__file__, line)
     assert step.refusal.endswith("write `yield from work().on_error(free_call(print, 1))`")
+
+
+@pytest.mark.parametrize(
+    ("body", "clause", "cure"),
+    [
+        ("other = 1", "finally: yield from free_call(print, paid)", "(free_call(print, paid))`"),
+        ("paid = 1", "finally: yield from free_call(print, paid)", "work().ensure(undo())"),
+        ("ALL.paid = 1", "finally: yield from free_call(print, ALL.paid)", "undo()"),
+        ("pass", "except Exception as e: yield from free_call(print, e); raise", "undo()"),
+        ("pass", "except: yield from refund; yield from refund; raise", "on_error(undo())"),
+        ("pass", "finally:\n        if ALL: yield from refund", "undo()"),
+        ("pass", "finally: print(1); yield from refund", "undo()"),
+        ("pass", "except: yield from free_sleep(1); raise", "step.retry("),
+        ("pass", "finally: yield from free_sleep(1)", "ensure(free_sleep(1))"),
+    ],
+)
+def test_a_step_is_only_advised_as_the_cleanup_if_it_does_the_same_there(
+    body: str, clause: str, cure: str, load: Load
+) -> None:
+    module = load(f"@program\ndef block():\n    try: {body}\n    {clause}\n")
+    [step] = cleanup_steps_from([body_of(module.block)])
+    assert cure in step.cure
 
 
 @pytest.mark.parametrize(
@@ -182,12 +219,12 @@ def test_equal_blocks_of_two_files_each_name_their_own(load: Load) -> None:
 
 def test_the_variables_of_a_closure_are_looked_up(load: Load) -> None:
     block = indent(
-        block_with("except errors: yield from note('info', ''); yield from x; raise"), " "
+        block_with("except errors:\n yield from note('info', '')\n yield from x\n raise"), " "
     )
     module = load(f"def make(errors, note):\n{block} return block\n x = refund\n")
     step = cleanup_step_of_function(body_of(module.make(Exception, module.log)))
     assert step is not None
-    assert step.code == "x"
+    assert step.line == _HEAD.count("\n") + 8
 
 
 def test_a_search_follows_the_blocks_and_generators_that_a_workflow_names(load: Load) -> None:

@@ -302,9 +302,13 @@ class Operator:
             return
         # The fix need not help in two cases. An interrupt has overtaken the catch of an exception.
         # Or several branches have raised at once, and `except` does not match their group.
+        is_overtaken = "no fix can continue the run" in status.reason
         is_advised = "cancel or fail" in status.reason
         is_group = "has raised ExceptionGroup" in status.reason
-        if not ((is_advised or is_group) and self.record.order.catches_undeclared_errors()):
+        if not (
+            (is_overtaken or is_advised or is_group)
+            and self.record.order.catches_undeclared_errors()
+        ):
             self.record.complain("the fix has not continued it")
         if self.shop.seed % 2:
             if await self._send("cancel", status):

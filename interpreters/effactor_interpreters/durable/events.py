@@ -118,12 +118,13 @@ class JournalEntry(NamedTuple):
     rejected_results: int = 0
 
 
-class CaughtBug(NamedTuple):
-    """A bug of the workflow's code that has started a cleanup, and that the workflow catches.
+class Unwinding(NamedTuple):
+    """Where a bug has begun to unwind a program, so that fixed code can unwind from there too.
 
     Attributes:
-        point: At which of the judge's points it has begun to unwind the program, from 1.
+        point: At which of the judge's points, from 1.
         error: The exception, or the failure that the workflow has made of it, encoded as an exit.
+            It is empty if a cancellation has taken its place.
     """
 
     point: int
@@ -147,10 +148,7 @@ class Reaction:
         patches: The names for which `free_patched` has first answered True.
         raises: How many exceptions that nothing catches an operator has let unwind the program.
         interrupts: Whether a cancellation replaces such an exception.
-        unwound_at: With either of these, at which of the judge's points that has happened, from 1.
-        unwound_in: The position at which these points are counted.
-        unwound_by: With *raises*, the exception that was raised there, encoded as an exit.
-        caught_bugs: By the position at which their points are counted.
+        unwindings: By the position at which their points are counted.
         final_errors: How many cleanups or refusals an operator has let fail the run.
         granted_retries: The positions at which an operator has granted a `retry` one more attempt.
         was_held: Whether the run has been stuck here.
@@ -172,10 +170,7 @@ class Reaction:
     patches: list[str] = field(default_factory=list)  # pyright: ignore[reportUnknownVariableType]
     raises: int = 0
     interrupts: bool = False
-    unwound_at: int = 0
-    unwound_in: str = ""
-    unwound_by: str = ""
-    caught_bugs: dict[str, list[CaughtBug]] = field(default_factory=dict)  # pyright: ignore[reportUnknownVariableType]
+    unwindings: dict[str, list[Unwinding]] = field(default_factory=dict)  # pyright: ignore[reportUnknownVariableType]
     final_errors: int = 0
     granted_retries: list[str] = field(default_factory=list)  # pyright: ignore[reportUnknownVariableType]
     was_held: bool = False
@@ -197,10 +192,7 @@ class Reaction:
             "patches": self.patches,
             "raises": self.raises,
             "interrupts": self.interrupts,
-            "unwound_at": self.unwound_at,
-            "unwound_in": self.unwound_in,
-            "unwound_by": self.unwound_by,
-            "caught_bugs": self.caught_bugs and _with_field_names(self.caught_bugs),
+            "unwindings": self.unwindings and _with_field_names(self.unwindings),
             "final_errors": self.final_errors,
             "granted_retries": self.granted_retries,
             "was_held": self.was_held,
@@ -218,10 +210,10 @@ class Reaction:
         try:
             parts = from_json(text)
             entries = [JournalEntry(**fields) for fields in parts.pop("begun", ())]
-            if "caught_bugs" in parts:
-                parts["caught_bugs"] = {
-                    position: [CaughtBug(**fields) for fields in bugs]
-                    for position, bugs in parts["caught_bugs"].items()
+            if "unwindings" in parts:
+                parts["unwindings"] = {
+                    position: [Unwinding(**fields) for fields in stored]
+                    for position, stored in parts["unwindings"].items()
                 }
             return cls({entry.position: entry for entry in entries}, **parts)
         except (AttributeError, TypeError, RecursionError) as error:
@@ -237,8 +229,8 @@ def _without_empty(entry: JournalEntry) -> dict[str, object]:
     return {name: value for name, value in zip(JournalEntry._fields, entry, strict=True) if value}
 
 
-def _with_field_names(caught_bugs: dict[str, list[CaughtBug]]) -> dict[str, object]:
-    return {position: [bug._asdict() for bug in bugs] for position, bugs in caught_bugs.items()}
+def _with_field_names(unwindings: dict[str, list[Unwinding]]) -> dict[str, object]:
+    return {position: [each._asdict() for each in found] for position, found in unwindings.items()}
 
 
 class TimeoutRank(NamedTuple):

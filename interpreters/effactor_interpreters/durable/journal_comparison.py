@@ -128,10 +128,7 @@ class ReactionRecorder:
         self.found = Reaction(
             raises=stored.raises,
             interrupts=stored.interrupts,
-            unwound_at=stored.unwound_at,
-            unwound_in=stored.unwound_in,
-            unwound_by=stored.unwound_by,
-            caught_bugs=dict(stored.caught_bugs),
+            unwindings=dict(stored.unwindings),
             was_held=stored.was_held,
             continued_at=stored.continued_at,
             renews_key=stored.renews_key,

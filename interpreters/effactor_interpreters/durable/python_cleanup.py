@@ -50,6 +50,12 @@ _NO_STEPS: Final = (
     programs.pure,
 )
 _BEGINS_A_HANDLER: Final = dis.opmap["PUSH_EXC_INFO"]
+_FINALLY: Final = "`finally`"
+_EXCEPT_ALL: Final = "an `except` that takes every exception and raises again"
+_USE_RETRY: Final = (
+    "to wait and try again, write `step.retry(exponential(1), on=ConnectionError)`, or name the "
+    "expected classes in the `except`"
+)
 _CACHED_FILES: Final = 64
 _DEEPEST_HELPER: Final = 5  # do-blocks that only log may call each other, also in a cycle
 
@@ -61,28 +67,22 @@ class CleanupStep(NamedTuple):
         block: The name of the block's function.
         file: Its source file.
         line: The line of the step.
-        code: The source of what the step yields from, such as `free_call(refund)`.
-        is_in_finally: Whether it stands in `finally`; otherwise it stands in `except`.
+        clause: Where it stands, in words.
+        cure: What to write instead.
     """
 
     block: str
     file: str
     line: int
-    code: str
-    is_in_finally: bool
+    clause: str
+    cure: str
 
     @property
     def refusal(self) -> str:
         """Why a durable run refuses the step, and what to write instead."""
-        clause = "an `except` that takes every exception and raises again"
-        method = "on_error"
-        if self.is_in_finally:
-            clause = "`finally`"
-            method = "ensure"
         return (
-            f"line {self.line} of {self.file} has a step in {clause}, which a cancellation would "
-            "cut off; move the `try` block into a function with @program, such as work(), and "
-            f"write `yield from work().{method}({self.code})`"
+            f"line {self.line} of {self.file} has a step in {self.clause}, which a cancellation "
+            f"would cut off; {self.cure}"
         )
 
 
@@ -215,21 +215,62 @@ def _cleanup_steps(generator: _Generator) -> Iterator[CleanupStep]:
     for statement in _nodes_of(_body_of(generator)):
         if not isinstance(statement, ast.Try | ast.TryStar):
             continue
-        clauses = [each.body for each in statement.handlers if _reraises_all(generator, each)]
-        for clause in *clauses, statement.finalbody:
-            for node in _yielded_in(clause):
-                if not _has_no_step(generator, node, _DEEPEST_HELPER):
-                    yield CleanupStep(
-                        block=generator.code.co_name,
-                        file=generator.code.co_filename,
-                        line=node.lineno,
-                        code=ast.unparse(node),
-                        is_in_finally=clause is statement.finalbody,
+        clauses: list[tuple[Sequence[ast.stmt], str | None]] = [
+            (each.body, each.name) for each in statement.handlers if _reraises_all(generator, each)
+        ]
+        for clause, error_name in *clauses, (statement.finalbody, None):
+            is_finally = clause is statement.finalbody
+            for step in _yielded_in(clause):
+                if _no_steps_in(generator, step):
+                    continue
+                if not is_finally and _called_by(generator, step) is programs.free_sleep:
+                    cure = _USE_RETRY
+                else:
+                    is_movable = _is_movable(step, clause, statement, error_name)
+                    cure = _cure(
+                        "ensure" if is_finally else "on_error", step, is_movable=is_movable
                     )
+                code = generator.code
+                place = _FINALLY if is_finally else _EXCEPT_ALL
+                yield CleanupStep(code.co_name, code.co_filename, step.lineno, place, cure)
+
+
+def _cure(method: str, step: ast.expr, *, is_movable: bool) -> str:
+    move = "move the `try` block into a function with @program, such as work()"
+    if is_movable:
+        return f"{move}, and write `yield from work().{method}({ast.unparse(step)})`"
+    return (
+        f"{move}, and the whole clause into another, such as undo(), and write `yield from "
+        f"work().{method}(undo())`; the arguments of undo() are read before work() begins, so pass "
+        "an id that is known by then, or write bracket(acquire, use, release)"
+    )
+
+
+def _is_movable(
+    step: ast.expr,
+    clause: Sequence[ast.stmt],
+    statement: ast.Try | ast.TryStar,
+    error_name: str | None,
+) -> bool:
+    """Tell whether a clause does nothing but take a step that can be built before the `try`."""
+    first, *rest = clause
+    if not isinstance(first, ast.Expr) or _yielded_in([first]) != [step]:
+        return False
+    if not all(isinstance(each, ast.Raise) for each in rest):
+        return False
+    set_later = _names_in([statement], ast.Store) | {error_name}
+    return not set_later & _names_in([step], ast.Load)
+
+
+def _names_in(nodes: Sequence[ast.AST], use: type[ast.expr_context]) -> set[str]:
+    """Return the names, such as `order` or `order.id`, that some code reads, or that it sets."""
+    inner_nodes = [inner for node in nodes for inner in ast.walk(node)]
+    names = [node for node in inner_nodes if isinstance(node, ast.Name | ast.Attribute)]
+    return {ast.unparse(node) for node in names if isinstance(node.ctx, use)}
 
 
 def _body_of(generator: _Generator) -> Sequence[ast.stmt]:
-    """Return the statements of a generator function; none if its source is gone or has changed."""
+    """Return the statements of a function; none if its source is gone or has changed."""
     code = generator.code
     source = "".join(linecache.getlines(code.co_filename, generator.module_variables))
     definition = _definitions_in(source).get((code.co_name, code.co_firstlineno))
@@ -239,7 +280,7 @@ def _body_of(generator: _Generator) -> Sequence[ast.stmt]:
     places = {(line, column) for line, _, column, _ in code.co_positions()}
     is_compiled = any(
         (node.lineno, node.col_offset) in places or (node.lineno, None) in places
-        for node in _yielded_in(definition.body)
+        for node in _programs_in(code, definition.body)
     )
     return definition.body if is_compiled else ()
 
@@ -258,6 +299,14 @@ def _definitions_in(source: str) -> dict[tuple[str, int], ast.FunctionDef]:
 def _first_line_of(definition: ast.FunctionDef) -> int:
     decorators = definition.decorator_list
     return decorators[0].lineno if decorators else definition.lineno
+
+
+def _programs_in(code: CodeType, body: Sequence[ast.stmt]) -> list[ast.expr]:
+    """List the programs that a generator function runs, or that another function returns."""
+    if code.co_flags & inspect.CO_GENERATOR:
+        return _yielded_in(body)
+    returns = [node for node in _nodes_of(body) if isinstance(node, ast.Return)]
+    return [node.value for node in returns if node.value is not None]
 
 
 def _yielded_in(statements: Sequence[ast.AST]) -> list[ast.expr]:
@@ -283,10 +332,10 @@ def _reraises_all(generator: _Generator, handler: ast.ExceptHandler) -> bool:
         classes = _classes_in(generator, handler.type)
         if not any(cls is Exception or cls is BaseException for cls in classes):
             return False
-    return any(
-        isinstance(node, ast.Raise) or _called_by(generator, node) is programs.fail
-        for node in _nodes_of(handler.body)
-    )
+    for node in _nodes_of(handler.body):
+        if isinstance(node, ast.Raise) or programs.fail in _no_steps_in(generator, node):
+            return True
+    return False
 
 
 def _classes_in(generator: _Generator, expression: ast.expr) -> list[object]:
@@ -296,21 +345,35 @@ def _classes_in(generator: _Generator, expression: ast.expr) -> list[object]:
     return list(cast("tuple[object, ...]", value)) if class_of(value) is tuple else [value]
 
 
-def _has_no_step(generator: _Generator, program: ast.expr, depth: int) -> bool:
-    """Tell whether an expression is known to be a program without a step, such as a log line."""
+def _no_steps_in(
+    generator: _Generator, program: ast.AST, depth: int = _DEEPEST_HELPER
+) -> list[object]:
+    """List the functions, such as `free_log`, of a program that is known to take no step.
+
+    The list is empty for any other program.
+    """
     match program:
         case ast.Call(func=ast.Attribute(value=first, attr="then"), args=[second]):
-            return _has_no_step(generator, first, depth) and _has_no_step(generator, second, depth)
+            parts = [_no_steps_in(generator, part, depth) for part in (first, second)]
+        case ast.IfExp(body=first, orelse=second):
+            parts = [_no_steps_in(generator, part, depth) for part in (first, second)]
         case _:
-            called = _called_by(generator, program)
+            parts = _no_steps_of_call(_called_by(generator, program), depth)
+    return [function for part in parts for function in part] if all(parts) else []
+
+
+def _no_steps_of_call(called: Any, depth: int) -> list[list[object]]:
+    """Do the same for each program that a function runs or returns."""
     if any(called is no_step for no_step in _NO_STEPS):
-        return True
-    function = _generator_function_of(called)
-    if function is None or not depth:
-        return False
+        return [[called]]
+    function = _generator_function_of(called) or called
+    if class_of(function) is not FunctionType or not depth:
+        return []
     helper = _Generator.of_function(function)
-    yielded = _yielded_in(_body_of(helper))
-    return bool(yielded) and all(_has_no_step(helper, node, depth - 1) for node in yielded)
+    if helper.code.co_filename.startswith(OWN_FOLDERS):
+        return []
+    inner_programs = _programs_in(helper.code, _body_of(helper))
+    return [_no_steps_in(helper, program, depth - 1) for program in inner_programs]
 
 
 def _called_by(generator: _Generator, node: ast.AST) -> object:

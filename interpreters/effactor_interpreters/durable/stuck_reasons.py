@@ -43,8 +43,13 @@ _RAISED_AGAIN: Final = (
 )
 _OVERTAKEN: Final = (
     "a cleanup has run for that, and an interrupt has then skipped the code that was to catch it, "
-    "so no fix can continue the run; cancel or fail it"
+    "so no fix can continue the run; {} it"
 )
+_CAUGHT_IN_CLEANUP: Final = (
+    "its code has caught that and taken further steps, so resume cannot repeat what has raised; "
+    "deploy code that takes the failed step again at the end of the except block"
+)
+_REPEAT_REJECTED: Final = "fix the cause and resume the run, which repeats only that step"
 _DECLARED_IN_CLEANUP: Final = (
     "resume has no step to repeat, so deploy code that retries that failure, or that tolerates it, "
     "as in ensure(close.exit())"
@@ -154,14 +159,17 @@ def _with_cause(
     wait = uncaught.fiber.pending
     if isinstance(wait, TimeoutWait) and wait.error is error:
         return held._replace(cause=f"its time is over: {shown}")
-    if ended is not None and ended.is_rejected_by(uncaught):
+    was_caught_earlier = judge.was_caught_earlier(error)
+    if ended is not None and ended.is_rejected_by(uncaught) and not was_caught_earlier:
+        held = held._replace(way_out=_REPEAT_REJECTED)
         return _repeating(held, ended, f"has ended, and its code has then failed with {shown}")
 
     held = held._replace(cause=raised, is_resumable=False)
     if judge.was_overtaken(error):
-        return held._replace(way_out=_OVERTAKEN)
-    if judge.was_caught_earlier(error):
-        return held._replace(way_out=_RAISED_AGAIN)
+        verbs = "cancel or fail" if held.is_interruptible else "fail"
+        return held._replace(way_out=_OVERTAKEN.format(verbs))
+    if was_caught_earlier:
+        return held._replace(way_out=_CAUGHT_IN_CLEANUP if held.is_in_cleanup else _RAISED_AGAIN)
     if uncaught.is_declared:
         return held._replace(
             cause=f"its code has failed with {shown}", way_out=_DECLARED_IN_CLEANUP

@@ -96,7 +96,7 @@ def after_failed_cleanup(
     failed = CleanupFailed(error, value_before if has_failed_before else None)
     failed.__cause__ = as_exception(kind, error)
     # Always, because `exit()`, `except Exception` or an interrupt may keep it from the caller.
-    # Before it has its context, or each of many failed releases would log all earlier ones again.
+    # Its context is set only afterwards, or each failed release would log all earlier ones again.
     lost(fiber, "a cleanup has failed", failed)
     if has_failed_before:
         set_context(failed.__cause__, as_exception(kind_before, value_before))

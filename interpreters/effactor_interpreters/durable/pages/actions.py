@@ -105,7 +105,7 @@ def _skipped_cleanups(verb: Verb, stored: StoredState) -> Transaction[str]:
         if held.step:
             loss += f": the step `{held.step}` is not repeated, and the steps after it never run"
         losses.append(loss)
-    if verb in {"fail", "terminate"} and stored.is_cleanup:
+    if verb == "fail" and stored.is_cleanup:
         for [parent] in (yield from execute(_READ_PARENT, stored.run)):
             losses.append(
                 f"was started by a cleanup of the run {quoted(parent)}, so the rest of that "

@@ -366,12 +366,10 @@ class TemporalEngine:
     async def cancel(self, run: str) -> bool:
         """Store a cancellation; return False if the run has ended."""
         reader = await WorkflowReader.of(self._connection, run)
-        stored = await _stored_state(reader)
+        stored = await self._state_with_descendants(reader)
         if stored.state not in {"running", "stuck"}:
             return False
         stored.check_can_be_cancelled()
-        if stored.state == "running" and _awaited_children(reader):
-            stored = stored._replace(stuck_descendants=await self._stuck_runs_under(run))
         try:
             async with self._connection.workflow(run) as handle:
                 await handle.cancel()
@@ -380,10 +378,16 @@ class TemporalEngine:
         stored.check_cancellation_acts()
         return True
 
+    async def _state_with_descendants(self, reader: WorkflowReader) -> StoredState:
+        stored = await _stored_state(reader)
+        if stored.state != "running" or not _awaited_children(reader):
+            return stored
+        return stored._replace(stuck_descendants=await self._stuck_runs_under(stored.run))
+
     async def repair(self, run: str, repair: Repair) -> None:
         """Resume or fail a stuck run."""
         reader = await WorkflowReader.of(self._connection, run)
-        stored = await _stored_state(reader)
+        stored = await self._state_with_descendants(reader)
         stored.check_repair(repair)
         held = stored.held
         news = RepairNews(repair, None if held is None else held.event, uuid4().hex)

@@ -1,0 +1,49 @@
+"""The operations inside of a run that count as points, although the journal has no entry for them.
+
+Fixed code must raise a stored bug before it waits for anything, or wakes another branch. Otherwise
+that branch would take a step that the journal lacks. `uncaught` explains points.
+"""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import TYPE_CHECKING, Any, Final
+
+from effactor.coordination._deferred import DeferredComplete, DeferredGet
+from effactor.coordination._queue import QueueDone, QueueGet, QueueJoin, QueuePut
+from effactor.coordination._semaphore import SemaphoreAcquire, SemaphoreRelease
+from effactor.programs._fork_and_join import InterruptFiber, JoinFiber, WaitFiber
+from effactor.programs._resources import Finalize
+from effactor.streams._forks import AwaitFork
+from effactor_interpreters.fibers.synchronous import ENGINE
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from effactor_interpreters.fibers.fiber import Fiber
+
+_OPERATIONS: Final[tuple[type[Any], ...]] = (
+    AwaitFork,
+    DeferredComplete,
+    DeferredGet,
+    Finalize,
+    InterruptFiber,
+    JoinFiber,
+    QueueDone,
+    QueueGet,
+    QueueJoin,
+    QueuePut,
+    SemaphoreAcquire,
+    SemaphoreRelease,
+    WaitFiber,
+)
+
+
+def _after_point(perform: Callable[[Any, Fiber], Any], operation: object, fiber: Fiber) -> Any:
+    assert fiber.branch is not None
+    fiber.branch.judge.pass_point(fiber)
+    return perform(operation, fiber)
+
+
+WITH_POINTS: Final = {cls: partial(_after_point, ENGINE[cls]) for cls in _OPERATIONS}
+"""The functions of these operations, for the table of a durable run."""
