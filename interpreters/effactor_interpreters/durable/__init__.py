@@ -22,6 +22,7 @@ One run, without I/O:
 * `timers`: when sleeps and timeouts are due, also after a change of code or a repair
 * `signal_values`: whether a signal that does not fit its type is set aside, or makes the run stuck
 * `uncaught`: decides that nothing catches an exception, and holds it back before any cleanup
+* `points`: which operations inside of a run `uncaught` counts, to find the place of a bug again
 * `stuck_reasons`: the cause and the way out that its status names; what `resume` repeats
 * `held_exceptions`: what is stored of that exception; when `resume`, `fail` and `cancel` can act
 * `python_cleanup`: finds the steps in `finally` and the like, which a run refuses
