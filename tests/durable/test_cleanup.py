@@ -984,13 +984,13 @@ def catching_its_bug() -> Do[None, Any]:
 async def test_a_bug_is_held_again_if_an_interrupt_overtakes_its_catch(engine: Engine) -> None:
     body = race(catching_its_bug(), free_signal("stop")).on_error(step("outer"))
     bodies = dict.fromkeys(["cancel", "fail"], body)
-    async with started(engine, bodies) as durable:
+    async with started(engine, bodies, catching_its_bug) as durable:
         await until(lambda: provider.calls.count("refund") == len(bodies))
         for run in bodies:
             await durable.signal(run, "stop")
             await eventually(lambda run=run: count_waits(durable, run), 1)  # only the refund
     provider.is_fixed = True
-    async with started(engine, bodies) as durable:
+    async with started(engine, bodies, catching_its_bug) as durable:
         for run in bodies:
             reason = (await stuck(durable, run)).reason
             assert "KeyError: 'a typo'" in reason

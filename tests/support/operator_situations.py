@@ -191,7 +191,7 @@ ANSWERS: Final = (
     Case("resume", "timeout-1", _DONE),
     Case("cancel", "timeout-2", _WAITS_IN_CLEANUP),
     Case("resume", "rejected-1", _DONE),
-    Case("fail", "parent-1", _NOT_STUCK),
+    Case("fail", "parent-1", Answer("refused", "is not stuck itself: it waits for the run")),
     Case("cancel", "child-of-parent-1", _OF_CLEANUP),
     Case("resume", "child-of-parent-1", _DONE),
     Case("fail", "child-of-parent-2", _DONE),
