@@ -6,7 +6,7 @@ import asyncio
 import logging
 import re
 from contextlib import asynccontextmanager, suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any, Final
 
 import pytest
@@ -1042,9 +1042,25 @@ async def test_resume_says_that_it_has_nothing_to_repeat(engine: Engine) -> None
             before = await stuck(durable, run)
             with pytest.raises(ValueError, match="has no step to repeat"):
                 await durable.resume(run)
-            assert await durable.status(run) == before
+            # On Temporal a worker has tried the run, which counts as a change.
+            assert replace(await durable.status(run), changed=before.changed) == before
         advice = (await durable.status("raised again")).reason
     assert "cancel or fail the run before you deploy the fix" in advice
+
+
+@on("temporal")
+async def test_resume_reaches_the_fix_if_an_old_worker_has_answered_its_first_try(
+    engine: Engine,
+) -> None:
+    bodies: Bodies = {"ends": BUGGY, "waits": BUGGY.then(NEVER)}
+    async with started(engine, bodies) as durable:
+        for run in bodies:
+            await stuck(durable, run)
+        provider.is_fixed = True  # without a new worker, which would wake the runs
+        for run in bodies:
+            await durable.resume(run)
+            assert (await durable.status(run)).state != "stuck"
+        assert await end_of(durable, "ends") == "skipped"
 
 
 @on_each_engine

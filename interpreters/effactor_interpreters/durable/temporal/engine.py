@@ -91,6 +91,7 @@ _FIRST_POLL_INTERVAL: Final = 1.0
 _MAX_POLL_INTERVAL: Final = 30.0
 _POLL_BACKOFF: Final = 1.5
 _REPAIR_POLL_INTERVAL: Final = 0.1  # seconds
+_POLLS_FOR_A_DECISION: Final = 150  # more than the 10 s for which Temporal waits for a lost worker
 _LISTING_DELAY: Final = 2.0  # seconds after its start, by which Temporal lists a run
 _REVIEWED_STUCK: Final = 100  # runs, at each reading of the gauges; each costs two requests
 
@@ -388,8 +389,11 @@ class TemporalEngine:
         """Resume or fail a stuck run."""
         reader = await WorkflowReader.of(self._connection, run)
         stored = await self._state_with_descendants(reader)
-        stored.check_repair(repair)
         held = stored.held
+        needs_fix = held is not None and not held.is_resumable and not stored.misfit
+        if repair == "resume" and needs_fix and await self._continues_when_woken(reader):
+            return
+        stored.check_repair(repair)
         news = RepairNews(repair, None if held is None else held.event, uuid4().hex)
         counts = False
         with suppress(LookupError):  # it has ended meanwhile
@@ -402,6 +406,27 @@ class TemporalEngine:
                 f"{repair}: the run {quoted(run)} was stuck, but another operator or fixed code "
                 "has continued it first, so this call has changed nothing; look at its status"
             )
+
+    async def _continues_when_woken(self, reader: WorkflowReader) -> bool:
+        """Let a worker try a run that is stuck at a bug; tell whether its code gets further.
+
+        A new worker wakes such a run only once, and during a deploy an old worker may answer that.
+        """
+        run = reader.description.id
+        before = (await reader.latest_decision()).decision
+        assert before is not None
+        assert before.held is not None
+        with suppress(LookupError):  # it has ended meanwhile
+            await self._wake(run)
+        for _ in range(_POLLS_FOR_A_DECISION):
+            reader = await WorkflowReader.of(self._connection, run, reader.description.run_id)
+            if reader.description.close_time is not None:
+                return True
+            decision = (await reader.latest_decision()).decision
+            if decision is not None and decision.at != before.at:
+                return not before.held.is_like(decision.held)
+            await asyncio.sleep(_REPAIR_POLL_INTERVAL)
+        return False  # no worker runs
 
     async def _counts(self, reader: WorkflowReader, repair: RepairNews) -> bool:
         """Learn from the history whether a repair has come first. Temporal has no lock for that."""
