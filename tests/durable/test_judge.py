@@ -331,6 +331,113 @@ def test_code_that_raises_at_or_before_the_stored_point_unwinds_once(point: int)
     run.pass_point()
 
 
+@pytest.mark.parametrize("is_fixed", [False, True])
+def test_a_stored_cancellation_is_met_once_and_the_next_bug_is_found_too(is_fixed: bool) -> None:
+    run = Run()
+    unwindings = {"0": [Unwinding(1, ""), Unwinding(2, "second"), Unwinding(3, "third")]}
+    run.react(1, is_settled=True, interrupts=True, raises=2, unwindings=unwindings)
+    error: object = OSError()
+    if is_fixed:
+        with pytest.raises(StoredError) as raised:
+            run.pass_point()
+        error = raised.value.error
+    assert run.rule(error) == "interrupt"
+    for text in "second", "third":
+        with pytest.raises(StoredError, match=text) as raised:
+            run.pass_point()
+        assert run.rule(raised.value.error) == "pass"
+
+
+# ------------------------------------------------------------ cleanups
+
+
+def test_what_was_let_go_in_one_cleanup_is_held_back_in_another() -> None:
+    for cleanup, ruling in (0, "pass"), (7, "pass"), (8, "hold"):
+        run = Run()
+        failure = handler_failed()
+        run.judge.let_go(failure, 7)
+        run.fiber.cleanup = cleanup
+        assert [run.rule(failure.cause), run.rule(failure)] == [ruling, ruling]
+
+
+def test_one_fail_gives_up_all_errors_of_its_cleanup_and_no_other() -> None:
+    run = Run()
+    run.react(1, raises=1)
+    run.fiber.cleanup = 7
+    assert [run.rule(OSError()), run.rule(KeyError())] == ["pass", "pass"]
+    run.fiber.cleanup = 8
+    assert run.rule("declared", FAILURE) == "hold"
+    assert run.held[0].is_declared
+
+
+@pytest.mark.parametrize(
+    ("cleanup", "position", "is_remembered"), [(7, "", True), (7, "3", False), (0, "", False)]
+)
+def test_only_or_defect_in_a_cleanup_remembers_an_earlier_catch(
+    cleanup: int, position: str, is_remembered: bool
+) -> None:
+    run = Run()
+    run.fiber.cleanup = cleanup
+    error = OSError()
+    run.catch(error)
+    run.react(1)
+    run.judge.made_defect(run.fiber, error, position)
+    assert run.judge.was_caught_earlier(error) == is_remembered
+    assert run.rule(error) == "hold"
+    assert run.held[0].is_declared == bool(cleanup)
+
+
+@pytest.mark.parametrize(
+    ("is_cancelled", "cleanup", "ruling"),
+    [(True, 0, "pass"), (True, 7, "hold"), (False, 0, "hold")],
+)
+def test_a_cancellation_lets_a_replaced_defect_go_but_not_that_of_a_cleanup(
+    is_cancelled: bool, cleanup: int, ruling: str
+) -> None:
+    run = Run()
+    run.root.interrupted = is_cancelled
+    run.fiber.cleanup = cleanup
+    error = OSError()
+    run.judge.on_replaced(run.fiber, error)
+    assert not run.judge.was_overtaken(error)
+    assert run.judge.rule(run.root, DEFECT, error) == ruling
+
+
+def test_a_final_error_interrupts_the_run_and_its_forks_but_no_fork_of_a_cleanup() -> None:
+    run = Run()
+    fork = bare_fiber(run.fiber)
+    fork_of_cleanup = bare_fiber(fork)
+    fork.is_fork = fork_of_cleanup.is_fork = True
+    fork_of_cleanup.cleanup = 7
+    errors = [OSError(), KeyError()]
+    for error in errors:
+        run.judge.fail_run(fork_of_cleanup, error)
+    fibers = run.root, run.fiber, fork, fork_of_cleanup
+    assert [fiber.interrupted for fiber in fibers] == [True, False, True, False]
+    assert run.judge.final_errors == errors
+    assert run.recorder.found.final_errors == 2
+
+
+@pytest.mark.usefixtures("block_ahead")
+def test_of_the_caught_errors_only_the_new_bugs_of_the_workflow_are_stored() -> None:
+    run = Run(True, True, True)
+    old = OSError("old")
+    run.rule(old)
+    found = run.react(1)
+    run.error_of_step = OSError("step")
+    new = OSError("new")
+    for error in old, run.error_of_step:
+        run.rule(error)
+        run.judge.caught(error, is_defect=True)
+    run.rule("declared", FAILURE)
+    run.rule(new)
+    run.rule(new)
+    run.judge.caught(KeyError(), is_defect=True)
+    run.rule("for the bug", FAILURE)
+    run.rule("declared", FAILURE)
+    assert found.unwindings == {"0": [Unwinding(4, "new"), Unwinding(6, "for the bug")]}
+
+
 # ------------------------------------------------------------ questions to a copy
 
 
