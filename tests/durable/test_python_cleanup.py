@@ -70,6 +70,9 @@ def note_or_refund(text):
 def decline(error):
     return fail(error)
 
+def recursive_in_parts():
+    return pure(1).then(pure(1) if ALL else recursive_in_parts())
+
 exec("@program\\ndef without_source(): yield from refund")
 mock = Mock()
 
@@ -116,6 +119,7 @@ REFUSED: Final = [
     "finally:\n    if False or ALL: print((yield from refund))",
     "finally: yield from report_and_refund()",
     "finally: yield from recursive()",
+    "finally: yield from recursive_in_parts()",
     "finally: yield from free_log('info', '').then(refund)",
     "finally: yield from refund.then(free_log('info', ''))",
     "finally: yield from settings.never_read.report()",
@@ -175,7 +179,9 @@ def test_the_first_step_is_named_with_its_line_and_its_cure(load: Load) -> None:
     step = cleanup_step_of_function(body_of(module.block))
     assert step is not None
     assert (step.block, step.file, step.line) == ("block", module.__file__, line)
-    assert step.refusal.endswith("write `yield from work().on_error(free_call(print, 1))`")
+    assert "has a step in an `except` that takes every exception" in step.refusal
+    assert step.cure.startswith("move the `try` block into a function with @program")
+    assert step.cure.endswith("write `yield from work().on_error(free_call(print, 1))`")
 
 
 @pytest.mark.parametrize(
@@ -187,6 +193,7 @@ def test_the_first_step_is_named_with_its_line_and_its_cure(load: Load) -> None:
         ("pass", "except Exception as e: yield from free_call(print, e); raise", "undo()"),
         ("pass", "except: yield from refund; yield from refund; raise", "on_error(undo())"),
         ("pass", "finally:\n        if ALL: yield from refund", "undo()"),
+        ("pass", "finally: print((yield from refund), 1); print(2)", "undo()"),
         ("pass", "finally: print(1); yield from refund", "undo()"),
         ("pass", "except: yield from free_sleep(1); raise", "step.retry("),
         ("pass", "finally: yield from free_sleep(1)", "ensure(free_sleep(1))"),

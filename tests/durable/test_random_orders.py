@@ -35,7 +35,7 @@ def assert_none_is_wrong(records: list[Record]) -> None:
 IN_GATE_AND_CAMPAIGN: Final = [
     (0, 20),
     (20, 20),
-    pytest.param(1000, 100, marks=pytest.mark.campaign),
+    *(pytest.param(first, 25, marks=pytest.mark.campaign) for first in range(1000, 5000, 1000)),
 ]
 
 

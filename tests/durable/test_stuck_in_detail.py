@@ -51,7 +51,7 @@ from effactor.agents import AgentActor
 from effactor.coordination import Limit
 from effactor.errors import CleanupFailed, Failed, HandlerFailed, RunCancelled, RunStuck
 from effactor.flow import Flow, agent
-from effactor.interpreters import simulate
+from effactor.interpreters import Simulation, simulate
 from effactor.programs import Again, step_attempt, step_key
 from effactor_interpreters.durable.sql import journal, run_ownership
 from effactor_interpreters.durable.state_machine import Machine
@@ -101,7 +101,8 @@ def test_a_run_whose_operator_answers_fail_ends_like_run_free(workflow: Node) ->
         except (KeyError, ConnectionError, Timeout, CleanupFailed, ExceptionGroup) as error:
             return repr(error)
 
-    async def scenario() -> None:
+    async def scenario(sim: Simulation) -> None:
+        sim.allow(CleanupFailed)  # it is a finding under `run_free`; the ends are compared below
         live = Outside()
         async with ActorSystem() as system:
             expected = await end_of(system.run_free(live.unguarded(workflow)))
