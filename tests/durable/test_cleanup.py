@@ -7,6 +7,7 @@ import logging
 import re
 from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass, replace
+from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
 import pytest
@@ -31,6 +32,7 @@ from effactor import (
     Program,
     Timeout,
     bracket,
+    catch,
     fail,
     free_ask,
     free_call,
@@ -46,7 +48,7 @@ from effactor import (
     virtual,
 )
 from effactor.coordination import Limit, Queue
-from effactor.errors import Failed, RunCancelled, RunStuck
+from effactor.errors import BranchesFailed, Failed, RunCancelled, RunStuck
 from effactor.programs import (
     Again,
     acquire_release,
@@ -211,6 +213,36 @@ async def test_code_inside_of_a_cleanup_catches_its_errors(engine: Engine) -> No
     bodies = {name: CHARGE.ensure(cleanup) for name, cleanup in tolerant.items()}
     async with started(engine, bodies) as durable:
         assert await ends_of(durable, bodies) == dict.fromkeys(bodies, "charge")
+
+
+@program
+def declaring_its_outage() -> Do[None, Any]:
+    try:
+        yield from REFUND.ensure(step("close"))
+    except ConnectionError:
+        yield from fail(BusyError())
+
+
+@on("simulated")
+async def test_an_error_that_changes_inside_of_a_cleanup_is_caught_as_what_it_becomes(
+    engine: Engine,
+) -> None:
+    reset(refund=ALWAYS)
+    declared = REFUND.ensure(step("close")).refine(ConnectionError)
+    changes: dict[str, tuple[Any, type[Exception]]] = {
+        "except": (declaring_its_outage(), BusyError),
+        "alt": (declared.alt(lambda _: BusyError()), BusyError),
+        "quorum": (at_least(1, declared), BranchesFailed),
+    }
+    bodies: Bodies = {}
+    for name, (cleanup, new_class) in changes.items():
+        bodies[f"caught {name}"] = CHARGE.ensure(catch(new_class)(pure)(cleanup))
+        bodies[f"missed {name}"] = CHARGE.ensure(catch(ConnectionError)(pure)(cleanup))
+    async with started(engine, bodies) as durable:
+        for name in changes:
+            assert await end_of(durable, f"caught {name}") == "charge"
+            assert "its step `act` has raised" in (await stuck(durable, f"missed {name}")).reason
+            assert calls_of(f"missed {name}") == ["charge", "refund"]
 
 
 async def hang_until_fixed(what: str) -> None:
@@ -632,6 +664,28 @@ async def test_resume_does_not_repeat_the_alert_in_place_of_the_refund(engine: E
     async with started(engine, bodies) as durable:
         await until(lambda: provider.calls == ["charge", "refund", "alert", "refund"])
         assert await end_of(durable, "r") == "charge"
+
+
+@on("simulated")
+async def test_an_exception_is_no_bug_after_the_step_unless_a_step_has_succeeded(
+    engine: Engine,
+) -> None:
+    def raise_once(seen: list[int], _: object) -> None:
+        seen.append(1)
+        if len(seen) == 1:
+            raise KeyError
+
+    reset(flaky=1)
+    bodies: Bodies = {
+        "before any step": pure(1).map(partial(raise_once, [])).then(CHARGE),
+        "of the step": step("flaky").timeout(60),
+    }
+    bodies = {name: each.retry(1, on=Exception) for name, each in bodies.items()}
+    async with started(engine, bodies) as durable:
+        assert await ends_of(durable, bodies) == {
+            "before any step": "charge",
+            "of the step": "flaky",
+        }
 
 
 @on("simulated")
