@@ -998,6 +998,23 @@ async def test_fixed_code_finishes_the_cleanup_wherever_the_bug_was(engine: Engi
     assert "skipped" not in provider.calls
 
 
+@on("simulated")
+async def test_a_stored_bug_before_a_timeout_is_not_overtaken_by_another_branch(
+    engine: Engine,
+) -> None:
+    caught = BUG.then(step("skipped").timeout(5)).on_error(HANGING_REFUND).exit()
+    bodies: Bodies = {"r": gather([caught, BUG.then(step("skipped"))])}
+    async with started(engine, bodies) as durable:
+        await stuck(durable, "r")
+        await durable.fail("r")
+        await until(lambda: "refund" in provider.calls)
+    provider.is_fixed = True
+    async with started(engine, bodies) as durable:
+        # The cleanup finishes. Then the run is stuck again, because nothing has caught that bug.
+        assert "its code has raised" in (await stuck(durable, "r")).reason
+    assert provider.calls == ["refund", "refund", "refund done"]
+
+
 @on_each_engine
 async def test_fixed_code_unwinds_at_each_bug_that_an_operator_has_failed(engine: Engine) -> None:
     inner = CHARGE.then(BUG).on_error(BUG.then(step("skipped")))

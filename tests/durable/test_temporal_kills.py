@@ -73,6 +73,12 @@ async def test_killed_workers_cause_no_wrong_result(
                 await asyncio.gather(*(durable.signal(run_id, "go") for run_id in ids))
                 await until(lambda: round_ in busy)  # noqa: B023 - it is awaited at once
                 await start_worker()
+
+            async def have_all_succeeded() -> bool:
+                return len(await durable.runs("succeeded", program=rounds)) >= len(ids)
+
+            # Until then, `result` may raise for a child that the operator has not resumed yet.
+            await until(have_all_succeeded)
             for run_id in ids:
                 assert await ticking(durable.result(run_id)) == list(range(kills))
 

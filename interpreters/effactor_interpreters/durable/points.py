@@ -1,7 +1,8 @@
 """The operations inside of a run that count as points, although the journal has no entry for them.
 
 Fixed code must raise a stored bug before it waits for anything, or wakes another branch. Otherwise
-that branch would take a step that the journal lacks. `uncaught` explains points.
+that branch would take a step that the journal lacks. It must also raise it before it begins a
+timeout, whose fiber would let the other branches go first. `uncaught` explains points.
 """
 
 from __future__ import annotations
@@ -16,6 +17,7 @@ from effactor.programs._fork_and_join import InterruptFiber, JoinFiber, WaitFibe
 from effactor.programs._resources import Finalize
 from effactor.streams._forks import AwaitFork
 from effactor_interpreters.fibers.synchronous import ENGINE
+from effactor_interpreters.fibers.timeouts import TIMEOUTS
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -36,6 +38,7 @@ _OPERATIONS: Final[tuple[type[Any], ...]] = (
     SemaphoreAcquire,
     SemaphoreRelease,
     WaitFiber,
+    *TIMEOUTS,
 )
 
 
