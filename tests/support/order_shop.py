@@ -116,7 +116,8 @@ class Shop:
     async def look_at(self, run: str) -> RunTree:
         status = await self.durable.status(run)
         descendants: list[RunStatus] = []
-        if any(wait.startswith("child run") for wait in status.waits):
+        # A stuck run lists no waits, but its stuck child may hold the permit that it needs.
+        if status.state == "stuck" or any(wait.startswith("child run") for wait in status.waits):
             descendants = await self.durable.runs(prefix=f"{run}/")
         return RunTree(status, descendants)
 
