@@ -43,7 +43,8 @@ CRON_CHANGED: Final = "cron changed"  # the `detail` of a timer that has ended s
 
 to_json: Final = json.JSONEncoder(separators=(",", ":"), check_circular=False).encode
 LATEST_TIME: Final = 253_402_300_799.0  # seconds since 1970; a `datetime` cannot be later
-ONLY_CHILDREN: Final = "only children"  # the kind of a `RunWait` which says that of all the others
+# The kind of a `RunWait` that is no wait. It says that the run waits for nothing but child runs.
+ONLY_CHILDREN: Final = "only children"
 LISTED_UNREAD: Final = 20  # names of signals in a status
 
 
