@@ -10,6 +10,8 @@ from typing import TYPE_CHECKING, Any, Literal
 import pytest
 from common import Add
 from counted_calls import calls_in
+from effactor_interpreters.simulation.footprints.footprint import Footprint, RunStep
+from effactor_interpreters.simulation.strategies.races import HappensBefore
 from simulation.comparing import is_complete
 from simulation.generated import Double, Fetch, Nap, Node, Relay, one_by_one
 
@@ -34,9 +36,7 @@ from effactor import (
 from effactor.errors import AskTimeout
 from effactor.interpreters import explore
 from effactor.topics import Subscription, free_publish, free_subscribe, topic
-from effactor_interpreters.simulation.footprints.footprint import Footprint, RunStep
 from effactor_interpreters.simulation.strategies import dpor
-from effactor_interpreters.simulation.strategies.races import HappensBefore
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -64,6 +64,7 @@ def _wrapped_by(wrapper: object) -> object:
     return None
 
 
+@cache
 def is_machinery(file: str) -> bool:
     """Tell whether a source file is the standard library's or effactor's own."""
     if file.startswith(OWN_FOLDERS):

@@ -33,6 +33,9 @@ if TYPE_CHECKING:
 TIMER_OF_RUN: Final = "timer of the run "
 """With the id of a durable run, the name of its timer. Reports draw it in the lane of that run."""
 
+TASK_OF_RUN: Final = "durable run "
+"""With the id of a durable run, the name of its task. The simulator knows the run by it."""
+
 
 class LoopEnd(Protocol):
     """Watches for the end of a system's event loop, until the system is shut down."""

@@ -109,6 +109,11 @@ class SimulatedTimer:
         """Whether it is a timer of asyncio or a plain sleep; else it is effactor's own."""
         return self.what == TIMEOUT or self.is_work or self.is_pause
 
+    @property
+    def is_sleep(self) -> bool:
+        """Whether it is a sleep of a program, task or thread, other than the test's own."""
+        return self.what.startswith("sleep") and not self.is_pause
+
     def cancel(self) -> None:
         """Make sure that it never fires."""
         self.cancelled = True

@@ -1,0 +1,132 @@
+"""`Routes`: what the runs of a search have shown about its workflows.
+
+The *route* of a workflow is the list of its yield points in one run. From all routes, the search
+learns where a workflow can pause, which pauses block others, and which branches are rare.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from dataclasses import dataclass
+from itertools import pairwise, zip_longest
+from typing import TYPE_CHECKING, Final
+
+from effactor_interpreters.simulation.workflows.lineage import TEST
+
+if TYPE_CHECKING:
+    from collections.abc import Collection, Iterable, Sequence
+
+    from effactor_interpreters.simulation.workflows.tracking import Wait, Workflow, YieldPoint
+
+_RARE: Final = 2
+"""A branch is rare if at most one of so many runs that could take it have taken it."""
+
+_SELDOM: Final = 10
+"""A pause at a yield point that fewer than one of so many runs reach would be wasted."""
+
+_CRITICAL_SECTION: Final = 4
+"""A pause has blocked another workflow if that continues within so many yield points after it."""
+
+
+@dataclass(slots=True, eq=False)
+class Branch:
+    """One way in which a workflow has continued after a yield point.
+
+    Attributes:
+        example: All yield points of the latest run in which it was the workflow's rarest branch.
+        runs: How many runs have taken it.
+        returns: How many runs were planned to take it again.
+    """
+
+    point: YieldPoint
+    example: Sequence[YieldPoint] = ()
+    runs: int = 0
+    returns: int = 0
+
+    @property
+    def cost(self) -> int:
+        """Orders the branches so that each gets returns in proportion to its rarity."""
+        return (self.returns + 1) * max(1, self.runs - self.returns)
+
+
+def routes_of(points: Iterable[YieldPoint]) -> dict[Workflow, list[YieldPoint]]:
+    """Split the yield points of a run by their workflows, in the order in which these begin."""
+    routes: dict[Workflow, list[YieldPoint]] = {}
+    for point in points:
+        routes.setdefault(point.workflow, []).append(point)
+    return routes
+
+
+class Routes:
+    """The routes of all runs so far, for the workflows of one depth.
+
+    Attributes:
+        runs: How many runs were added.
+        lengths: How many yield points each workflow had in its first run.
+        between_messages: The yield points that lie between two successive messages to one actor.
+        blocking: The waits at which a paused workflow has blocked others, as by holding a lock.
+    """
+
+    def __init__(self) -> None:
+        self.runs: int = 0
+        self.lengths: dict[Workflow, int] = {}
+        self.between_messages: set[YieldPoint] = set()
+        self.blocking: set[Wait] = set()
+        self._visits: dict[Workflow, Counter[YieldPoint]] = {}
+        # By a yield point and the next one; None stands for the end of the workflow.
+        self._branches: dict[tuple[YieldPoint, YieldPoint | None], Branch] = {}
+        self._rare: dict[Branch, None] = {}
+
+    def add(self, points: Sequence[YieldPoint]) -> None:
+        """Learn from the yield points of a run."""
+        self.runs += 1
+        for workflow, route in routes_of(points).items():
+            self.lengths.setdefault(workflow, len(route))
+            self._visits.setdefault(workflow, Counter()).update(route)
+            branches = [self._count_branch(*pair) for pair in zip_longest(route, route[1:])]
+            # Of equally rare ones the first, because the later ones only follow from it.
+            rarest = min(branches, key=lambda branch: branch.runs)
+            if self._share(rarest) < 1:
+                rarest.example = points
+                self._rare[rarest] = None
+
+    def _count_branch(self, point: YieldPoint, following: YieldPoint | None) -> Branch:
+        branch = self._branches.get((point, following))
+        if branch is None:
+            branch = Branch(point)
+            self._branches[point, following] = branch
+            if following and point.wait.actor and point.wait.actor == following.wait.actor:
+                self.between_messages.add(point)
+        branch.runs += 1
+        return branch
+
+    def _share(self, branch: Branch) -> float:
+        return branch.runs / self._visits[branch.point.workflow][branch.point]
+
+    def add_blocking(
+        self, points: Sequence[YieldPoint], stages: Sequence[int], pauses: Collection[YieldPoint]
+    ) -> None:
+        """Learn which pauses a workflow of an earlier stage has waited for.
+
+        Args:
+            stages: The stage in which each of *points* has happened.
+        """
+        for index, (stage, next_stage) in enumerate(pairwise(stages), 1):
+            waiter = points[index]
+            if next_stage < stage and waiter.workflow != TEST and not waiter.is_beginning:
+                holder = points[index - 1].workflow
+                recent = points[max(0, index - _CRITICAL_SECTION) : index]
+                own = (point for point in recent if point.workflow == holder)
+                self.blocking.update(point.wait for point in own if point in pauses)
+
+    def pauses_of(self, workflow: Workflow) -> list[YieldPoint]:
+        """List the yield points at which it is worth pausing a workflow."""
+        visits = self._visits[workflow]
+        most = max(visits.values())
+        usual = (point for point, count in visits.items() if count * _SELDOM >= most)
+        return [point for point in usual if point.can_pause]
+
+    def next_rare_branch(self) -> Branch | None:
+        """Return the rare branch whose turn it is; None if no branch is rare."""
+        rare = (branch for branch in self._rare if self._share(branch) * _RARE <= 1)
+        return min(rare, key=lambda branch: branch.cost, default=None)

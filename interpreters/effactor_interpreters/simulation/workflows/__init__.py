@@ -1,0 +1,15 @@
+"""See a run as workflows that take turns, and steer it in these terms.
+
+A *workflow* is a program, task, thread or durable run, with everything that actors, threads and
+sockets do because of it. A *yield point* is an event before which a workflow can wait while others
+run: its beginning, a reply, a timer, a tell or a wake-up. The search, the shrinking and the
+explanation of a failure all work on the order of yield points, because a large test has thousands
+of events, but only some dozen workflows.
+
+* `lineage`: for which program, task or thread an event happens, and who has started that one
+* `tracking`: which events are yield points, and their names, which are the same in each schedule
+* `steering`: choosers that take the yield points in a planned order
+
+Does not belong here: which plans the search tries (that is in `strategies.pausing`); the
+experiments that explain a failure (they are in `shrinking.culprits`).
+"""

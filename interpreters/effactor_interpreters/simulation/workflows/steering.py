@@ -1,0 +1,176 @@
+"""Choosers that take the yield points of a run in a planned order.
+
+A `Plan` divides a run into stages. Of the events that the world offers, the chooser takes the one
+of the earliest stage. So a plan is a wish: where `order`, `max_delay`, `delivery` or a lock forbid
+it, the run continues with the best event that is allowed.
+
+Invariants:
+
+* No timeout fires early, unless the plan names it. No packet is split.
+* A plan causes no livelock. A workflow may be busy only because it polls for one that is paused.
+  So a workflow that has become much longer than expected moves to later and later stages.
+"""
+
+from __future__ import annotations
+
+import math
+from collections import Counter
+from dataclasses import dataclass, field
+from itertools import islice
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from effactor_interpreters.simulation.events.events import Firing, MessageArrival
+from effactor_interpreters.simulation.events.turns import Turn
+from effactor_interpreters.simulation.events.wake_ups import WakeUp
+from effactor_interpreters.simulation.workflows.lineage import TEST
+from effactor_interpreters.simulation.workflows.tracking import (
+    TrackedEvent,
+    Workflow,
+    WorkflowTracker,
+    YieldPoint,
+)
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Mapping, Sequence
+
+    from effactor_interpreters.simulation.choices.script import Chooser
+    from effactor_interpreters.simulation.events.events import SimulatedEvent
+
+_SPARE_POINTS: Final = 40
+"""A workflow is taken to be polling when it has so many more yield points than expected."""
+
+_SPINNING: Final = 10
+"""After so many steps of one task or callback without any yield point, the others come first.
+anyio repeats a callback until a cancelled task has ended."""
+
+_LOOK_BEHIND: Final = 64
+"""How many events of a queue are looked at, so that a long queue does not make each step slow."""
+
+
+@dataclass(slots=True)
+class Plan:
+    """When the workflows of a run proceed.
+
+    Attributes:
+        stages: The stage of some yield points. A workflow stays in that stage until it reaches
+            another of these points. A workflow without any begins in the stage of its parent.
+            Within one stage, events happen in the order in which they were created.
+        lengths: How many yield points each workflow is expected to have.
+    """
+
+    stages: dict[YieldPoint, int] = field(default_factory=dict[YieldPoint, int])
+    lengths: Mapping[Workflow, int] = field(default_factory=dict[Workflow, int])
+
+    @staticmethod
+    def in_order(points: Sequence[YieldPoint]) -> Plan:
+        """Make the plan that takes *points* one after the other."""
+        stages = {point: stage for stage, point in enumerate(points)}
+        return Plan(stages, Counter(point.workflow for point in points))
+
+
+class Tracking:
+    """Lets another chooser decide, and follows the workflows of the run."""
+
+    sees_all: bool = True
+
+    def __init__(self, chooser: Chooser, depth: int) -> None:
+        self.tracker: WorkflowTracker = WorkflowTracker(depth)
+        self._chooser = chooser
+
+    def __call__(self, position: int, options: Sequence[SimulatedEvent]) -> int:
+        """Choose an event, and record its step."""
+        self.tracker.track_all(options)
+        index = self._chooser(position, options) if len(options) > 1 else 0
+        self.tracker.on_step(options[index])
+        return index
+
+
+class _Rank(NamedTuple):
+    """Sorts the options of a step: by stage, then as they were created, and timers after that."""
+
+    stage: float
+    deadline: int = -1
+    number: int = 0
+
+
+_FIRST: Final = _Rank(-math.inf)
+_LAST: Final = _Rank(math.inf)
+
+
+class Steering:
+    """Chooses as a plan says.
+
+    Attributes:
+        stages: The stage in which each of the tracker's `points` has happened.
+    """
+
+    sees_all: bool = True
+
+    def __init__(self, plan: Plan, depth: int) -> None:
+        self.tracker: WorkflowTracker = WorkflowTracker(depth)
+        self.stages: list[int] = []
+        self._plan = plan
+        self._current: dict[Workflow, int] = {TEST: -1}  # the stage of each workflow
+        self._ranks: dict[TrackedEvent, _Rank] = {}
+        self._lengths: Counter[Workflow] = Counter()
+        self._steps_without_point: Counter[str] = Counter()  # by the path of their source
+
+    def __call__(self, _position: int, options: Sequence[SimulatedEvent]) -> int:
+        """Choose an event, and record its step."""
+        offered = self.tracker.track_all(options)
+        index = self._choose(options, offered) if len(options) > 1 else 0
+        tracked = self.tracker.on_step(options[index])
+        if tracked.point is not None:
+            self._enter_stage(tracked)
+            self._steps_without_point.clear()
+        elif type(options[index]) is WakeUp:
+            self._steps_without_point[options[index].source] += 1
+        return index
+
+    def _enter_stage(self, tracked: TrackedEvent) -> None:
+        workflow = tracked.workflow
+        stage = self._stage_of(tracked)
+        self.stages.append(stage)
+        self._lengths[workflow] += 1
+        excess = self._lengths[workflow] - self._plan.lengths.get(workflow, 0) - _SPARE_POINTS
+        self._current[workflow] = stage + max(0, excess)
+
+    def _stage_of(self, tracked: TrackedEvent) -> int:
+        stage = None if tracked.point is None else self._plan.stages.get(tracked.point)
+        if stage is not None:
+            return stage
+        workflow = tracked.workflow
+        while workflow not in self._current:
+            workflow = workflow[:-1]
+        return self._current[workflow]
+
+    def _choose(self, options: Sequence[SimulatedEvent], offered: Sequence[TrackedEvent]) -> int:
+        known = self._ranks
+        pairs = zip(options, offered, strict=True)
+        ranks = [known.get(tracked) or self._rank(event, tracked) for event, tracked in pairs]
+        return ranks.index(min(ranks))
+
+    def _rank(self, event: SimulatedEvent, tracked: TrackedEvent) -> _Rank:
+        if tracked.is_optional and tracked.point not in self._plan.stages:
+            return _LAST
+        if tracked.point is None:
+            return _FIRST if self._steps_without_point[event.source] < _SPINNING else _LAST
+        queue = self._queue_of(event)
+        if queue is not None:
+            # Priority inheritance. Without it, a paused tell would block its actor for everybody.
+            waiting = map(self.tracker.track, islice(queue, _LOOK_BEHIND))
+            return _Rank(min(map(self._stage_of, waiting)), number=event.order[1])
+        deadline = event.timer.when if type(event) is Firing else -1
+        self._ranks[tracked] = _Rank(self._stage_of(tracked), deadline, event.order[1])
+        return self._ranks[tracked]
+
+    def _queue_of(self, event: SimulatedEvent) -> Iterable[SimulatedEvent] | None:
+        """Return the queue that an event is the head of; None if others can overtake it."""
+        world = self.tracker.lineages.world
+        if type(event) is MessageArrival:
+            return event.line
+        if type(event) is Turn:
+            return world.turns.lines[event.owner]
+        if type(event) is WakeUp and not event.can_wait:
+            return world.wake_ups.ready
+        return None

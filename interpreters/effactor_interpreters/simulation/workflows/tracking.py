@@ -1,0 +1,309 @@
+"""`WorkflowTracker`: which events of a run are yield points, and of which workflow.
+
+The tracker cuts the tree of lineages at a *depth*. At depth 1, each task of the test is a workflow
+with all its subtasks. At depth 2, each of these subtasks is a workflow of its own.
+
+A yield point is named by what its workflow waits for, and not by its position. So "the reply to
+the first `Charge`" stays the same point when a cache miss adds three steps before it.
+
+Not each event is a yield point:
+
+* An ask that is under way is none, because it would hold up all later messages to its actor. Its
+  workflow waits before the step that sends it.
+* A wake-up is one only if its workflow has done something since its previous yield point. A reply
+  and the wake-up of the task that gets it are one wait, and the search need not try both.
+"""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+from dataclasses import dataclass
+from functools import lru_cache
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeAlias
+from weakref import ref
+
+from effactor_interpreters.fibers.source_lines import frames_of, is_machinery
+from effactor_interpreters.simulation.events.events import (
+    Arrival,
+    Firing,
+    MessageArrival,
+    Return,
+    is_cancellation,
+)
+from effactor_interpreters.simulation.events.turns import Turn
+from effactor_interpreters.simulation.events.wake_ups import WakeUp
+from effactor_interpreters.simulation.servers.requests import DatabaseRequest
+from effactor_interpreters.simulation.workflows.lineage import (
+    TEST,
+    Lineage,
+    Lineages,
+    Origin,
+    task_of,
+)
+
+if TYPE_CHECKING:
+    from asyncio import Task
+    from collections.abc import Iterable, Sequence
+
+    from effactor_interpreters.simulation.events.events import Key, SimulatedEvent
+
+Workflow: TypeAlias = Lineage
+"""A lineage that is cut at the depth of a tracker."""
+
+_GENERATED: Final = re.compile(r"#\w+|[0-9a-f-]{8,}")
+"""The parts of an actor's path that may differ between schedules: serial numbers and random ids."""
+
+
+class Wait(NamedTuple):
+    """What a workflow waits for at a yield point. It holds no values, because those vary.
+
+    Attributes:
+        what: The type of the message, the shape of the statement, or else the kind of the event.
+        actor: The path of the actor that replies or is told; else empty.
+        lines: If a task waits, the numbers of the lines in its stack.
+    """
+
+    what: str
+    actor: str = ""
+    lines: tuple[int, ...] = ()
+
+
+class YieldPoint(NamedTuple):
+    """A yield point in any schedule. *number* counts the equal waits of its workflow, from 1."""
+
+    workflow: Workflow
+    wait: Wait
+    number: int
+
+    @property
+    def is_beginning(self) -> bool:
+        """Whether it is the first yield point of its workflow."""
+        return self.wait is _BEGINNING
+
+    @property
+    def can_pause(self) -> bool:
+        """Whether it lies within its workflow, and is no timeout."""
+        return self.wait is not _BEGINNING and self.wait is not _TIMEOUT
+
+
+_BEGINNING: Final = Wait("begin")
+_TIMEOUT: Final = Wait("timeout")
+
+
+def beginning_of(workflow: Workflow) -> YieldPoint:
+    """Return the first yield point of a workflow."""
+    return YieldPoint(workflow, _BEGINNING, 1)
+
+
+@dataclass(slots=True, eq=False)
+class TrackedEvent:
+    """What the tracker knows about an event that is pending.
+
+    Attributes:
+        point: The yield point that it is; None if its workflow does not wait before it.
+        is_optional: Whether a run can end without it. That holds for a timeout, a cancellation, a
+            fault, and a variant of another option, such as the first half of a packet.
+    """
+
+    origin: Origin
+    workflow: Workflow
+    point: YieldPoint | None
+    is_optional: bool
+
+
+@dataclass(slots=True)
+class TrackedStep:
+    """A step that has happened.
+
+    Attributes:
+        point: The latest yield point of its workflow, which may be this step itself.
+        first_record: The number that the next record of the trace had when the step began.
+        has_acted: Whether the user's code may have run in it.
+    """
+
+    point: YieldPoint
+    first_record: int
+    has_acted: bool = False
+
+
+class WorkflowTracker:
+    """Follows one run, for a chooser that sees all steps.
+
+    Attributes:
+        points: The yield points that have happened, in order.
+        steps: All steps that have happened, in order.
+        siblings: For each depth, how many further workflows have competed with one of their family
+            at one moment, at most. The depth with the most is where the test is concurrent.
+    """
+
+    def __init__(self, depth: int) -> None:
+        self.lineages: Lineages = Lineages()
+        self.points: list[YieldPoint] = []
+        self.steps: list[TrackedStep] = []
+        self.siblings: Counter[int] = Counter()
+        self.depth: int = depth
+        self._pending: dict[Key, TrackedEvent] = {}
+        self._counts: Counter[tuple[Workflow, Wait]] = Counter()
+        self._latest: dict[Workflow, YieldPoint] = {TEST: beginning_of(TEST)}
+        self._have_acted: set[Workflow] = set()  # since their latest yield points
+        self._lines: dict[str, tuple[int, ...]] = {}  # where each task waits, by its path
+        self._running: _RunningStep | None = None
+        self._seen: set[Lineage] = {TEST}
+
+    def track(self, event: SimulatedEvent) -> TrackedEvent:
+        """Return what is known about a pending event."""
+        tracked = self._pending.get(event.key)
+        if tracked is None:
+            tracked = self._classify(event)
+            self._pending[event.key] = tracked
+        return tracked
+
+    def track_all(self, options: Sequence[SimulatedEvent]) -> list[TrackedEvent]:
+        """Return what is known about the options of a step. Call it once before each step."""
+        self._end_step()
+        known_lineages = len(self._seen)
+        pending = self._pending
+        offered = [pending.get(event.key) or self.track(event) for event in options]
+        if len(self._seen) > known_lineages:
+            self._count_siblings(offered)
+        return offered
+
+    def on_step(self, event: SimulatedEvent) -> TrackedEvent:
+        """Record the step in which *event* is about to happen."""
+        if type(event) is Arrival:
+            event = event.ways[0]
+        tracked = self.track(event)
+        del self._pending[event.key]
+        self.lineages.on_step(event, tracked.origin)
+        if tracked.point is not None:
+            self.points.append(tracked.point)
+            self._latest[tracked.workflow] = tracked.point
+            self._have_acted.discard(tracked.workflow)
+        step = TrackedStep(self._latest[tracked.workflow], self.lineages.world.record.next_number)
+        self.steps.append(step)
+        task = task_of(event) if type(event) is WakeUp else None
+        if task is None:
+            step.has_acted = _runs_users_code(event)
+        else:
+            step.has_acted = bool(self._lines.get(event.source) or _lines_of(task))
+        self._running = _RunningStep(event.source, tracked.origin.lineage, task and ref(task))
+        return tracked
+
+    def order_of_effects(self) -> list[YieldPoint]:
+        """List the yield points in the order in which the code after them has run.
+
+        A task may get its reply early and resume late. A steered run has nothing between the two,
+        so it repeats this run only if it takes the reply late as well.
+        """
+        order: dict[YieldPoint, None] = {}
+        for step in self.steps:
+            if step.has_acted:
+                order.pop(step.point, None)
+            order[step.point] = None
+        return list(order)
+
+    def _count_siblings(self, offered: Iterable[TrackedEvent]) -> None:
+        families: dict[Lineage, set[Lineage]] = {}
+        for lineage in {each.origin.lineage for each in offered if not each.is_optional}:
+            # The last round adds a parent to its own family, because it competes with its children.
+            for depth in range(len(lineage) + 1):
+                families.setdefault(lineage[:depth], set()).add(lineage[: depth + 1])
+        for parent, members in families.items():
+            depth = len(parent) + 1
+            self.siblings[depth] = max(self.siblings[depth], len(members) - 1)
+
+    def _end_step(self) -> None:
+        """Find out what the latest step has done, unless that is known already."""
+        running = self._running
+        if running is None:
+            return
+        self._running = None
+        step = self.steps[-1]
+        task = running.task and running.task()
+        if task is not None:
+            self._lines[running.path] = _lines_of(task)
+            step.has_acted |= bool(self._lines[running.path])
+        entries = self.lineages.world.record.entries[step.first_record - 1 :]
+        performers = [entry.source for entry in entries if entry.kind in _EFFECTS]
+        if performers:
+            step.has_acted = True
+            self.lineages.adopt_programs(performers, running.lineage)
+        if step.has_acted:
+            self._have_acted.add(step.point.workflow)
+
+    def _classify(self, event: SimulatedEvent) -> TrackedEvent:
+        if event.is_another_way or event.is_fault:
+            return TrackedEvent(Origin(TEST), TEST, None, is_optional=True)
+        origin = self.lineages.origin_of(event)
+        self._seen.add(origin.lineage)
+        workflow = origin.lineage[: self.depth]
+        wait = self._wait_before(event, origin) if workflow in self._latest else _BEGINNING
+        if wait is None:
+            return TrackedEvent(origin, workflow, None, is_optional=False)
+        self._counts[workflow, wait] += 1
+        point = YieldPoint(workflow, wait, self._counts[workflow, wait])
+        self._latest.setdefault(workflow, point)
+        return TrackedEvent(origin, workflow, point, is_optional=wait is _TIMEOUT)
+
+    def _wait_before(self, event: SimulatedEvent, origin: Origin) -> Wait | None:
+        """Describe the wait that an event ends; None if the event is no yield point."""
+        if type(event) is Return:
+            lines = self._lines.get(event.target, ())
+            return Wait(_type_of(origin.request), _stable(event.source), lines)
+        if isinstance(event, MessageArrival):
+            is_tell = event.kind == "tell"
+            return Wait(_type_of(event.subject), _stable(event.target)) if is_tell else None
+        what: str = event.kind
+        if type(event) is Firing:
+            if not event.timer.is_sleep or event.source in self.lineages.engine_tasks:
+                return _TIMEOUT
+        elif is_cancellation(event):
+            return _TIMEOUT
+        elif isinstance(event.subject, DatabaseRequest):
+            what = event.subject.shape
+        elif (type(event) is WakeUp and (event.is_callback or event.begins)) or origin.lineage[
+            : self.depth
+        ] not in self._have_acted:
+            return None
+        return Wait(what, lines=self._lines.get(event.source, ()))
+
+
+_EFFECTS: Final = frozenset(("ask", "call", "coordinate", "sleep", "join"))
+"""The kinds of records whose source may be a program that has just acted."""
+
+
+class _RunningStep(NamedTuple):
+    """The step whose effects are not known yet. As in asyncio, the reference to a task is weak."""
+
+    path: str
+    lineage: Lineage
+    task: ref[Task[Any]] | None
+
+
+def _runs_users_code(event: SimulatedEvent) -> bool:
+    """Tell whether an event that resumes no task runs a handler, a callback or a thread."""
+    if type(event) is Arrival:
+        return isinstance(event.subject, str)  # and not a packet or a statement
+    if type(event) is Turn:
+        return event.fiber is None  # what a program does shows in the trace
+    return isinstance(event, MessageArrival | WakeUp)
+
+
+def _lines_of(task: Task[Any]) -> tuple[int, ...]:
+    frames = frames_of(task.get_coro())
+    return tuple(frame.f_lineno for frame in frames if not is_machinery(frame.f_code.co_filename))
+
+
+def _type_of(message: object) -> str:
+    """Name the type of a message. Untyped actors get a word, or a tuple that begins with one."""
+    match message:
+        case str(word) | tuple((str(word), *_)) if word.isalpha():
+            return word
+        case _:
+            return type(message).__name__
+
+
+@lru_cache(maxsize=4096)
+def _stable(path: str) -> str:
+    return _GENERATED.sub("", path)
