@@ -1,4 +1,4 @@
-"""The simulator, on one core: schedules in a second, what a run and a choice cost, reduction.
+"""The simulator, on one core: schedules in a second, and what a run and a choice cost.
 
 What it takes to find bugs is measured by `python -m benchmarks.actorbugs`.
 """
@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from statistics import median
 
 from benchmarks.measuring import MICRO, Effort, Row
-from effactor import Actor, ActorRef, Do, Message, free_ask, free_tell, handler, program, pure
+from effactor import Actor, ActorRef, Do, Message, free_ask, handler, program, pure
 from effactor.errors import AskFailed
 from effactor.interpreters import Simulation, Verdict, explore, simulate
 
@@ -88,7 +88,7 @@ async def rows(effort: Effort) -> list[Row]:
                 2000,
             )
         )
-    return [*made, *await _costs(effort), _sleeping_tasks(), *_reduction()]
+    return [*made, *await _costs(effort), _sleeping_tasks()]
 
 
 async def _costs(effort: Effort) -> list[Row]:
@@ -161,58 +161,7 @@ def looking(inventory: ActorRef[Look | Take], asks: int) -> Do[None, AskFailed]:
         yield from free_ask(inventory, Look("tea"))
 
 
-@dataclass(frozen=True, slots=True)
-class Pick(Message[bool]):
-    pass
-
-
-@dataclass(frozen=True, slots=True)
-class PutBack(Message[None]):
-    pass
-
-
-class Fork(Actor[Pick | PutBack]):
-    def __init__(self) -> None:
-        self.free = True
-
-    @handler
-    def pick(self, message: Pick) -> bool:
-        picked = self.free
-        self.free = False
-        return picked
-
-    @handler
-    def put_back(self, message: PutBack) -> None:
-        self.free = True
-
-
-@program
-def dine(left: ActorRef[Pick | PutBack], right: ActorRef[Pick | PutBack]) -> Do[bool, AskFailed]:
-    if not (yield from free_ask(left, Pick())) or not (yield from free_ask(right, Pick())):
-        return False
-    yield from free_tell(left, PutBack())
-    yield from free_tell(right, PutBack())
-    return True
-
-
-def philosophers(sim: Simulation) -> None:
-    forks = [sim.spawn(Fork, f"fork{n}") for n in range(5)]
-    sim.run_all([dine(forks[n], forks[(n + 1) % 5]) for n in range(5)])
-
-
-def _reduction() -> list[Row]:
-    """Count the runs of `dpor` and of the exhaustive search."""
-    cpu = time.process_time()
-    verdict = explore(philosophers, 5000, strategy="dpor")
-    seconds = time.process_time() - cpu
-    if not verdict.all_conflicts_tried:
-        raise AssertionError(verdict)
-    what = "five philosophers, all conflicts tried by dpor"
-    return [Row(TOPIC, what, verdict.runs, "runs", f"{seconds:.2f} s", 2000, at_least=False)]
-
-
 def _check(verdict: Verdict, schedules: int) -> None:
     """Make sure that nothing failed, and that every schedule had its 20 steps."""
-    # Some runs of the portfolio are cut short, because they can show nothing new.
-    if not verdict.ok or verdict.runs != schedules or verdict.steps < 0.9 * STEPS * schedules:
+    if not verdict.ok or verdict.runs != schedules or verdict.steps < STEPS * schedules:
         raise AssertionError(verdict)

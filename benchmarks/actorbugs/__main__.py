@@ -11,7 +11,7 @@ from benchmarks.actorbugs.tables import by_program, by_strategy
 from effactor import pure
 from effactor.interpreters import explore
 
-STRATEGIES = "portfolio,pos,random,deviations,dpor"
+STRATEGIES = "portfolio,pos,random,deviations"
 
 
 def main(arguments: list[str] | None = None) -> int:

@@ -218,9 +218,7 @@ def equal_stamps(sim: Simulation, *, breaks_ties: bool = False) -> None:
     ann = sim.spawn(partial(Peer, "ann", "ben", breaks_ties=breaks_ties), "ann")
     ben = sim.spawn(partial(Peer, "ben", "ann", breaks_ties=breaks_ties), "ben")
     peers = sim.actor(ann), sim.actor(ben)
-    sim.always(
-        lambda: not all(peer.is_inside for peer in peers), reads=(ann, ben), name="one is inside"
-    )
+    sim.always(lambda: not all(peer.is_inside for peer in peers), name="one is inside")
     sim.run_all([free_tell(ann, Enter()), free_tell(ben, Enter())])
     sim.settle()
 

@@ -118,14 +118,9 @@ def searches(
         jobs: Processes to use, at least 1.
 
     Yields:
-        What each needed: the strategies of the first program, then those of the next one. A
-        strategy that knows nothing of faults is left out where a program needs some.
+        What each needed: the strategies of the first program, then those of the next one.
     """
-    tasks = [
-        Task(bug.name, name, seeds, limit)
-        for bug, name in product(bugs, strategies)
-        if name != "dpor" or bug.faults is None
-    ]
+    tasks = [Task(bug.name, name, seeds, limit) for bug, name in product(bugs, strategies)]
     if jobs == 1:
         yield from map(search, tasks)
         return

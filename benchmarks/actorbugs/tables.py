@@ -8,9 +8,6 @@ from statistics import median
 from benchmarks.actorbugs.bug import Bug
 from benchmarks.actorbugs.searching import Search
 
-_NONE = "-"
-"""Stands where a program needs faults, of which the strategy knows nothing."""
-
 
 def by_program(bugs: Sequence[Bug], found: Sequence[Search], strategies: Sequence[str]) -> str:
     """Write one line for each program: mean, median and most schedules to its bug.
@@ -27,9 +24,9 @@ def by_program(bugs: Sequence[Bug], found: Sequence[Search], strategies: Sequenc
     head = ["program", "class", "faults", "max_delay", "depth", *strategies, "schedules/s"]
     rows: list[list[str]] = []
     for bug in bugs:
-        mine = [results.get((bug.name, strategy)) for strategy in strategies]
-        speeds = [result.speed for result in mine if result is not None]
-        speed = f"{median(speeds):,.0f}" if speeds else _NONE
+        mine = [results[bug.name, strategy] for strategy in strategies]
+        speeds = [result.speed for result in mine]
+        speed = f"{median(speeds):,.0f}"
         faults = ", ".join(bug.kinds) or "none"
         about = [bug.name, bug.kind, faults, f"{bug.max_delay:g}", str(bug.depth)]
         rows.append([*about, *map(_cell, mine), speed])
@@ -57,8 +54,6 @@ def by_strategy(found: Sequence[Search], strategies: Sequence[str]) -> str:
     rows: list[list[str]] = []
     for strategy in strategies:
         mine = [result for result in found if result.strategy == strategy]
-        if not mine:
-            continue
         worst = max(mine, key=lambda result: result.mean)
         rows.append(
             [
@@ -73,9 +68,7 @@ def by_strategy(found: Sequence[Search], strategies: Sequence[str]) -> str:
     return table(head, rows)
 
 
-def _cell(result: Search | None) -> str:
-    if result is None:
-        return _NONE
+def _cell(result: Search) -> str:
     text = f"{_mean(result)} / {result.median:g} / {max(result.counts)}"
     return f"{text}, {result.missed} missed" if result.missed else text
 

@@ -243,7 +243,7 @@ def test_guards_hold_in_every_schedule() -> None:
 
     def scenario(sim: Any) -> None:
         till = sim.spawn(Till, "till")
-        sim.always(lambda: sim.actor(till).sum <= 10, reads=(till,), name="never more than ten")
+        sim.always(lambda: sim.actor(till).sum <= 10, name="never more than ten")
         taken = sim.run_all([free_ask(till, Deposit(n)) for n in (4, 5, 6)])
         assert taken.count("taken") == 2
         assert sim.actor(till).sum in {9, 10}

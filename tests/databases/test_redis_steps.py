@@ -130,7 +130,7 @@ def test_no_pair_of_commands_is_the_cause_if_both_orders_fail(redis_server: Redi
 
 
 @pytest.mark.search
-def test_dpor_tries_both_orders_of_two_commands(redis_server: RedisServer) -> None:
+def test_a_search_tries_both_orders_of_two_commands(redis_server: RedisServer) -> None:
     address = urlsplit(redis_server.url)
 
     async def scenario() -> None:
@@ -144,7 +144,7 @@ def test_dpor_tries_both_orders_of_two_commands(redis_server: RedisServer) -> No
             writer.close()
 
     differences: set[int] = set()
-    explore(scenario, 50, strategy="dpor", max_delay=0, servers=[redis_server.url])
+    explore(scenario, 50, strategy="deviations", max_delay=0, servers=[redis_server.url])
     assert differences == {1, -1}
 
 

@@ -407,10 +407,6 @@ WRONG: list[tuple[Any, str]] = [
         lambda: api.simulate(moving(Teller), delivery="lifo"),
         'delivery must be "local" or "network"',
     ),
-    (
-        lambda: api.explore(moving(Teller), strategy="dpor", faults=api.Faults(crash=True)),
-        'strategy "dpor" does not support random faults',
-    ),
     (lambda: api.replay(moving(Teller), "ef6:", mode="loose"), "mode must be"),
     (lambda: core.buggify(3), "site must be a non-empty string"),
 ]

@@ -102,7 +102,7 @@ def test_a_restart_by_hand_keeps_the_state() -> None:
 
 
 @pytest.mark.search
-def test_dpor_tries_both_orders_of_transactions() -> None:
+def test_a_search_tries_both_orders_of_transactions() -> None:
     seen: set[tuple[tuple[int, int], ...]] = set()
 
     async def scenario(sim: Simulation) -> None:
@@ -114,7 +114,7 @@ def test_dpor_tries_both_orders_of_transactions() -> None:
         carts: list[Any] = [sim.actor(plain), sim.actor(other)]
         seen.add(tuple((cart.total, len(cart.handled)) for cart in carts))
 
-    assert explore(scenario, 40, strategy="dpor", jitter=0).ok
+    assert explore(scenario, 40, strategy="deviations", jitter=0).ok
     # The second to commit has run its handler twice, if it loaded before the first commit.
     assert seen == {((1, 1), (3, 1)), ((1, 1), (3, 2)), ((3, 1), (2, 1)), ((3, 2), (2, 1))}
 

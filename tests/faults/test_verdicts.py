@@ -83,22 +83,20 @@ def test_faults_of_the_scenarios_own_hand_count_too() -> None:
     )
 
 
-def test_reduction_proves_nothing_where_a_fault_is_planned() -> None:
-    seen: dict[str, set[int]] = {}
+def test_all_orders_are_tried_where_a_fault_is_planned() -> None:
+    seen: set[int] = set()
 
     def two_senders(sim: Simulation) -> None:
         account = sim.spawn(Account, "account")
         sim.run_all([free_tell(account, Add(n)) for n in (1, 2)])
         sim.settle()
-        seen[strategy].add(sim.actor(account).value)
+        seen.add(sim.actor(account).value)
 
-    for strategy in ("exhaustive", "dpor"):
-        seen[strategy] = set()
-        plan = drop("/account", before_event=1)
-        verdict = explore(two_senders, strategy=strategy, faults=Faults(0, plan=plan))
-        assert verdict.exhausted == (strategy == "exhaustive")
-        assert "exhausted" not in str(verdict)
-    assert seen["dpor"] < seen["exhaustive"] == {1, 2}
+    plan = drop("/account", before_event=1)
+    verdict = explore(two_senders, strategy="exhaustive", faults=Faults(0, plan=plan))
+    assert verdict.exhausted
+    assert "exhausted" not in str(verdict)
+    assert seen == {1, 2}
 
 
 @pytest.mark.search

@@ -146,7 +146,7 @@ def test_all_ways_together_answer_and_leave_nothing(world: World) -> None:
 
 
 @pytest.mark.search
-@pytest.mark.parametrize("strategy", ["random", "pos", "dpor"])
+@pytest.mark.parametrize("strategy", ["random", "pos", "deviations"])
 def test_no_schedule_leaves_a_task_without_its_end(strategy: Any) -> None:
     def scenario(sim: Simulation) -> None:
         log.clear()

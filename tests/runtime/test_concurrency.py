@@ -1295,7 +1295,7 @@ def test_in_every_order_no_message_is_lost_and_no_more_than_n_are_handled_at_onc
     async def scenario(sim: Simulation) -> None:
         log = Log()
         ref = sim.spawn(lambda: Hub(log), "hub", concurrency=2)
-        sim.always(lambda: log.running <= 2, reads=(ref,), name="two at once")
+        sim.always(lambda: log.running <= 2, name="two at once")
         asks = [begin(ref.ask(Nap(0.1 * n, n))) for n in range(3)]
         asks += [begin(ref.ask(Fail(0.1))), begin(ref.ask(Nap(0.0, 3)))]
         results = [await outcome(ask) for ask in asks]

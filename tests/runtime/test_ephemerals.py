@@ -435,7 +435,7 @@ class Adder(Actor[Add]):
 
 
 @pytest.mark.search
-def test_dpor_finds_all_that_two_at_once_may_do() -> None:
+def test_a_search_finds_all_that_two_at_once_may_do() -> None:
     seen: set[int] = set()
 
     def scenario(sim: Simulation) -> None:
@@ -443,7 +443,7 @@ def test_dpor_finds_all_that_two_at_once_may_do() -> None:
         sim.run(gather([free_ask(Adder, Add(n)) for n in (2, 3)]))
         seen.add(sim.actor(total).total)
 
-    verdict = explore(scenario, strategy="dpor", schedules=5000)
+    verdict = explore(scenario, strategy="deviations(3)", schedules=5000)
     assert verdict.ok, verdict
-    assert verdict.all_conflicts_tried
+    assert verdict.bound == 3
     assert seen == {2, 3, 5}

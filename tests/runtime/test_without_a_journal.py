@@ -116,7 +116,7 @@ def test_exploring_finds_both_orders_of_two_senders() -> None:
         await asyncio.gather(*senders)
         seen.add(await sim.system.run_free(free_signal("a")))
 
-    explore(scenario, strategy="dpor")
+    explore(scenario, strategy="deviations")
     assert seen == {1, 2}
 
 

@@ -120,17 +120,6 @@ def test_the_runner_prints_both_tables(capsys: pytest.CaptureFixture[str]) -> No
 
 
 @pytest.mark.search
-def test_a_strategy_that_knows_no_faults_has_a_dash(capsys: pytest.CaptureFixture[str]) -> None:
-    programs = ["--only", "lost_update", "--only", "write_behind"]
-    assert main(["--seeds", "1", *programs, "--strategies", "deviations,dpor"]) == 0
-    lines = capsys.readouterr().out.splitlines()
-    (row,) = [line for line in lines if line.startswith("| write_behind")]
-    assert row.split(" | ")[-2] == "-"
-    assert any(line.startswith("| dpor | 1 of 1 | 0 |") for line in lines)
-    assert main(["--seeds", "1", "--only", "write_behind", "--strategies", "dpor"]) == 0
-
-
-@pytest.mark.search
 def test_the_runner_says_what_is_missed(capsys: pytest.CaptureFixture[str]) -> None:
     arguments = ["--seeds", "2", "--limit", "2", "--only", "lost_update"]
     assert main([*arguments, "--strategies", "deviations"]) == 1

@@ -163,7 +163,7 @@ def test_a_share_of_the_runs_is_audited() -> None:
     assert runs(99) == 100
     assert runs(100) == 102
     assert runs(300) == 304
-    assert runs(30, strategy="dpor") == 31
+    assert runs(30, strategy="deviations") == 31
 
 
 @pytest.mark.search
@@ -219,7 +219,7 @@ def test_runs_that_are_the_same_pass_with_clocks_chance_and_every_strategy() -> 
         drawn = random.Random().random(), random.random(), time.time(), os.urandom(3)
         return sim.run_all([free_ask(echo, (n, drawn)) for n in range(3)])
 
-    for strategy in ("portfolio", "random", "pos", "dpor", "exhaustive", "deviations"):
+    for strategy in ("portfolio", "random", "pos", "exhaustive", "deviations"):
         with auditing(1):
             assert explore(scenario, 40, strategy=strategy).ok, strategy
 

@@ -34,7 +34,7 @@ def outcomes(awaits: int, **options: Any) -> list[int]:
     return seen
 
 
-@pytest.mark.parametrize("strategy", ["exhaustive", "deviations", "dpor"])
+@pytest.mark.parametrize("strategy", ["exhaustive", "deviations"])
 def test_a_search_reaches_the_start_each_await_and_first_of_all_none(strategy: str) -> None:
     seen = outcomes(3, strategy=strategy)
     assert seen[0] == 4
@@ -67,7 +67,8 @@ async def drops_a_result() -> None:
 
 @pytest.mark.search
 @pytest.mark.parametrize(
-    "options", [{"strategy": "random"}, {"strategy": "dpor"}, {"order": "asyncio", "max_delay": 0}]
+    "options",
+    [{"strategy": "random"}, {"strategy": "deviations"}, {"order": "asyncio", "max_delay": 0}],
 )
 def test_a_cancellation_after_the_result_is_shrunk_shown_and_replayed(options: Any) -> None:
     failure = explore(drops_a_result, **options).failure

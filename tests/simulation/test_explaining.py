@@ -142,7 +142,7 @@ def test_what_a_run_answers_depends_on_the_runs() -> None:
 def test_the_slice_of_a_property_ends_with_the_step_that_broke_it() -> None:
     def scenario(sim: Simulation) -> None:
         counter, other = sim.spawn(Counter, "counter"), sim.spawn(Counter, "other")
-        sim.always(lambda: sim.actor(counter).n < 5, reads=(counter,), name="small")
+        sim.always(lambda: sim.actor(counter).n < 5, name="small")
         sim.run(free_ask(other, Set(6)))
         sim.run_all([free_ask(counter, Set(5)), free_ask(other, Set(6))])
 
@@ -349,7 +349,7 @@ def test_rounds_whose_values_alone_differ_are_folded_but_for_the_last() -> None:
             for n in range(100):
                 yield from free_ask(counter, Set(n))
 
-        sim.always(lambda: sim.actor(counter).n < 99, reads=(counter,), name="small")
+        sim.always(lambda: sim.actor(counter).n < 99, name="small")
         sim.run(counts())
 
     failure = failure_of(scenario)
@@ -490,7 +490,7 @@ def test_a_message_to_a_stopped_actor_is_drawn(delivery: str, events: list[str])
         sim.no_dead_letters()
         sim.run_all([free_tell(counter, Set(1)), free_stop(counter)])
 
-    failure = failure_of(scenario, strategy="dpor", delivery=delivery)
+    failure = failure_of(scenario, strategy="exhaustive", delivery=delivery)
     assert [r.kind for r in failure.trace] == events
     assert "Set(1) unhandled" in rows(failure)[-2]
     assert "Set(1) unhandled" in failure.diagram()

@@ -88,27 +88,6 @@ def written(sim: Simulation) -> Ref:
     return sim.spawn(Register, "register")
 
 
-@pytest.mark.search
-@pytest.mark.parametrize("strategy", ["random", "dpor"])
-def test_reads_must_name_every_actor_that_a_property_looks_at(strategy: str) -> None:
-    def scenario(sim: Simulation) -> None:
-        one, other = written(sim), sim.spawn(Register, "other")
-        # It looks at the other only once the first has changed.
-        sim.always(
-            lambda: sim.actor(one).value == 0 or sim.actor(other).value == 1,
-            reads=[one],
-            name="in order",
-        )
-        sim.run_all([free_ask(other, Write(1)), free_ask(one, Write(1))])
-
-    failure = explore(scenario, 300, strategy=strategy).failure
-    assert failure is not None
-    assert str(failure.error) == (
-        "reads= of the property 'in order' contains /register, but the property also reads "
-        "/other; add this ref to reads=, or leave out reads="
-    )
-
-
 # ------------------------------------------------------------ eventually
 
 
@@ -244,7 +223,7 @@ def test_no_failures_finds_what_nobody_was_told_of() -> None:
 WRONG: list[tuple[Any, str]] = [
     (lambda sim: sim.eventually(3), "sim.eventually: predicate must be a function"),
     (lambda sim: sim.eventually(bool, within=-1), "within must be a finite number"),
-    (lambda sim: sim.always(lambda: True, reads=("/a",)), "reads must be refs of actors"),
+    (lambda sim: sim.no_leaks(besides=("/a",)), "besides must be refs of actors"),
     (lambda sim: sim.no_leaks(besides=("/a",)), "besides must be refs of actors"),
     (lambda sim: sim.sometimes(True, 3), "sim.sometimes: name must be a string, such as"),
     (lambda sim: sim.sometimes("late", True), "'the retry came first', got True"),

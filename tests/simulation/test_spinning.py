@@ -84,7 +84,7 @@ def test_a_scenario_that_spins_sees_what_happens_meanwhile(
 
 
 @pytest.mark.search
-@pytest.mark.parametrize("strategy", ["portfolio", "exhaustive", "dpor"])
+@pytest.mark.parametrize("strategy", ["portfolio", "exhaustive"])
 def test_a_handler_that_spins_sees_what_others_do(strategy: str) -> None:
     def scenario(sim: Simulation) -> None:
         source = sim.spawn(Cell, "source")
@@ -192,7 +192,7 @@ def test_handlers_that_overlap_race_where_one_sleeps_for_no_time() -> None:
         assert explore(scenario, 5000, strategy=strategy, delivery="network").runs < 5000
         return seen
 
-    assert outcomes("dpor") == outcomes("exhaustive") == {1, 2}
+    assert outcomes("deviations") == outcomes("exhaustive") == {1, 2}
 
 
 @pytest.mark.search
@@ -248,7 +248,7 @@ def test_a_task_that_spins_in_the_background_is_nobodys_concern() -> None:
 
 
 @pytest.mark.search
-def test_partial_order_reduction_comes_to_all_outcomes_of_code_that_spins() -> None:
+def test_both_complete_searches_come_to_the_same_outcomes_of_code_that_spins() -> None:
     def outcomes(strategy: str) -> set[int]:
         seen: set[int] = set()
 
@@ -267,6 +267,6 @@ def test_partial_order_reduction_comes_to_all_outcomes_of_code_that_spins() -> N
         assert explore(scenario, 5000, strategy=strategy, delivery="network").runs < 5000
         return seen
 
-    found = outcomes("dpor")
+    found = outcomes("deviations")
     assert len(found) > 1
     assert found == outcomes("exhaustive")

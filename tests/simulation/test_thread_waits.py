@@ -134,7 +134,7 @@ def test_a_run_with_a_thread_does_not_claim_all_schedules() -> None:
 
 
 @pytest.mark.search
-@pytest.mark.parametrize("strategy", ["exhaustive", "dpor"])
+@pytest.mark.parametrize("strategy", ["exhaustive"])
 def test_others_may_run_between_two_locked_sections(strategy: Any) -> None:
     async def scenario() -> None:
         stock = [1]
@@ -207,7 +207,7 @@ def test_a_function_that_takes_a_lock_very_often_does_not_use_up_the_steps() -> 
 
 
 @pytest.mark.search
-def test_dpor_tries_both_orders_of_the_threads_of_two_actors() -> None:
+def test_a_search_tries_both_orders_of_the_threads_of_two_actors() -> None:
     order: list[str] = []
     orders: set[str] = set()
 
@@ -220,7 +220,7 @@ def test_dpor_tries_both_orders_of_the_threads_of_two_actors() -> None:
         sim.run_all([free_ask(sim.spawn(Worker, name), name) for name in "ab"])
         orders.add("".join(order))
 
-    assert explore(scenario, strategy="dpor").ok
+    assert explore(scenario, strategy="deviations").ok
     assert orders == {"ab", "ba"}
 
 
@@ -409,7 +409,7 @@ def test_threads_run_and_tasks_do_not_while_the_loop_waits_for_a_future() -> Non
 
 
 @pytest.mark.search
-@pytest.mark.parametrize("strategy", ["portfolio", "exhaustive", "dpor"])
+@pytest.mark.parametrize("strategy", ["portfolio", "exhaustive"])
 def test_the_order_of_threads_is_a_choice_while_the_loop_waits(strategy: Any) -> None:
     async def scenario() -> None:
         log: list[str] = []

@@ -271,7 +271,7 @@ def test_a_world_without_tokens_takes_the_default_order() -> None:
 @pytest.mark.parametrize(
     ("arguments", "said"),
     [
-        ({"strategy": "dpor"}, "strategy must be one of portfolio, deviations, pos, random"),
+        ({"strategy": "exhaustive"}, "strategy must be one of portfolio, deviations, pos, random"),
         ({"order": "soon"}, 'worlds: order must be "any" or "asyncio"'),
         ({"schedules": 0}, "worlds: schedules must be an integer >= 1, got 0"),
     ],

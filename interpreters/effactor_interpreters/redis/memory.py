@@ -54,14 +54,12 @@ class MemoryServers:
 
     Attributes:
         clock: Returns virtual time, in seconds.
-        used: Tells the strategies that the order of this step and of other commands matters.
         streams: By the name of their server and their key.
         replies: By the name of their client, as long as it is connected.
     """
 
-    def __init__(self, clock: Callable[[], float], used: Callable[[], None]) -> None:
+    def __init__(self, clock: Callable[[], float]) -> None:
         self.clock: Callable[[], float] = clock
-        self.used: Callable[[], None] = used
         self.streams: defaultdict[tuple[str, str], _Stream] = defaultdict(_Stream)
         self.replies: dict[str, asyncio.Queue[StoredReply]] = {}
 
@@ -73,7 +71,6 @@ class MemoryServers:
     async def step(self) -> None:
         """Begin the step of a command."""
         await asyncio.sleep(0)
-        self.used()
 
 
 @final
@@ -177,7 +174,6 @@ class MemoryReader:
 
     def acknowledge(self, entry: Entry, reply: StoredReply | None) -> None:
         """Reply and delete the entry, in this step."""
-        self._servers.used()
         self._stream.entries.pop(entry.position, None)
         if reply is not None and reply.client in self._servers.replies:
             self._servers.replies[reply.client].put_nowait(reply)

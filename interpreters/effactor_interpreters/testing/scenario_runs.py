@@ -216,8 +216,7 @@ class ItemSearch:
             if line is not None:
                 line.end()
         self._is_warm = True
-        is_over = verdict.exhausted or verdict.all_conflicts_tried
-        is_cut_short = verdict.runs < arguments["schedules"] and not is_over
+        is_cut_short = verdict.runs < arguments["schedules"] and not verdict.exhausted
         if is_limited and verdict.ok and is_cut_short and self._limit.is_budget_spent:
             self._note_limit(verdict.runs)
         return self._failure_in(verdict)

@@ -192,7 +192,7 @@ def test_the_search_finds_a_race_inside_of_decorated_async_functions(decorator: 
         sim.run(zip_(free_call(decorator(append), "a"), free_call(decorator(append), "b")))
         assert order != ["a", "b", "b", "a"]
 
-    assert not explore(scenario, strategy="dpor").ok
+    assert not explore(scenario, strategy="deviations").ok
 
 
 @pytest.mark.parametrize("container", [IOSuccess(1), IOFailure("no"), IO(1.5)])

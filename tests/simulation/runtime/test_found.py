@@ -249,8 +249,8 @@ async def _a_task_in_a_circle(sim: Simulation) -> None:
         await takes()
 
 
-def test_a_search_by_footprints_sees_a_circle_through_a_task() -> None:
-    assert explore(_a_task_in_a_circle, 20, strategy="dpor").failure is None
+def test_a_search_sees_a_circle_through_a_task() -> None:
+    assert explore(_a_task_in_a_circle, 20, strategy="deviations").failure is None
 
 
 class CleansUp(Actor[str]):

@@ -323,8 +323,6 @@ class ActorCell(Cell):
         """Wait until the actor has stopped."""
         system = self.system
         if self.state == STOPPED:
-            if not system.world.direct:
-                system.world.record_found_closed(self)
             return
         check_here(system, "ref.join")
         Asker(system).check_join(self)

@@ -290,8 +290,6 @@ class EphemeralAsk(Fiber):
         self._next_step = self._stopped
         stop_cell(cell, mode)
         if cell.state == STOPPED:
-            # Whether this waits depends on the order of events, which the simulator must know.
-            cell.system.world.record_found_closed(cell)
             return self._end(ending)
         if self.on_end is None:
             # The sender does not wait yet, so it cannot be told the outcome until the next turn.

@@ -60,7 +60,6 @@ def watch(where: str, cell: Cell, ref: ActorRef[Any]) -> None:
         notice.reason = no_actor_error(cell.system, ref, None).reason
         cell.system.world.deliver(cell, notice)
     elif watched.state == STOPPED:
-        cell.system.world.record_found_closed(watched)
         send_notice(notice, watched)
     else:
         watched.extras.watchers[cell] = notice

@@ -87,8 +87,6 @@ def _describe_cycle(asker: Party, target: Party, message: object) -> Deadlock | 
         link = cell.link()
         if link is None or len(waiting) > len(cell.system.cells):
             return None
-        if not isinstance(cell, Outsider):  # which handles no messages
-            cell.system.world.record_state_read(cell)
         waiting.append(wait_between(cell, link.target, link.message))
         if link.message is ROOM_OF:
             has_full_mailbox = True

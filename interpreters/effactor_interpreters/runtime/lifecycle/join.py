@@ -27,7 +27,6 @@ def when_stopped(cell: Cell, reply: Reply) -> None:
     """Settle *reply* when the actor has stopped, or at once if it has."""
     world = cell.system.world
     if cell.state == STOPPED:
-        world.record_found_closed(cell)
         reply.set_result(None)
         return
     extras = cell.extras
@@ -72,7 +71,6 @@ def begin_join(cell: Cell, fiber: Fiber | None) -> Any:
         Deadlock: If an actor would wait for its own end.
     """
     if cell.state == STOPPED:
-        cell.system.world.record_found_closed(cell)
         return None
     joiner: object = cell.system.current_cell() if fiber is None else fiber.owner
     if isinstance(joiner, Cell) and joiner.front is cell:

@@ -65,11 +65,7 @@ _MAX_BYTES: Final = 1_000_000  # of all dead letters of a system; their sizes ar
 
 
 class DeadLetterLimit:
-    """Keeps the dead letters of a system within a number and a size.
-
-    It keeps their sizes in a deque of its own, and does not read the dead letters. The simulator
-    would record such a read, and explore more orders.
-    """
+    """Keeps the dead letters of a system within a number and a size."""
 
     def __init__(self, max_count: int) -> None:
         self._total_bytes = 0

@@ -958,9 +958,7 @@ class ClosedMailbox:
 
     def append(self, item: object) -> None:
         """Refuse *item*."""
-        cell = self.cell
-        cell.system.world.record_found_closed(cell)
-        cell.refuse(item)
+        self.cell.refuse(item)
 
     appendleft = append
 

@@ -410,8 +410,5 @@ def new_reply(
     system = cell.system
     if system.current_cell() is not None:
         return for_handler(cell, message)
-    if system.world.inline or type(message) is WaitReason:
-        future: Future[Any] = system.loop.create_future()
-        return future
-    # The simulator tracks the futures of its loop as shared objects, which costs `dpor` more runs.
-    return system.world.new_reply_future(cell)
+    future: Future[Any] = system.loop.create_future()
+    return future

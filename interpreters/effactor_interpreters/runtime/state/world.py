@@ -248,12 +248,6 @@ class World(Protocol):
     def record_failed_cleanup(self, system: System, error: BaseException) -> None:
         """Record a `CleanupFailed`, whether or not a program then catches it."""
 
-    def record_found_closed(self, cell: Cell) -> None:
-        """Record that this step depends on *cell* having stopped, so that their order matters."""
-
-    def record_state_read(self, cell: Cell) -> None:
-        """Record that this step depends on how many messages *cell* has handled."""
-
     def record_replica(self, system: System, replica: KillableReplica, state: ReplicaState) -> None:
         """Record that a `Durable` of a system is being entered or left, or that this is done."""
 

@@ -121,11 +121,9 @@ class Recurring(Scheduled):
 
     def _fire(self) -> None:
         with acting(self._owner):
-            if self._last_tick is not None:
-                self._owner.system.world.record_state_read(self._last_tick.target)
-                if self._last_tick.is_waiting:
-                    self._schedule_next()
-                    return
+            if self._last_tick is not None and self._last_tick.is_waiting:
+                self._schedule_next()
+                return
             can_recur = self._send_tick()
             if can_recur:
                 self._schedule_next()

@@ -1,7 +1,7 @@
 """The choices of a run: how they are recorded, written as a token, and followed again.
 
 * `conditions`: what may vary in a run: order, delivery, faults; the defaults of `max_delay` and
-  `jitter`; the conditions under which `dpor` is refused
+  `jitter`
 * `script`: the tape of all choices, the deviations and faults among them, and how they are followed
 * `token`: the text of a token, its version and checksum; refuses a damaged or foreign one
 * `servers`: checks the arguments `servers` and `reset`

@@ -200,7 +200,7 @@ class EventsInFlight:
         first: dict[str, MessageEnvelope | None] = {}
         cancelled: MessageEnvelope | None = None
         for envelope in candidates(held):
-            if envelope.reply is not None and envelope.reply.is_over:
+            if envelope.reply is not None and envelope.reply.done():
                 cancelled = envelope
             else:
                 first.setdefault(self.line_of(envelope.source, cell), envelope)
@@ -231,7 +231,7 @@ class EventsInFlight:
             if len(queue) > shown:  # a request to stop, or messages in a user's own inbox
                 events.append(TakingFromInbox(taker, None))
             if candidates is not None:
-                wanted = (e for e in candidates() if e.reply is None or not e.reply.is_over)
+                wanted = (e for e in candidates() if e.reply is None or not e.reply.done())
                 events += [way for each in wanted for way in _ways_to_take(taker, each)]
         return events + [event for event in self._loose if not _is_void(event)]
 

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 from effactor_interpreters.runtime.state.cell import is_busy
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
+    from collections.abc import Callable
 
     from effactor_interpreters.runtime.state.system import System
     from effactor_interpreters.simulation.events.in_flight import EventsInFlight
@@ -41,20 +41,12 @@ class Quiescence:
         self,
         under_way: EventsInFlight,
         turns: Turns,
-        systems: Sequence[System],
         give_turn: Callable[[Callable[[], None], object, str, System], object],
     ) -> None:
         self.waits: list[QuiescenceWait] = []
         self._under_way = under_way
         self._turns = turns
-        self._systems = systems
         self._give_turn = give_turn
-
-    @property
-    def is_awaited(self) -> bool:
-        """Whether somebody waits for it, as a system that shuts down does."""
-        has_turn = any(type(owner) is QuiescenceWait for owner in self._turns.lines)
-        return bool(self.waits) or has_turn or any(system.closing for system in self._systems)
 
     def check(self) -> None:
         """Give a turn to those whose system is quiescent. Call it before each step."""

@@ -105,7 +105,6 @@ class SimulatedPostgres(SimulatedDatabase):
                     write.apply()
             return run_transaction(make, db)
 
-        self._used()
         result = self.try_out(after_earlier)
         waiting.writes[number] = _Write(self, make)
         return result

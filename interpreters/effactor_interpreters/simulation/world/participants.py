@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from asyncio import AbstractEventLoop, Task
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Final
 
 from effactor.programs._step_keys import current_scope
 from effactor_interpreters.runtime.state.cell import Cell
@@ -194,8 +194,7 @@ class Participants:
     def cell_at(self, path: str) -> Cell | None:
         """Find the living actor of a path, in any of the systems."""
         for system in self.systems:
-            # Not by this dict's own method, which records a read of the name.
-            cell: Cell | None = dict[str, Any].get(system.cells, path)
+            cell = system.cells.get(path)
             if cell is not None:
                 return cell
         return None

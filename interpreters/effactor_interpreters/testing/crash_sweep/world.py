@@ -88,7 +88,7 @@ class SweptWorld(SimulatedWorld):
         conditions = Conditions(jitter=0, max_delay=0, servers=servers)
         max_refuels = max(1, max_steps // _STEPS_PER_REFUEL)
         super().__init__(Tape(UniformRandom(str(seed))), seed, conditions, max_refuels)
-        self.disk: SweptDatabase = SweptDatabase(FILE, self.record.used)
+        self.disk: SweptDatabase = SweptDatabase(FILE)
         self.databases[FILE] = self.disk
         self.observer: ProcessObserver | None = None
 

@@ -11,8 +11,8 @@ before it, or all after it, have no *conflict* with what the other operation sti
 Conflicts are known from the tables that statements name. That misses triggers and views, so this
 strategy never claims that it has tried all schedules.
 
-Rejected: `dpor`. It takes a whole server for one object, and so tries hundreds of orders of two
-short transactions.
+Rejected: partial-order reduction. It takes a whole server for one object, and so tries hundreds of
+orders of two short transactions.
 """
 
 from __future__ import annotations

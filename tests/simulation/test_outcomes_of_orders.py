@@ -1,4 +1,4 @@
-"""What `dpor` takes for a conflict, and what becomes of its search where timers never end."""
+"""A search reaches the different outcomes of a race, also where timers never end."""
 
 from __future__ import annotations
 
@@ -9,8 +9,6 @@ from typing import TYPE_CHECKING, Any, Literal
 
 import pytest
 from common import Add
-from counted_calls import calls_in
-from simulation.comparing import is_complete
 from simulation.generated import Double, Fetch, Nap, Node, Relay, one_by_one
 
 from effactor import (
@@ -29,14 +27,10 @@ from effactor import (
     handler,
     program,
     pure,
-    traverse,
 )
 from effactor.errors import AskTimeout
 from effactor.interpreters import explore
 from effactor.topics import Subscription, free_publish, free_subscribe, topic
-from effactor_interpreters.simulation.footprints.footprint import Footprint, RunStep
-from effactor_interpreters.simulation.strategies import dpor
-from effactor_interpreters.simulation.strategies.races import HappensBefore
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -64,7 +58,7 @@ class Heart(Log):
         self.context.every(1.0, Add(0))
 
 
-# ------------------------------------------------------------ what conflicts
+# ------------------------------------------------------------ what the order decides
 
 
 def looked_at_while_others_work(sim: Simulation) -> object:
@@ -180,7 +174,7 @@ def circle_while_a_reply_is_under_way(sim: Simulation) -> object:
 
 
 def late_reply_that_a_timeout_takes_back(sim: Simulation) -> object:
-    """The reply reads the clock, which is known although a timeout made it impossible."""
+    """The reply reads the clock, unless a timeout comes first."""
     a, b = (sim.spawn(Node, name) for name in "ab")
     one = one_by_one(free_ask(a, Double()), free_ask(b, Nap(2.0)))
     return sim.run_all([one, one_by_one(free_ask(b, Double(), timeout=2.0), free_now())])
@@ -224,7 +218,7 @@ def looked_at_who_lives(sim: Simulation) -> object:
 
 
 def watched_beside_an_actor(sim: Simulation) -> object:
-    """A property may look at dead letters, which no `reads=` can name."""
+    """A property may look at dead letters."""
     ref, others = sim.spawn(Log, "log"), [sim.spawn(Log, name) for name in "ab"]
     came: set[object] = set()
 
@@ -232,7 +226,7 @@ def watched_beside_an_actor(sim: Simulation) -> object:
         came.add((len(sim.actor(ref).numbers), len(sim.system.dead_letters)))
         return True
 
-    sim.always(look, reads=[ref])
+    sim.always(look)
     sim.run_all([free_stop(others[0])])
     sim.settle()
     sim.run_all([free_tell(others[0], Add(1)), free_tell(ref, Add(1))])
@@ -241,7 +235,7 @@ def watched_beside_an_actor(sim: Simulation) -> object:
 
 
 def told_after_a_timeout(sim: Simulation) -> object:
-    """What a timeout leads to is not known before it fires."""
+    """The message is sent only if the timeout fires."""
     one, other = sim.spawn(Log, "one"), sim.spawn(Log, "other")
     asked = free_ask(other, Add(2), timeout=1.0).exit()
     late = asked.bind(lambda ended: free_tell(one, Add(3)) if _is_late(ended) else pure(None))
@@ -327,105 +321,61 @@ def told_before_or_after_a_stop(sim: Simulation) -> object:
         looked_at_after_an_early_timer,
     ],
 )
-def test_dpor_comes_to_all_outcomes(
+def test_the_exhaustive_search_comes_to_several_outcomes(
     scenario: Callable[[Simulation], object], delivery: Literal["local", "network"]
 ) -> None:
-    found: dict[str, set[str]] = {"exhaustive": set(), "dpor": set()}
-    for strategy, came in found.items():
+    outcomes: set[str] = set()
 
-        def noted(sim: Simulation, came: set[str] = came) -> None:
-            came.add(repr(scenario(sim)))
+    def recorded(sim: Simulation) -> None:
+        outcomes.add(repr(scenario(sim)))
 
-        verdict = explore(noted, 5_000, strategy=strategy, max_delay=5, delivery=delivery)
-        assert is_complete(verdict, strategy)
-    assert found["dpor"] == found["exhaustive"]
-    assert len(found["dpor"]) > 1
+    verdict = explore(recorded, 5_000, strategy="exhaustive", max_delay=5, delivery=delivery)
+    assert verdict.exhausted
+    assert len(outcomes) > 1
 
 
 @pytest.mark.search
-def test_dpor_sees_who_was_not_waited_for() -> None:
+def test_a_search_sees_who_was_not_waited_for() -> None:
     """The reply that an actor does not send any more could have come before its asker timed out."""
-    found: dict[str, set[object]] = {"exhaustive": set(), "dpor": set()}
-    for strategy, came in found.items():
+    outcomes: set[object] = set()
 
-        async def scenario(sim: Simulation, came: set[object] = came) -> None:
-            log, slow = sim.spawn(Log, "log"), sim.spawn(Node, "slow")
-            quick = asyncio.create_task(log.ask(Add(1)))
-            cancelled = asyncio.create_task(slow.ask(Nap(1.0)))
-            await asyncio.wait([quick])
-            is_done = cancelled.done()
-            cancelled.cancel()
-            await log.ask(Add(2))
-            came.add((is_done, sim.actor(slow).value))
+    async def scenario(sim: Simulation) -> None:
+        log, slow = sim.spawn(Log, "log"), sim.spawn(Node, "slow")
+        quick = asyncio.create_task(log.ask(Add(1)))
+        cancelled = asyncio.create_task(slow.ask(Nap(1.0)))
+        await asyncio.wait([quick])
+        is_done = cancelled.done()
+        cancelled.cancel()
+        await log.ask(Add(2))
+        outcomes.add((is_done, sim.actor(slow).value))
 
-        assert is_complete(explore(scenario, 1_000, strategy=strategy), strategy)
-    assert found["dpor"] == found["exhaustive"]
-    assert len(found["dpor"]) > 2
-
-
-def test_faults_that_the_scenario_causes_are_not_called_exhausted() -> None:
-    """What they touch is not known."""
-
-    def scenario(sim: Simulation) -> None:
-        ref, other = sim.spawn(Log, "log"), sim.spawn(Log, "other")
-        sim.run_all([free_tell(ref, Add(1)), free_tell(other, Add(1))])
-        sim.pause(ref)
-        sim.settle(within=1.0)
-
-    verdict = explore(scenario, strategy="dpor")
-    assert (verdict.ok, verdict.all_conflicts_tried) == (True, False)
-
-
-def test_an_answer_that_is_a_plain_value_makes_no_calls_conflict() -> None:
-    def runs(answer: Any) -> int:
-        def scenario(sim: Simulation) -> None:
-            sim.answer(read, answer)
-            sim.run_all([free_call(read) for _ in range(3)])
-
-        verdict = explore(scenario, strategy="dpor")
-        assert verdict.all_conflicts_tried
-        return verdict.runs
-
-    assert runs(7) == 1
-    assert runs(lambda: 7) == 6
+    assert explore(scenario, 1_000, strategy="exhaustive").exhausted
+    assert len(outcomes) > 2
 
 
 # ------------------------------------------------------------ timers that never end
 
 
 @pytest.mark.search
-@pytest.mark.parametrize("strategy", ["dpor", "portfolio"])
+@pytest.mark.parametrize("strategy", ["deviations", "portfolio"])
 def test_a_heartbeat_is_no_livelock_and_nothing_that_can_be_exhausted(strategy: str) -> None:
     def scenario(sim: Simulation) -> None:
         sim.run(free_ask(sim.spawn(Heart, "heart"), Add(1)))
 
     verdict = explore(scenario, 300, strategy=strategy, max_delay=math.inf)
     assert verdict.ok
-    assert not is_complete(verdict, strategy)
+    assert not verdict.exhausted
     assert verdict.steps < 150 * verdict.runs
 
 
 @pytest.mark.search
-def test_dpor_ends_by_itself_where_it_cannot_exhaust() -> None:
-    """A reply that nothing races with could wait for any number of beats."""
-
-    def scenario(sim: Simulation) -> None:
-        sim.spawn(Heart, "heart")
-        sim.run(free_ask(sim.spawn(Log, "log"), Add(1)))
-
-    verdict = explore(scenario, 2_000, strategy="dpor", max_delay=math.inf)
-    assert (verdict.ok, verdict.all_conflicts_tried) == (True, False)
-    assert verdict.runs < 2_000
-
-
-@pytest.mark.search
-def test_dpor_finds_a_race_beside_a_heartbeat() -> None:
+def test_a_search_finds_a_race_beside_a_heartbeat() -> None:
     def scenario(sim: Simulation) -> None:
         ref = sim.spawn(Heart, "heart")
         sim.run_all([free_ask(ref, Add(n)) for n in (1, 2, 3)])
         assert [n for n in sim.actor(ref).numbers if n] != [3, 2, 1]
 
-    assert not explore(scenario, 100, strategy="dpor", max_delay=math.inf).ok
+    assert not explore(scenario, 100, strategy="deviations", max_delay=math.inf).ok
 
 
 @pytest.mark.search
@@ -447,12 +397,13 @@ def test_timers_that_free_an_actor_for_the_next_message_are_bounded_too() -> Non
         sim.actor(a).other, sim.actor(b).other = b, a
         sim.run_all([free_tell(a, Add(1)), free_tell(b, Add(1)).named("second")])
 
-    assert explore(scenario, 50, strategy="dpor", max_delay=math.inf, max_steps=300).failure is None
+    assert (
+        explore(scenario, 50, strategy="deviations", max_delay=math.inf, max_steps=300).failure
+        is None
+    )
 
 
 def test_timers_in_a_row_that_end_are_exhausted() -> None:
-    """More of them than the first bound lets come early."""
-
     def scenario(sim: Simulation) -> None:
         ref = sim.spawn(Log, "log")
         naps = free_sleep(1)
@@ -462,47 +413,8 @@ def test_timers_in_a_row_that_end_are_exhausted() -> None:
         came.add(tuple(sim.actor(ref).numbers))
 
     came: set[tuple[int, ...]] = set()
-    assert explore(scenario, strategy="dpor", max_delay=math.inf).all_conflicts_tried
+    assert explore(scenario, strategy="deviations", max_delay=math.inf).exhausted
     assert came == {(1, 2), (2, 1)}
-
-
-# ------------------------------------------------------------ long runs
-
-
-def test_a_run_that_is_too_long_to_be_watched_is_not_said_to_be_all(
-    monkeypatch: pytest.MonkeyPatch,
-) -> None:
-    def scenario(sim: Simulation) -> None:
-        ref = sim.spawn(Log, "log")
-        sim.run(traverse(range(10), lambda n: free_ask(ref, Add(n)), concurrency=1))
-
-    assert explore(scenario, strategy="dpor").all_conflicts_tried
-    monkeypatch.setattr(dpor, "WATCHED", 15)
-    verdict = explore(scenario, strategy="dpor")
-    assert (verdict.ok, verdict.all_conflicts_tried) == (True, False)
-
-
-def calls_for_a_step(length: int) -> int:
-    """Count the calls that it takes to add a step to so many others, and to find its races."""
-    order = HappensBefore()
-    ready = tuple((f"/{who}", n) for who in range(2) for n in range(length + 1))
-
-    def add(n: int) -> None:
-        path = f"/{n % 2}"
-        footprint = Footprint((("process", path), ("shared",)))
-        step = RunStep((path, n), path, footprint, -1, 0, (("process", path),), ready)
-        races = list(order.races(step, n))
-        assert [race.at for race in races] == ([n - 1] if n else [])
-        order.append(step)
-
-    for n in range(length):
-        add(n)
-    return calls_in(lambda: add(length))
-
-
-@pytest.mark.search
-def test_the_races_of_a_step_cost_no_more_after_many_steps() -> None:
-    assert calls_for_a_step(1_000) == calls_for_a_step(10)
 
 
 # ------------------------------------------------------------ topics
@@ -519,7 +431,7 @@ class Hears(Actor[int]):
 
 @pytest.mark.search
 @pytest.mark.parametrize("group", [None, "hearers"])
-def test_dpor_sees_who_subscribes_when_and_what_is_published_first(group: str | None) -> None:
+def test_a_search_sees_who_subscribes_when_and_what_is_published_first(group: str | None) -> None:
     numbers = topic("numbers", int)
     seen: set[tuple[int, ...]] = set()
 
@@ -531,15 +443,15 @@ def test_dpor_sees_who_subscribes_when_and_what_is_published_first(group: str | 
         sim.settle()
         seen.add(tuple(heard))
 
-    assert explore(scenario, strategy="dpor", max_delay=0).all_conflicts_tried
+    assert explore(scenario, strategy="deviations", max_delay=0).exhausted
     assert seen == {(), (1,), (2,), (1, 2), (2, 1)}
 
 
-# ------------------------------------------------------------ what actors share after all
+# ------------------------------------------------------------ what actors share
 
 
 class Table:
-    """A fake database that nobody tracks."""
+    """A fake database."""
 
     def __init__(self) -> None:
         self.n = 0
@@ -556,7 +468,7 @@ class Clerk(Actor[str]):
         return before
 
 
-def test_what_actors_share_makes_a_difference_and_is_named() -> None:
+def test_what_actors_share_makes_a_difference() -> None:
     seen: set[int] = set()
 
     def scenario(sim: Simulation) -> None:
@@ -565,8 +477,7 @@ def test_what_actors_share_makes_a_difference_and_is_named() -> None:
         sim.run_all([free_ask(clerks[0], "a"), free_ask(clerks[1], "bcd")])
         seen.add(table.n)
 
-    verdict = explore(scenario, strategy="dpor")
+    verdict = explore(scenario, strategy="deviations")
     assert verdict.ok
-    assert not verdict.all_conflicts_tried
-    assert "other orders may matter too, because /one, /two share a Table" in str(verdict)
+    assert verdict.exhausted
     assert seen == {5, 7}
