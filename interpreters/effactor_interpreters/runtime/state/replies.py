@@ -410,5 +410,8 @@ def new_reply(
     system = cell.system
     if system.current_cell() is not None:
         return for_handler(cell, message)
-    future: Future[Any] = system.loop.create_future()
-    return future
+    if system.world.inline or type(message) is WaitReason:
+        future: Future[Any] = system.loop.create_future()
+        return future
+    # The simulator must notice if the ask is canceled: live, the reply may have come first.
+    return system.world.new_reply_future(cell)
