@@ -295,7 +295,8 @@ def worlds(
         order: The order of ready tasks and callbacks: `"any"`, or exactly that of `"asyncio"`.
         max_delay: By how many seconds in all sleeps, packets, messages and replies may be late,
             see `explore`.
-        max_steps: Number of steps after which a run counts as a livelock.
+        max_steps: Number of steps after which a run continues in production's order. If it has
+            not ended after as many steps again, it is a livelock.
 
     Returns:
         A strategy for `World`.

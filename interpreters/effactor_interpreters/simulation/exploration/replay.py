@@ -106,7 +106,7 @@ def replay(
             fault of the token. `"guided"` is for code that has changed: it finds the same events
             where they are now, and uses the default order for the rest. `Run.misaligned` counts
             the deviations and faults whose events were not found.
-        max_steps: Number of steps after which the run counts as a livelock.
+        max_steps: As in `explore`. If the recorded run has reached its limit, pass the same number.
         servers: URLs of real Postgres and Redis servers that the scenario may reach, as for
             `explore`. A token does not hold them.
         reset: A function that is called before each run, outside of the simulation. With it, a

@@ -3,6 +3,7 @@
 * `simulated_world`: `SimulatedWorld`, the runtime's `World`; makes and connects all parts of a run
 * `next_events`: which events are offered in a step, and when time may pass
 * `stepper`: lets the chosen event happen; ends a program that loops within a step
+* `production_order`: the fair order in which a run continues before it counts as a livelock
 * `rounds`: when a run has settled although its timers never end
 * `wait_graph`: the deadlock when nothing can happen any more: who waits for whom, who holds what
 * `recursion`: names the functions or programs of an infinite recursion

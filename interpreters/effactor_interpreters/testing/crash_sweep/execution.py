@@ -187,7 +187,7 @@ class Execution:
     def _live(self) -> NoReturn:
         """Run a process, and those that follow it, to the end of the trial."""
         # The world counts the steps of all processes, but each process gets the whole limit.
-        self._world.counters.max_steps = self._world.counters.steps + self._subject.max_steps
+        self._world.counters.allow_steps(self._subject.max_steps)
         try:
             perform_anew(self._sim, self._main(), self._context.copy())
         except (ProcessDied, KeyboardInterrupt):

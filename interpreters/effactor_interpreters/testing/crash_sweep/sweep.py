@@ -195,7 +195,8 @@ def crash_sweep(
         temporal: Whether the sweep fails for a step that cannot travel to a worker of Temporal,
             such as the call of a closure. Otherwise the verdict only names it.
         seed: Chooses the order of concurrent steps, and random numbers.
-        max_steps: Number of simulated events after which a process counts as a livelock. Raise it
+        max_steps: Number of simulated events after which a process continues in production's
+            order. If it has not ended after as many events again, it is a livelock. Raise it
             for a long run.
         token: `Failure.token` of a sweep: only this trial is run, with its seed. Pass the same
             *servers* and *reset*.

@@ -1,0 +1,195 @@
+"""`ProductionOrder`: the fair order, in which a run must fail to end before it is a `Livelock`.
+
+The default order follows one causal chain to its end, and its steps take no time. So a loop that
+polls an actor can keep the work that it waits for from ever running. Production is fair: events
+happen first in, first out, and time passes while code runs. The simulator uses that order twice:
+
+* After `max_steps`, it is the only order, for as many steps again: see `Counters.begin_overtime`.
+* If the default order has starved an event for long, it is the default for a while. This only saves
+  steps. All other options remain, and no time passes.
+
+Invariants:
+
+* Before `max_steps`, no option is removed and none is added.
+* The order depends only on the run so far, so a token needs to say nothing about it.
+* An idle actor answers at once, until the asker has used up its time slice. Otherwise two workflows
+  that retry with nothing but asks would be in a lockstep that production does not have.
+
+Rejected:
+
+* A random order. It ends the lockstep of tasks that production never ends.
+* Forcing an event that has waited for long. A search must be able to pause a workflow while all
+  others run, which takes thousands of steps in a large test.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from effactor_interpreters.fibers.synchronous import SECOND
+from effactor_interpreters.simulation.events.events import Firing, MessageArrival, Return
+from effactor_interpreters.simulation.events.timers import is_timeout
+
+if TYPE_CHECKING:
+    from effactor_interpreters.simulation.events.events import SimulatedEvent
+    from effactor_interpreters.simulation.events.timers import SimulatedTimers
+    from effactor_interpreters.simulation.events.wake_ups import WakeUps
+    from effactor_interpreters.simulation.world.clock import VirtualClock
+    from effactor_interpreters.simulation.world.counters import Counters
+
+_OLD_AGE: Final = 100
+"""An event is old once this many newer events have been created."""
+
+_STARVATION_STEPS: Final = 400
+"""For how many steps in a row the default order may pass over all old events. Production's order is
+then the default for the same number of steps. A workflow of 100 asks still runs undisturbed."""
+
+_SLICE_STEPS: Final = 40
+"""The length of a time slice: how many steps of direct calls may follow each other."""
+
+_ROUNDS_WITHOUT_SLICE: Final = 200
+"""For how many rounds an asker makes no direct calls after it has used up a time slice. Otherwise
+the pollers would take nearly all steps."""
+
+_ROUNDS_PER_TICK: Final = 20
+"""In overtime, the clock advances once it has stood still for this many rounds."""
+
+
+class ProductionOrder:
+    """Finds the event that the live runtime would let happen next.
+
+    A round is over when all events that were ready at its beginning have happened.
+
+    Attributes:
+        passed_deadline: The latest deadline of `sim.advance` beyond which busy code would have
+            moved the clock, in nanoseconds; None if there was none.
+    """
+
+    def __init__(
+        self, clock: VirtualClock, counters: Counters, timers: SimulatedTimers, wake_ups: WakeUps
+    ) -> None:
+        self.passed_deadline: int | None = None
+        self._clock = clock
+        self._counters = counters
+        self._timers = timers
+        self._wake_ups = wake_ups
+        self._starving_since = 0  # a step
+        self._default_until = 0  # a step
+        self._rounds = 0
+        self._last_event_of_round = 0
+        self._events_before_step = 0
+        self._direct_steps = 0  # in a row
+        self._next_slices: dict[str, int] = {}  # the round, by the path of the asker
+        self._inbox_positions: dict[str, int] = {}  # by the path of the actor
+        self._time_of_tick = 0
+        self._round_of_tick = 0
+        self._events_before_tick = 0
+
+    # ------------------------------------------------------------ before `max_steps`
+
+    def prevent_starvation(self, options: list[SimulatedEvent]) -> None:
+        """Move production's next event to the front, if the default order starves an event."""
+        steps = self._counters.steps
+        if steps - self._starving_since >= _STARVATION_STEPS:
+            self._starving_since = steps
+            if any(map(self._is_old, self._due(options))):
+                self._default_until = steps + _STARVATION_STEPS
+        if steps < self._default_until:
+            event = self.next_event(options)
+            options.remove(event)
+            options.insert(0, event)
+
+    def on_chosen(self, event: SimulatedEvent, *, is_default: bool) -> None:
+        """Record the event that is about to happen."""
+        self._events_before_step = self._counters.events
+        if not is_default or self._is_old(event):
+            self._starving_since = self._counters.steps
+        if not event.order[1]:
+            self._inbox_positions[event.target] = self._counters.events + 1
+
+    def _is_old(self, event: SimulatedEvent) -> bool:
+        return self._counters.events - self._position(event) >= _OLD_AGE
+
+    # ------------------------------------------------------------ the order
+
+    def next_event(self, options: list[SimulatedEvent]) -> SimulatedEvent:
+        """Choose the next step of a direct call, or else the event that has waited longest."""
+        due = self._due(options)
+        if not due:
+            return min(_firings(options), key=lambda firing: firing.timer)
+        direct = next(filter(self._is_direct, due), None)
+        if direct is not None:
+            if self._direct_steps < _SLICE_STEPS or not isinstance(direct, MessageArrival):
+                self._direct_steps += 1
+                return direct
+            self._next_slices[direct.source] = self._rounds + _ROUNDS_WITHOUT_SLICE
+        self._direct_steps = 0
+        oldest = min(due, key=self._position)
+        if self._position(oldest) > self._last_event_of_round:
+            self._rounds += 1
+            self._last_event_of_round = self._counters.events
+        return oldest
+
+    def _due(self, options: list[SimulatedEvent]) -> list[SimulatedEvent]:
+        """List the options that make nothing late. Of the timers, that is at most the earliest."""
+        due = [event for event in options if type(event) is not Firing]
+        earliest = min(_firings(options), key=lambda firing: firing.timer, default=None)
+        if earliest is not None and earliest.timer.when <= self._clock.nanoseconds:
+            due.append(earliest)
+        return due
+
+    def _position(self, event: SimulatedEvent) -> int:
+        """Return the position of an event in the queue.
+
+        The next message of a user's own inbox has no number. It joins the queue when its actor has
+        taken the previous message.
+        """
+        return event.order[1] or self._inbox_positions.get(event.target, 0)
+
+    def _is_direct(self, event: SimulatedEvent) -> bool:
+        """Tell whether, live, an event is part of a call on the stack of the previous step."""
+        if event.order[1] <= self._events_before_step:
+            return False
+        if isinstance(event, MessageArrival):
+            has_slice = self._next_slices.get(event.source, 0) <= self._rounds
+            return event.kind == "ask" and has_slice
+        # A call may return after the end of its slice, but not with an endless stream of replies.
+        is_in_call = 0 < self._direct_steps < 2 * _SLICE_STEPS
+        return is_in_call and (type(event) is Return or event is self._wake_ups.direct)
+
+    # ------------------------------------------------------------ time, in overtime
+
+    def on_refuel(self) -> None:
+        """Let the next tick come sooner, because a program has run for long without a wait."""
+        self._round_of_tick -= _ROUNDS_PER_TICK // 4
+
+    def let_time_pass(self, until: int) -> None:
+        """Advance the clock, at most to *until*, if busy code has kept it still for long."""
+        if self._clock.nanoseconds == self._time_of_tick:
+            if self._rounds - self._round_of_tick < _ROUNDS_PER_TICK:
+                return
+            next_time = self._next_time()
+            if self._clock.nanoseconds >= until and next_time > until:
+                self.passed_deadline = until
+            self._clock.advance_to(min(until, next_time))
+        self._time_of_tick = self._clock.nanoseconds
+        self._round_of_tick = self._rounds
+        self._events_before_tick = self._counters.events
+
+    def _next_time(self) -> int:
+        now = self._clock.nanoseconds
+        timers = [timer for timer in self._timers.pending() if timer.when > now]
+        # Work that is only long gets a chance to end before its timeouts expire.
+        has_only_timeouts = all(is_timeout(timer.what) for timer in timers)
+        if has_only_timeouts and not self._counters.is_overtime_half_over:
+            return now
+        times: list[int] = []
+        for timer in timers:
+            # A timeout that has just been set, such as that of a poller's ask, must not expire.
+            is_new_timeout = is_timeout(timer.what) and timer.seq > self._events_before_tick
+            times.append((now + timer.when) // 2 if is_new_timeout else timer.when)
+        return min(times, default=now + SECOND)  # without a timer, a loop may watch the clock
+
+
+def _firings(options: list[SimulatedEvent]) -> list[Firing]:
+    return [event for event in options if type(event) is Firing]
