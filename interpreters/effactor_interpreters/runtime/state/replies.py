@@ -413,5 +413,5 @@ def new_reply(
     if system.world.inline or type(message) is WaitReason:
         future: Future[Any] = system.loop.create_future()
         return future
-    # The simulator tracks the futures of its loop as shared objects, which costs `dpor` more runs.
+    # The simulator must notice if the ask is canceled: live, the reply may have come first.
     return system.world.new_reply_future(cell)
