@@ -80,6 +80,7 @@ class DiagramStep:
         is_failure: Whether its reply is a failure.
         is_late: Whether it was still on its way when a timer fired.
         number: Its number among the steps that explain a failure; 0 if it is not one of them.
+        point: The yield point that has led to it, if the simulator knows which workflows race.
     """
 
     kind: StepKind
@@ -102,6 +103,7 @@ class DiagramStep:
     changes: list[ValueChange] = field(default_factory=list[ValueChange])
     number: int = 0
     remark: str = ""
+    point: Hashable = None
 
     def shares_resource(self, other: DiagramStep) -> bool:
         """Tell whether another step of its run uses the same actor or variable."""

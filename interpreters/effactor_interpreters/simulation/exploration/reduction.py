@@ -19,12 +19,11 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 from effactor.programs._errors import Livelock
 from effactor_interpreters.simulation.exploration.audit import contradiction
 from effactor_interpreters.simulation.exploration.interruption import SearchInterrupted
-from effactor_interpreters.simulation.exploration.search_loop import search
+from effactor_interpreters.simulation.exploration.search_loop import SearchOutcome, search
 from effactor_interpreters.simulation.shrinking.causes import NO_CONTRAST
 from effactor_interpreters.simulation.shrinking.shrink import same_finding
 
 if TYPE_CHECKING:
-    from effactor_interpreters.simulation.exploration.search_loop import SearchOutcome
     from effactor_interpreters.simulation.exploration.trials import ReducedRun, Trials
     from effactor_interpreters.simulation.scenario.run import Run
 
@@ -47,14 +46,14 @@ def reduced(
     best = _Candidate(trials, found.draw, trials.smallest(failing, found.draw, deadline))
     # Where faults were among the options, a repeated run numbers its choices otherwise.
     if not trials.conditions.may_fail and found.has_passed(best.reduced.run, failing):
-        explained = trials.explained(best.reduced, best.draw, deadline)
+        explained = trials.explained(best.reduced, best.draw, deadline, trials)
         explained.run.error = contradiction(explained.run)
-        return replace(explained, passing=NO_CONTRAST, cause=None)
+        return replace(explained, passing=NO_CONTRAST, cause=None, culprits=None)
     best = _without_delay(best, deadline)
     if trials.conditions.order == "any" and best.reduced.run.recorded.has_reordered:
         best = _in_asyncio_order(best, trials, max(_BRIEFLY, found.runs), deadline)
     try:
-        return best.trials.explained(best.reduced, best.draw, deadline)
+        return best.trials.explained(best.reduced, best.draw, deadline, trials)
     except SearchInterrupted:
         return best.reduced
 
@@ -64,7 +63,7 @@ def _without_delay(best: _Candidate, deadline: float | None) -> _Candidate:
     if not best.reduced.run.recorded.has_delayed:
         return best
     on_time = best.trials.under(max_delay=0)
-    found = _search_again(on_time, _BRIEFLY, deadline)
+    found = _search_again(best, on_time, _BRIEFLY, deadline)
     if found.failing is None or not same_finding(found.failing.error, best.reduced.run.error):
         return best
     return _replaced(best, on_time, found, deadline)
@@ -75,7 +74,7 @@ def _in_asyncio_order(
 ) -> _Candidate:
     """Replace a failure by one in asyncio's own order; or note that none was found."""
     exact = trials.under(order="asyncio")
-    found = _search_again(exact, schedules, deadline)
+    found = _search_again(best, exact, schedules, deadline)
     error = None if found.failing is None else found.failing.error
     # Runs in this order have more steps, so they may reach the limit although they would end.
     is_too_long = isinstance(error, Livelock) and not isinstance(best.reduced.run.error, Livelock)
@@ -84,8 +83,14 @@ def _in_asyncio_order(
     return _without_delay(_replaced(best, exact, found, deadline), deadline)
 
 
-def _search_again(trials: Trials, schedules: int, deadline: float | None) -> SearchOutcome:
-    """Search with the portfolio and without audits, for a failure that is known to exist."""
+def _search_again(
+    best: _Candidate, trials: Trials, schedules: int, deadline: float | None
+) -> SearchOutcome:
+    """Look for a known failure under stricter conditions: in its own order, then by a search."""
+    known = best.reduced.run
+    run = best.trials.in_order_of(known, best.draw, trials)
+    if run is not None and same_finding(run.error, known.error):
+        return SearchOutcome(runs=1, failing=run, draw=best.draw)
     return search(trials.plan("portfolio"), replace(trials, share=0), schedules, deadline)
 
 

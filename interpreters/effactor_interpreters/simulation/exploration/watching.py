@@ -5,22 +5,31 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
-from effactor_interpreters.simulation.choices.script import Retracing
+from effactor_interpreters.simulation.choices.script import Chooser, Retracing
 from effactor_interpreters.simulation.choices.token import decode
 from effactor_interpreters.simulation.reports.observed_steps import ObservedRun
-from effactor_interpreters.simulation.reports.observer import StepObserver
+from effactor_interpreters.simulation.reports.observer import Focus, StepObserver
 from effactor_interpreters.simulation.sandbox.guard import guarded
 from effactor_interpreters.simulation.scenario.run import Setup
+from effactor_interpreters.simulation.workflows.steering import Tracking
 
 if TYPE_CHECKING:
     from effactor_interpreters.simulation.choices.servers import RealServers
+    from effactor_interpreters.simulation.reports.facts import Culprits
 
 
-def observe(program: Any, servers: RealServers, max_steps: int, token: str) -> ObservedRun:
-    """Run the schedule of a token under a `StepObserver`."""
+def observe(
+    program: Any, servers: RealServers, max_steps: int, token: str, culprits: Culprits | None = None
+) -> ObservedRun:
+    """Run the schedule of a token under a `StepObserver`; with *culprits*, it observes only them."""
     recording = decode(token, None)
     conditions = replace(recording.conditions, servers=servers)
     setup = Setup(program, recording.seed, max_steps, conditions)
-    with guarded(), StepObserver() as observer:
-        run = setup.repeat(Retracing(recording.script, "strict"))
+    chooser: Chooser = Retracing(recording.script, "strict")
+    focus = None
+    if culprits is not None:
+        chooser = Tracking(chooser, culprits.depth)
+        focus = Focus(chooser.tracker, culprits.workflows)
+    with guarded(), StepObserver(focus) as observer:
+        run = setup.run(chooser, recording.script)
     return ObservedRun(run, observer, run.error, run.deviations)

@@ -293,6 +293,8 @@ DRAWN: Final = 100
 """Characters of a line, if there is no terminal."""
 _NAMED: Final = 3  # of those who have no column
 _OF_ARROWS: Final = frozenset("-<>|~")
+CAUSE: Final = "<- cause"
+"""The mark of the messages or statements that race."""
 ARROWS: Final = frozenset({"ask", "tell", "reply", "failure", "start", "started", "stop"})
 SHOWN: Final = ARROWS | {"stash", "unstashed", "timer", "wake", "io", "crash", "restart", "fault"}
 
@@ -349,7 +351,9 @@ def sequence(trace: Trace, marks: Mapping[int, str], outcome: str, room: int = D
             lines += [event.rstrip(), f"{remark:>{room}}"]
         else:
             lines.append(f"{event}  {remark}".rstrip())
-        if distinct and len(_padded(distinct)) > space:
+        if is_arrow and remark == CAUSE and len(_padded(text)) > space:
+            lines += wrap(f"(that is {text})", room)
+        elif distinct and len(_padded(distinct)) > space:
             lines += wrap(f"(that is {distinct})", room)
         again = folded.again.get(record.step)
         after = numbers[record.step] + 1 + (0 if again is None else again.length * again.times)

@@ -112,6 +112,7 @@ def failure_element(runs: ComparedRuns) -> str:
         _heading(failure),
         f'<p class="cause">{sentence}.</p>',
         f'<ol class="story">{rows}</ol>' if rows else "",
+        _other_workflows(failure),
         diagram,
         f'<p class="key">Time runs downwards.{key}</p>' if runs.passing else "",
         f'<h2>Replay</h2><pre class="command">{safe(explain.command(failure))}</pre>',
@@ -119,6 +120,13 @@ def failure_element(runs: ComparedRuns) -> str:
         _details(f"{count} {len(trace):,} events", trace.to_text()),
     ]
     return element("".join(parts))
+
+
+def _other_workflows(failure: FailureFacts) -> str:
+    needs = explain.preconditions(failure)
+    sentences = [needs and f"The failure needs {needs}", explain.bystanders(failure)]
+    text = " ".join(f"{sentence}." for sentence in sentences if sentence)
+    return text and f'<p class="key">{safe(text)} Only the workflows that race are drawn.</p>'
 
 
 def _heading(failure: FailureFacts) -> str:

@@ -21,6 +21,7 @@ from effactor.traces._steps import (
 )
 from effactor_interpreters.fibers.endless_waits import waits_of
 from effactor_interpreters.runtime.state.world import TIMER_OF_RUN
+from effactor_interpreters.simulation.choices.script import unnumbered
 from effactor_interpreters.simulation.events.events import SCENARIO
 from effactor_interpreters.simulation.events.timers import ending, is_timeout
 from effactor_interpreters.simulation.reports.diagram import path_of, with_names
@@ -99,7 +100,25 @@ def steps_of_runs(runs: Sequence[ObservedRun]) -> list[KeyedSteps]:
     shared = {name for run, its in pairs for name in _shared_variables(run, its).values()}
     shared = shared or {name for run in runs for name in _checked_variables(run)}
     has_locks = isinstance(runs[0].error, Deadlock)
-    return [keyed(_StepMaker(run, its, shared, has_locks=has_locks).steps()) for run, its in pairs]
+    first, *others = (_StepMaker(*pair, shared, has_locks=has_locks).steps() for pair in pairs)
+    for steps in others:
+        _rename_lanes(steps, first)
+    return [keyed(steps) for steps in (first, *others)]
+
+
+def _rename_lanes(steps: Sequence[DiagramStep], model: Sequence[DiagramStep]) -> None:
+    """Give each workflow the name that it has in another run.
+
+    Programs are numbered as they begin, and experiments let them begin in another order.
+    """
+    lanes = {(step.point, unnumbered(step.source)): step.source for step in model if step.point}
+    names: dict[str, str] = {}
+    for step in steps:
+        if name := lanes.get((step.point, unnumbered(step.source))):
+            names.setdefault(step.source, name)
+    for step in steps:
+        step.source = names.get(step.source, step.source)
+        step.target = names.get(step.target, step.target)
 
 
 def _all_uses(run: ObservedRun) -> list[VariableUse]:
@@ -177,19 +196,23 @@ class _StepMaker:
     def steps(self) -> list[DiagramStep]:
         run = self._observed.run
         entries = self._observed.observer.entries
+        focus = self._observed.observer.focus
         noise = noise_in(run)
         late = {record.step: record for record in run.late}
         self._add_uses(entries[0])
         for record in run.trace:
             if isinstance(record.subject, Deadlock) and record.subject is self._observed.error:
                 break  # what follows is only how the error is reported
+            point = None if focus is None else focus.tracker.point_of_record(record.step)
+            if focus and point and point.workflow not in focus.workflows:
+                continue
             entry = entries.get(record.step) or ObservedEntry()
             self._time = record.time
             self._has_waited = True
             if entry.names is not None:
                 self._names = entry.names
             if record.kind in _DRAWN and record.step not in noise:
-                self._add_record(record, entry)
+                self._add_record(record, entry, point)
             if record.step in late:
                 self._add_late(late[record.step])
             self._add_dead_letters(record)
@@ -202,7 +225,7 @@ class _StepMaker:
         lane = lane_of(self._names.get(path, path))
         return "the run" if self._observed.is_swept and lane == "run sweep" else lane
 
-    def _add_record(self, record: TraceRecord, entry: ObservedEntry) -> None:
+    def _add_record(self, record: TraceRecord, entry: ObservedEntry, point: Hashable) -> None:
         is_own = self._observed.is_swept and record.source == _SWEPT_RUN
         if record.kind == "io" and (is_own or is_noise(record)):
             return
@@ -211,6 +234,7 @@ class _StepMaker:
         step = self._list.add(record, entry.value)
         if step is None:
             return
+        step.point = point
         step.line = entry.line
         step.branch = entry.branch
         step.client = entry.client and self._lane(entry.client)
@@ -328,6 +352,7 @@ class _StepMaker:
         step.places = frozenset([_identity(use)])
         step.line = use.line
         step.stack = use.stack
+        step.point = use.point
         step.reply = None if use.place.writes else use.old
         step.changes = list(changes_between(use.old, use.new, name))
         # One line may use a variable several times, as an increment does.

@@ -47,6 +47,13 @@ from effactor_interpreters.simulation.reports.statement_lines import (
 from effactor_interpreters.simulation.servers.requests import DatabaseRequest
 from effactor_interpreters.simulation.stepping.simulated_world import current_world
 from effactor_interpreters.simulation.stepping.stepper import Stepper
+from effactor_interpreters.simulation.workflows.lineage import TEST
+from effactor_interpreters.simulation.workflows.tracking import (
+    Workflow,
+    WorkflowTracker,
+    YieldPoint,
+    beginning_of,
+)
 from effactor_interpreters.simulation.world.record import RecordEntry
 
 if TYPE_CHECKING:
@@ -80,6 +87,7 @@ class VariableUse:
     Attributes:
         client: See `ObservedEntry`.
         stack: See `DiagramStep`.
+        point: See `DiagramStep`.
     """
 
     path: str
@@ -89,6 +97,7 @@ class VariableUse:
     stack: tuple[str, ...]
     old: ValueSnapshot
     new: ValueSnapshot
+    point: YieldPoint | None = None
 
 
 class LockUse(NamedTuple):
@@ -124,6 +133,19 @@ class ObservedEntry:
     uses: list[VariableUse | LockUse] = field(default_factory=list[VariableUse | LockUse])
 
 
+class Focus(NamedTuple):
+    """The workflows that a report is about, and the tracker of the run that is observed."""
+
+    tracker: WorkflowTracker
+    workflows: frozenset[Workflow]
+
+    @property
+    def current_point(self) -> YieldPoint:
+        """The yield point that has led to the step that is running."""
+        steps = self.tracker.steps
+        return steps[-1].point if steps else beginning_of(TEST)
+
+
 class _CallSite(NamedTuple):
     """A line that has called a library, when the world had so many events."""
 
@@ -149,12 +171,14 @@ class StepObserver:
     """Observes the simulated run in its `with` block; another tracer pauses meanwhile.
 
     Attributes:
+        focus: The workflows that are observed; None for all.
         is_complete: Whether the limit of its work was not reached.
         entries: By the number of the record; 0 has what precedes the first one.
         awaited_locks: The lock that each task has waited for last, by its path.
     """
 
-    def __init__(self) -> None:
+    def __init__(self, focus: Focus | None = None) -> None:
+        self.focus: Focus | None = focus
         self.is_complete: bool = True
         self.entries: dict[int, ObservedEntry] = {0: ObservedEntry()}
         self.awaited_locks: dict[str, str] = {}
@@ -194,6 +218,10 @@ class StepObserver:
             sys.settrace(None)
         return not self.is_complete
 
+    def _is_out_of_focus(self) -> bool:
+        focus = self.focus
+        return focus is not None and focus.current_point.workflow not in focus.workflows
+
     def last_line(self, path: str) -> SourceLine | None:
         """Find where somebody has last called a library."""
         site = self._last_site(path, sys.maxsize)
@@ -212,6 +240,10 @@ class StepObserver:
         if world is None or world.participants.system is None or world.record.has_ended:
             return None
         if self._stops():
+            return None
+        if self._is_out_of_focus():
+            self._end_write()
+            self._end_turn()
             return None
         if is_written_by_user(code):
             self._note_client(world, frame)
@@ -359,7 +391,7 @@ class StepObserver:
     def _note_access(self, frame: FrameType, node: ast.expr, operation: str) -> None:
         self._end_write()
         world = current_world.get()
-        if world is None or world.record.has_ended:
+        if world is None or world.record.has_ended or self._is_out_of_focus():
             return
         path = world.participants.sender()
         if self._active is not None and self._active.path != path:
@@ -393,6 +425,7 @@ class StepObserver:
             return
         old = value if isinstance(value, ValueSnapshot) else self._copy(value)
         use = VariableUse(path, client, place, source_line(frame), _users_stack(frame), old, old)
+        use.point = None if self.focus is None else self.focus.current_point
         self._latest.uses.append(use)
         if place.writes:
             self._write = _OpenWrite(use, frame)

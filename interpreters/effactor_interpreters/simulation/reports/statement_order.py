@@ -1,9 +1,7 @@
 """Name the two statements whose order decides a failure, and show a run as its statements.
 
-The failing run has an order of statements. If it passes once all statements of one task come last,
-these two orders are connected by swaps of neighbors, and one of the swaps turns the failure into a
-pass. A binary search finds that swap, as in delta debugging of schedules (Choi and Zeller,
-"Isolating Failure-Inducing Thread Schedules", 2002).
+The failing run has an order of statements. The statements of one task are moved towards the end,
+and `deciding_swap` finds the swap that turns the failure into a pass.
 
 Invariant: a pair is named only if a run has failed with it in one order, and a run that was steered
 alike has passed with it in the other order.
@@ -14,7 +12,7 @@ from __future__ import annotations
 import re
 from collections import Counter
 from itertools import pairwise
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol, TypeAlias
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol
 
 from effactor_interpreters.simulation.events.events import SCENARIO, Firing, is_cancellation, short
 from effactor_interpreters.simulation.reports.facts import RacingStatement
@@ -26,9 +24,10 @@ from effactor_interpreters.simulation.servers.requests import (
     RequestOutcome,
     RequestRole,
 )
+from effactor_interpreters.simulation.workflows.swaps import Swap, deciding_swap
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
+    from collections.abc import Callable, Container, Hashable, Iterable, Mapping, Sequence
 
     from effactor.traces._record import TraceRecord
     from effactor_interpreters.simulation.choices.script import Chooser
@@ -91,9 +90,6 @@ class _Ids:
         return statement
 
 
-_Order: TypeAlias = "list[_StatementId]"
-
-
 class StatementCause(NamedTuple):
     """The two statements whose order decides a failure.
 
@@ -129,7 +125,7 @@ class _InOrder:
 
     sees_all = True
 
-    def __init__(self, order: _Order) -> None:
+    def __init__(self, order: Sequence[_StatementId]) -> None:
         self._ranks = {statement: rank for rank, statement in enumerate(order)}
         self._ids = _Ids()
 
@@ -158,26 +154,16 @@ class _InOrder:
         return first if is_next or sleep is None else sleep
 
 
-def _swaps(senders: Sequence[str], sender: str) -> Iterator[int]:
-    """List the swaps that move a sender's statements to the end; each with the next statement."""
-    end = len(senders) - 1
-    for start in reversed(range(len(senders))):
-        if senders[start] == sender:
-            yield from range(start, end)
-            end -= 1
-
-
-def _swapped(order: _Order, swaps: Sequence[int]) -> _Order:
-    order = list(order)
-    for index in swaps:
-        order.insert(index, order.pop(index + 1))
-    return order
-
-
 def statement_cause(
-    failing: StatementRun, rerun: Callable[[Chooser], StatementRun]
+    failing: StatementRun,
+    rerun: Callable[[Chooser], StatementRun],
+    suspects: Container[int] | None = None,
 ) -> StatementCause | None:
-    """Find the two statements whose order decides a failure; None if that is not what does."""
+    """Find the two statements whose order decides a failure; None if that is not what does.
+
+    Args:
+        suspects: The numbers of the records of the workflows that race, if these are known.
+    """
     statements = _statements(failing)
     order = list(statements)
     # Libraries send from tasks of their own, which have the name of who has called them.
@@ -185,57 +171,31 @@ def statement_cause(
     senders = [names.get(each.task, each.task) for each in order]
     # The one who has ended last is nearest to the end already. The test itself only prepares.
     movable = sorted(dict.fromkeys(reversed(senders)), key=lambda each: each == SCENARIO)
+    if suspects is not None:
+        racing = [each.task for each in order if statements[each].step in suspects]
+        movable = [
+            each for each in movable if any(names.get(task, task) == each for task in racing)
+        ]
     if len(movable) <= 1:
         return None
     again = rerun(_InOrder(order))
     if type(again.error) is not type(failing.error):
         return None
     for sender in movable[:_SENDERS]:
-        swaps = list(_swaps(senders, sender))
-        swap = _deciding_swap(order, swaps, again, rerun) if swaps else None
-        if swap is not None:
+        own = {each for each, name in zip(order, senders, strict=True) if name == sender}
+        swap = deciding_swap(order, own, again, lambda each: rerun(_InOrder(each)), has_passed)
+        if swap is not None and _was_steered(swap):
             pair = (swap.earlier, swap.later)
-            racing = (_as_racing(swap.failing, *pair), _as_racing(swap.failing, *reversed(pair)))
+            described = (_as_racing(swap.failing, *pair), _as_racing(swap.failing, *reversed(pair)))
             steps = tuple(statements[each].step for each in pair)
-            return StatementCause(racing, steps, swap.passing.token)
+            return StatementCause(described, steps, swap.passing.token)
     return None
 
 
-class _Swap(NamedTuple):
-    """Two statements, in the order in which they made one of the runs fail."""
-
-    earlier: _StatementId
-    later: _StatementId
-    failing: StatementRun
-    passing: StatementRun
-
-
-def _deciding_swap(
-    order: _Order,
-    swaps: Sequence[int],
-    failing: StatementRun,
-    rerun: Callable[[Chooser], StatementRun],
-) -> _Swap | None:
-    passing = rerun(_InOrder(_swapped(order, swaps)))
-    if not has_passed(passing):
-        return None
-    fails_after = 0
-    passes_after = len(swaps)
-    while passes_after - fails_after > 1:
-        middle = (fails_after + passes_after) // 2
-        run = rerun(_InOrder(_swapped(order, swaps[:middle])))
-        if has_passed(run):
-            passes_after = middle
-            passing = run
-        else:
-            fails_after = middle
-            failing = run
-    index = swaps[fails_after]
-    earlier, later = _swapped(order, swaps[:fails_after])[index : index + 2]
-    # The steering may have failed, as when a statement waits for a lock.
-    if not (_precedes(earlier, later, failing) and _precedes(later, earlier, passing)):
-        return None
-    return _Swap(earlier, later, failing, passing)
+def _was_steered(swap: Swap[_StatementId, StatementRun]) -> bool:
+    """Tell whether both runs have their planned order. A wait for a lock may prevent that."""
+    fails_in_order = _precedes(swap.earlier, swap.later, swap.failing)
+    return fails_in_order and _precedes(swap.later, swap.earlier, swap.passing)
 
 
 def _precedes(one: _StatementId, other: _StatementId, run: StatementRun) -> bool:

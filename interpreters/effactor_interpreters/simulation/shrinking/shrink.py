@@ -36,12 +36,14 @@ from effactor_interpreters.simulation.choices.script import (
 )
 from effactor_interpreters.simulation.errors import Violation
 from effactor_interpreters.simulation.strategies.deviations import Deviations
+from effactor_interpreters.simulation.workflows.steering import KeepingOrder, Tracking
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
+    from collections.abc import Callable, Iterator, Sequence
 
     from effactor_interpreters.simulation.events.events import Key, SimulatedEvent
     from effactor_interpreters.simulation.scenario.run import Run
+    from effactor_interpreters.simulation.workflows.tracking import WorkflowTracker, YieldPoint
 
 
 class Reordering:
@@ -121,8 +123,11 @@ some seconds, and is the same on each machine."""
 SEARCHED: Final = 300
 """After so many runs, no other tapes are searched for a smaller failure."""
 
+_SEARCHED_STEPS: Final = 30_000
+"""The same, in steps of all these runs."""
+
 _MANY_DEVIATIONS: Final = 8
-"""With more, it is quicker to try holding back each event than to remove the deviations."""
+"""With more, it is quicker to look for a simpler run than to remove the deviations."""
 
 _MANY_CHOICES: Final = 20
 """With more, the search through all tapes may not come to the end of those with one deviation."""
@@ -155,6 +160,21 @@ def same_finding(one: BaseException | None, other: BaseException | None) -> bool
     return type(one) is type(other)
 
 
+def track_workflows(
+    failing: Run[Any], repeat: Callable[[Chooser], Run[Any]]
+) -> Iterator[WorkflowTracker]:
+    """Repeat a run for each depth at which workflows compete, that with the most of them first."""
+
+    def track(depth: int) -> WorkflowTracker:
+        tracking = Tracking(Retracing(failing.recorded.script, "places"), depth)
+        repeat(tracking)
+        return tracking.tracker
+
+    top = track(1)
+    for depth in sorted(+top.siblings, key=lambda each: (-top.siblings[each], each)):
+        yield top if depth == 1 else track(depth)
+
+
 def shrink(
     failing: Run[Any],
     repeat: Callable[[Retracing], Run[Any]],
@@ -178,6 +198,8 @@ def shrink(
     if not shrinking.attempt(Script()):
         if shrinking.script.faults:
             shrinking.attempt(replace(shrinking.script, faults=()))
+        if len(shrinking.script.deviations) > _MANY_DEVIATIONS:
+            shrinking.free_yield_points()
         if len(shrinking.script.deviations) > _MANY_DEVIATIONS:
             shrinking.hold_back_each()
         shrinking.minimize()
@@ -226,6 +248,11 @@ class _Shrinking:
         """Whether another run may be tried."""
         return self.steps < STEPS and perf_counter() < self.deadline
 
+    @property
+    def _searched_runs(self) -> int:
+        """How many runs may go into a search for another failure, which seldom ends in a long run."""
+        return min(SEARCHED, _SEARCHED_STEPS // max(1, self.best.steps))
+
     def attempt(self, script: Script) -> bool:
         """Try a script: at its places, and where these have moved, by the events' identity."""
         if script in self.tried or not self.has_time:
@@ -265,6 +292,36 @@ class _Shrinking:
                 self.minimal = before
             self.reorder()
 
+    def free_yield_points(self) -> None:
+        """Keep the order of as few yield points as possible, and the default order for the rest.
+
+        A deviation is found by its position, so in a large run, most of the later ones lose their
+        meaning when one is removed. Yield points keep theirs.
+        """
+        if self.script.faults or isinstance(self.best.error, Livelock) or not self.has_time:
+            return
+        tracker = next(track_workflows(self.best, lambda each: self.steer(each, Script())), None)
+        if tracker is None:
+            return
+        order = tracker.order_of_effects()
+
+        def fails_with(points: Sequence[YieldPoint]) -> bool:
+            kept = set(points)
+            chooser = KeepingOrder([point for point in order if point in kept], tracker.depth)
+            run = self.steer(chooser, Script())
+            self._accept(run)
+            return same_finding(run.error, self.best.error)
+
+        # Sorted by workflow, so that a chunk frees whole workflows.
+        points = sorted(order, key=lambda point: point.workflow)
+        chunk = len(points) if fails_with(points) else 0
+        while chunk > 1:
+            chunk = (chunk + 1) // 2
+            for start in reversed(range(0, len(points), chunk)):
+                fewer = points[:start] + points[start + chunk :]
+                if self.has_time and fails_with(fewer):
+                    points = fewer
+
     def hold_back_each(self) -> None:
         """Try the default order with one event held back, for each of its choices."""
         is_needed = len(self.script.deviations) > 1 and self.default_choices > _MANY_CHOICES
@@ -278,7 +335,7 @@ class _Shrinking:
         choices = [each for each in moments if len(each.options) > 1]
         # Where option 1 is only a variant of the default, it holds nothing back.
         positions = [each.position for each in choices if not each.options[1].is_another_way]
-        for position in positions[:SEARCHED]:
+        for position in positions[: self._searched_runs]:
             if not self.has_time or perf_counter() >= until:
                 return
             if self._accept(self.steer(FollowingChoices({position: 1}, strict=False), Script())):
@@ -321,7 +378,7 @@ class _Shrinking:
     def search(self) -> None:
         """Try all tapes with one deviation or fault, then two, as far as that would be less."""
         tapes = Deviations(0)
-        while self.has_time and self.taken < SEARCHED and not tapes.done:
+        while self.has_time and self.taken < self._searched_runs and not tapes.done:
             # All tapes of the length `bound` have been tried, so the next have `bound` + 1.
             if (tapes.bound or 0) + 2 > len(self.script.faults) + len(self.script.deviations):
                 return  # the tapes that come now are no shorter than the best run
@@ -355,11 +412,12 @@ class _Shrinking:
 
     def lower_indices(self) -> None:
         """Take earlier options, where the run still fails."""
+        last_run = self.taken + self._searched_runs
         for number, deviation in enumerate(self.script.deviations):
             for smaller in range(1, deviation.index):
                 deviations = list(self.script.deviations)
                 # A run that was accepted meanwhile may have fewer deviations.
-                if number >= len(deviations):
+                if number >= len(deviations) or self.taken >= last_run:
                     return
                 # With its identity, `Retracing` would take the same event, whatever the index.
                 deviations[number] = replace(deviation, index=smaller, event=0)

@@ -43,11 +43,6 @@ class Branch:
     runs: int = 0
     returns: int = 0
 
-    @property
-    def cost(self) -> int:
-        """Orders the branches so that each gets returns in proportion to its rarity."""
-        return (self.returns + 1) * max(1, self.runs - self.returns)
-
 
 def routes_of(points: Iterable[YieldPoint]) -> dict[Workflow, list[YieldPoint]]:
     """Split the yield points of a run by their workflows, in the order in which these begin."""
@@ -129,4 +124,4 @@ class Routes:
     def next_rare_branch(self) -> Branch | None:
         """Return the rare branch whose turn it is; None if no branch is rare."""
         rare = (branch for branch in self._rare if self._share(branch) * _RARE <= 1)
-        return min(rare, key=lambda branch: branch.cost, default=None)
+        return min(rare, key=lambda branch: (branch.returns, branch.runs), default=None)

@@ -9,6 +9,7 @@ of events, but only some dozen workflows.
 * `lineage`: for which program, task or thread an event happens, and who has started that one
 * `tracking`: which events are yield points, and their names, which are the same in each schedule
 * `steering`: choosers that take the yield points in a planned order
+* `swaps`: the binary search for the two steps whose order decides a failure
 
 Does not belong here: which plans the search tries (that is in `strategies.pausing`); the
 experiments that explain a failure (they are in `shrinking.culprits`).

@@ -110,7 +110,7 @@ class Lineages:
 
     def origin_of(self, event: SimulatedEvent) -> Origin:
         """Attribute an event. Call this once for each event, because it numbers new children."""
-        cause = self._cause_of(event)
+        cause = self._steps[self.step_that_created(event)]
         if isinstance(event, MessageArrival):
             return self._of_message(event, cause)
         if type(event) is Return:
@@ -145,11 +145,11 @@ class Lineages:
     def _is_program(self, path: str) -> bool:
         return self.world.participants.cell_at(path) is None and path not in self._servers
 
-    def _cause_of(self, event: SimulatedEvent) -> Origin:
-        """Return the origin of the step in which an event was created."""
+    def step_that_created(self, event: SimulatedEvent) -> int:
+        """Return the number of the step in which an event was created; 0 for before the first."""
         # A message in an inbox has the number of the event before it.
         number = event.order[1] + (type(event) is TakingFromInbox)
-        return self._steps[bisect_left(self._events_before, number) - 1]
+        return bisect_left(self._events_before, number) - 1
 
     def _new_child(self, parent: Lineage, path: str) -> Lineage:
         if len(parent) == _DEEPEST:

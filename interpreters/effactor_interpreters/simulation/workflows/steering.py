@@ -53,8 +53,8 @@ class Plan:
 
     Attributes:
         stages: The stage of some yield points. A workflow stays in that stage until it reaches
-            another of these points. A workflow without any begins in the stage of its parent.
-            Within one stage, events happen in the order in which they were created.
+            another of these points. A workflow without any begins in the stage of its parent, or
+            late if that is the test. Within a stage, events happen in the order of their creation.
         lengths: How many yield points each workflow is expected to have.
     """
 
@@ -83,6 +83,33 @@ class Tracking:
         index = self._chooser(position, options) if len(options) > 1 else 0
         self.tracker.on_step(options[index])
         return index
+
+
+class KeepingOrder:
+    """Chooses the default order, except that some yield points come one after the other."""
+
+    sees_all: bool = True
+
+    def __init__(self, points: Sequence[YieldPoint], depth: int) -> None:
+        self._tracker = WorkflowTracker(depth)
+        self._places = {point: place for place, point in enumerate(points)}
+        self._next_place = 0
+
+    def __call__(self, _position: int, options: Sequence[SimulatedEvent]) -> int:
+        """Take the first option that does not come too early, or else the least early one."""
+        distances = list(map(self._distance, self._tracker.track_all(options)))
+        index = distances.index(min(distances))
+        point = self._tracker.on_step(options[index]).point
+        if point is not None:
+            self._next_place = max(self._next_place, self._places.get(point, -1) + 1)
+        return index
+
+    def _distance(self, tracked: TrackedEvent) -> float:
+        """Count the yield points that should still come before an event."""
+        place = None if tracked.point is None else self._places.get(tracked.point)
+        if place is None:
+            return math.inf if tracked.is_optional else 0
+        return max(0, place - self._next_place)
 
 
 class _Rank(NamedTuple):
@@ -142,6 +169,8 @@ class Steering:
         workflow = tracked.workflow
         while workflow not in self._current:
             workflow = workflow[:-1]
+            if workflow == TEST:
+                return len(self._plan.stages)
         return self._current[workflow]
 
     def _choose(self, options: Sequence[SimulatedEvent], offered: Sequence[TrackedEvent]) -> int:

@@ -17,6 +17,7 @@ Not each event is a yield point:
 from __future__ import annotations
 
 import re
+from bisect import bisect_right
 from collections import Counter
 from dataclasses import dataclass
 from functools import lru_cache
@@ -102,6 +103,7 @@ class TrackedEvent:
 
     Attributes:
         point: The yield point that it is; None if its workflow does not wait before it.
+        previous: The yield point of its workflow that has led to it.
         is_optional: Whether a run can end without it. That holds for a timeout, a cancellation, a
             fault, and a variant of another option, such as the first half of a packet.
     """
@@ -109,6 +111,7 @@ class TrackedEvent:
     origin: Origin
     workflow: Workflow
     point: YieldPoint | None
+    previous: YieldPoint
     is_optional: bool
 
 
@@ -117,12 +120,16 @@ class TrackedStep:
     """A step that has happened.
 
     Attributes:
-        point: The latest yield point of its workflow, which may be this step itself.
+        point: The yield point that it is, or else the one that has led to it.
+        source: The source of its event.
+        key: The key of its event.
         first_record: The number that the next record of the trace had when the step began.
         has_acted: Whether the user's code may have run in it.
     """
 
     point: YieldPoint
+    source: str
+    key: Key
     first_record: int
     has_acted: bool = False
 
@@ -133,6 +140,7 @@ class WorkflowTracker:
     Attributes:
         points: The yield points that have happened, in order.
         steps: All steps that have happened, in order.
+        led_to: For each yield point, the first one that the code after it has waited at.
         siblings: For each depth, how many further workflows have competed with one of their family
             at one moment, at most. The depth with the most is where the test is concurrent.
     """
@@ -141,6 +149,7 @@ class WorkflowTracker:
         self.lineages: Lineages = Lineages()
         self.points: list[YieldPoint] = []
         self.steps: list[TrackedStep] = []
+        self.led_to: dict[YieldPoint, YieldPoint] = {}
         self.siblings: Counter[int] = Counter()
         self.depth: int = depth
         self._pending: dict[Key, TrackedEvent] = {}
@@ -180,7 +189,8 @@ class WorkflowTracker:
             self.points.append(tracked.point)
             self._latest[tracked.workflow] = tracked.point
             self._have_acted.discard(tracked.workflow)
-        step = TrackedStep(self._latest[tracked.workflow], self.lineages.world.record.next_number)
+        point = tracked.point or tracked.previous
+        step = TrackedStep(point, event.source, event.key, self.lineages.world.record.next_number)
         self.steps.append(step)
         task = task_of(event) if type(event) is WakeUp else None
         if task is None:
@@ -194,14 +204,21 @@ class WorkflowTracker:
         """List the yield points in the order in which the code after them has run.
 
         A task may get its reply early and resume late. A steered run has nothing between the two,
-        so it repeats this run only if it takes the reply late as well.
+        so it repeats this run only if it takes the reply late as well. The points at which
+        workflows were still waiting when the run ended come last.
         """
         order: dict[YieldPoint, None] = {}
         for step in self.steps:
             if step.has_acted:
                 order.pop(step.point, None)
             order[step.point] = None
-        return list(order)
+        pending = [each.point for each in self._pending.values() if not each.is_optional]
+        return [*order, *filter(None, pending)]
+
+    def point_of_record(self, number: int) -> YieldPoint:
+        """Return the yield point that has led to the record with this number."""
+        index = bisect_right(self.steps, number, key=lambda step: step.first_record)
+        return self.steps[index - 1].point if index else beginning_of(TEST)
 
     def _count_siblings(self, offered: Iterable[TrackedEvent]) -> None:
         families: dict[Lineage, set[Lineage]] = {}
@@ -234,17 +251,22 @@ class WorkflowTracker:
 
     def _classify(self, event: SimulatedEvent) -> TrackedEvent:
         if event.is_another_way or event.is_fault:
-            return TrackedEvent(Origin(TEST), TEST, None, is_optional=True)
+            return TrackedEvent(Origin(TEST), TEST, None, beginning_of(TEST), is_optional=True)
         origin = self.lineages.origin_of(event)
         self._seen.add(origin.lineage)
         workflow = origin.lineage[: self.depth]
         wait = self._wait_before(event, origin) if workflow in self._latest else _BEGINNING
+        previous = self._latest.setdefault(workflow, beginning_of(workflow))
+        cause = self.lineages.step_that_created(event)
+        if cause and self.steps[cause - 1].point.workflow == workflow:
+            previous = self.steps[cause - 1].point  # a workflow may wait for several things at once
         if wait is None:
-            return TrackedEvent(origin, workflow, None, is_optional=False)
+            return TrackedEvent(origin, workflow, None, previous, is_optional=False)
         self._counts[workflow, wait] += 1
         point = YieldPoint(workflow, wait, self._counts[workflow, wait])
-        self._latest.setdefault(workflow, point)
-        return TrackedEvent(origin, workflow, point, is_optional=wait is _TIMEOUT)
+        if point.can_pause:
+            self.led_to.setdefault(previous, point)
+        return TrackedEvent(origin, workflow, point, previous, is_optional=wait is _TIMEOUT)
 
     def _wait_before(self, event: SimulatedEvent, origin: Origin) -> Wait | None:
         """Describe the wait that an event ends; None if the event is no yield point."""

@@ -1,0 +1,85 @@
+"""`deciding_swap`: find the two neighbors in an order whose swap turns a failure into a pass.
+
+If a run passes once all steps of one party come last, the two orders are connected by swaps of
+neighbors, and one of these swaps ends the failure. A binary search finds it, as in delta debugging
+of schedules (Choi and Zeller, "Isolating Failure-Inducing Thread Schedules", ISSTA 2002). The steps
+are yield points, or statements to a database.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Generic, TypeVar
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Container, Sequence
+
+Step = TypeVar("Step")
+Outcome = TypeVar("Outcome")
+
+
+@dataclass(frozen=True, slots=True)
+class Swap(Generic[Step, Outcome]):
+    """Two steps in the order that fails, and two runs whose plans differ only in that order."""
+
+    earlier: Step
+    later: Step
+    failing: Outcome
+    passing: Outcome
+
+
+def deciding_swap(
+    order: Sequence[Step],
+    moved: Container[Step],
+    failing: Outcome,
+    run_in_order: Callable[[Sequence[Step]], Outcome],
+    has_passed: Callable[[Outcome], bool],
+) -> Swap[Step, Outcome] | None:
+    """Move some steps towards the end, and find the swap after which the run passes.
+
+    Args:
+        order: The steps of a run that fails.
+        moved: The steps of one party.
+        failing: The outcome of a run in *order*.
+
+    Returns:
+        None if the run still fails when these steps come last.
+    """
+    swaps = _swaps_to_end(order, moved)
+    if not swaps:
+        return None
+    passing = run_in_order(_swapped(order, swaps))
+    if not has_passed(passing):
+        return None
+    fails_after = 0
+    passes_after = len(swaps)
+    while passes_after - fails_after > 1:
+        middle = (fails_after + passes_after) // 2
+        outcome = run_in_order(_swapped(order, swaps[:middle]))
+        if has_passed(outcome):
+            passes_after = middle
+            passing = outcome
+        else:
+            fails_after = middle
+            failing = outcome
+    index = swaps[fails_after]
+    earlier, later = _swapped(order, swaps[:fails_after])[index : index + 2]
+    return Swap(earlier, later, failing, passing)
+
+
+def _swaps_to_end(order: Sequence[Step], moved: Container[Step]) -> list[int]:
+    """List the swaps that move steps to the end, each by the index of its first step."""
+    swaps: list[int] = []
+    end = len(order) - 1
+    for start in reversed(range(len(order))):
+        if order[start] in moved:
+            swaps += range(start, end)
+            end -= 1
+    return swaps
+
+
+def _swapped(order: Sequence[Step], swaps: Sequence[int]) -> list[Step]:
+    steps = list(order)
+    for index in swaps:
+        steps[index], steps[index + 1] = steps[index + 1], steps[index]
+    return steps
