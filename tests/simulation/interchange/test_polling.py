@@ -79,7 +79,7 @@ async def in_task_with_timeouts(stage: Stage) -> None:
 
 
 async def in_yielding_task(stage: Stage) -> None:
-    while stage.may_try() and not await stage.board.ask("get"):
+    while stage.may_try() and not await stage.board.ask("get"):  # noqa: ASYNC110
         await asyncio.sleep(0)
 
 
