@@ -81,7 +81,7 @@ class ProductionOrder:
         self._direct_steps = 0  # in a row
         self._next_slices: dict[str, int] = {}  # the round, by the path of the asker
         self._inbox_positions: dict[str, int] = {}  # by the path of the actor
-        self._time_of_tick = 0
+        self._time_of_tick: int = 0
         self._round_of_tick = 0
         self._events_before_tick = 0
 
