@@ -32,7 +32,7 @@ from effactor_interpreters.simulation.choices.conditions import (
 from effactor_interpreters.simulation.choices.script import Chooser
 from effactor_interpreters.simulation.events.events import SimulatedEvent
 from effactor_interpreters.simulation.events.in_flight import Delivery
-from effactor_interpreters.simulation.exploration.explore import failure_of
+from effactor_interpreters.simulation.exploration.explore import failure_with_culprits
 from effactor_interpreters.simulation.exploration.replay import replay
 from effactor_interpreters.simulation.exploration.search_loop import search
 from effactor_interpreters.simulation.exploration.trials import Trials
@@ -185,7 +185,8 @@ class World:
             error = run.error or error
         self._ran.append(run.token)
         if final:
-            note(f"\n{self._story(scenario, run)}\n")
+            with _outside_the_deadline():
+                note(f"\n{self._story(scenario, run)}\n")
         raise error
 
     def run_all(self, programs: Iterable[Program[A, Any]]) -> list[A]:
@@ -224,15 +225,15 @@ class World:
             first = trials.once(chooser_of(self._settings.strategy, numbers), 0)
             if first.error is not None:
                 return first
-            # These draw nothing, so that smaller data fails too where its schedule would have to
-            # be another one: Hypothesis shrinks data well, but not two places at once.
-            plan = self._trials(scenario).plan("portfolio")
+            # These draw only their seed, so that smaller data fails too where it needs another
+            # schedule: Hypothesis shrinks data well, but not two places at once.
+            plan = trials.plan("portfolio")
             found = search(plan, trials, self._settings.schedules - 1)
         note_hits(found.hits)
         return found.failing or first
 
     def _story(self, scenario: Any, run: Run[Any]) -> str:
-        failure = failure_of(run, scenario)
+        failure = failure_with_culprits(run, self._trials(scenario))
         tokens = ", ".join(repr(token) for token in self._ran)
         example = f"  replay:  @example(..., world=World({tokens}))"
         # Hypothesis shows the error itself.
@@ -286,7 +287,7 @@ def worlds(
 
     Args:
         schedules: Number of schedules for each run, at least 1. Hypothesis chooses the first one.
-            The others are the first schedules of `explore`, the same for each example.
+            The others are the first schedules of `explore`, with a seed that Hypothesis draws.
         strategy: How to choose schedules: `"random"` makes each choice at random, `"deviations"`
             rarely leaves the default order, `"pos"` gives random priorities to events, and
             `"portfolio"` uses one of these for each run.

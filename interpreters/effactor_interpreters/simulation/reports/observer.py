@@ -14,6 +14,7 @@ import ast
 import asyncio
 import re
 import sys
+import threading
 import traceback
 from collections import Counter
 from contextlib import suppress
@@ -200,14 +201,19 @@ class StepObserver:
     def __enter__(self) -> Self:
         """Begin."""
         self._before = sys.gettrace()
+        self._before_in_threads = threading.gettrace()
         # Python 3.12 looks at this when the tracer is set.
         sys._getframe().f_trace_opcodes = True  # noqa: SLF001  # pyright: ignore[reportPrivateUsage]
         sys.settrace(self._called)
+        if self.focus is not None:
+            # Only the few threads that race are traced: a server runs whole frameworks in its own.
+            threading.settrace(self._called)
         return self
 
     def __exit__(self, *_error: object) -> None:
         """Let the tracer from before resume."""
         sys.settrace(self._before)
+        threading.settrace(self._before_in_threads)
         self._end_write()
         self._end_turn()
 

@@ -163,7 +163,14 @@ def same_finding(one: BaseException | None, other: BaseException | None) -> bool
 def track_workflows(
     failing: Run[Any], repeat: Callable[[Chooser], Run[Any]]
 ) -> Iterator[WorkflowTracker]:
-    """Repeat a run for each depth at which workflows compete, that with the most of them first."""
+    """Repeat a run for each depth at which workflows compete, that with the most of them first.
+
+    Faults and cancellations are placed by the number of a step, so a run that has any cannot be
+    repeated in another order, and gets no tracker. Nor does a livelock, whose runs are long.
+    """
+    made = failing.recorded
+    if made.script.faults or made.cancelled_at or isinstance(failing.error, Livelock):
+        return
 
     def track(depth: int) -> WorkflowTracker:
         tracking = Tracking(Retracing(failing.recorded.script, "places"), depth)
@@ -298,7 +305,7 @@ class _Shrinking:
         A deviation is found by its position, so in a large run, most of the later ones lose their
         meaning when one is removed. Yield points keep theirs.
         """
-        if self.script.faults or isinstance(self.best.error, Livelock) or not self.has_time:
+        if not self.has_time:
             return
         tracker = next(track_workflows(self.best, lambda each: self.steer(each, Script())), None)
         if tracker is None:

@@ -97,19 +97,22 @@ class KeepingOrder:
 
     def __call__(self, _position: int, options: Sequence[SimulatedEvent]) -> int:
         """Take the first option that does not come too early, or else the least early one."""
-        distances = list(map(self._distance, self._tracker.track_all(options)))
+        offered = self._tracker.track_all(options)
+        # The next point also waits until the code after the previous one has run.
+        is_busy = any(each.point is None and each.previous in self._places for each in offered)
+        distances = [self._distance(each, self._next_place - is_busy) for each in offered]
         index = distances.index(min(distances))
         point = self._tracker.on_step(options[index]).point
         if point is not None:
             self._next_place = max(self._next_place, self._places.get(point, -1) + 1)
         return index
 
-    def _distance(self, tracked: TrackedEvent) -> float:
+    def _distance(self, tracked: TrackedEvent, next_place: int) -> float:
         """Count the yield points that should still come before an event."""
         place = None if tracked.point is None else self._places.get(tracked.point)
         if place is None:
             return math.inf if tracked.is_optional else 0
-        return max(0, place - self._next_place)
+        return max(0, place - next_place)
 
 
 class _Rank(NamedTuple):
@@ -177,7 +180,22 @@ class Steering:
         known = self._ranks
         pairs = zip(options, offered, strict=True)
         ranks = [known.get(tracked) or self._rank(event, tracked) for event, tracked in pairs]
-        return ranks.index(min(ranks))
+        best = min(ranks)
+        if best is not _FIRST and self.tracker.lineages.world.timers.queue:
+            blockers = [
+                index
+                for index, event in enumerate(options)
+                if ranks[index] is not _LAST and _keeps_time_from_passing(event)
+            ]
+            if blockers and self._has_sleep_before(best.stage):
+                return min(blockers, key=lambda index: _age(options[index]))
+        return ranks.index(best)
+
+    def _has_sleep_before(self, stage: float) -> bool:
+        """Tell whether a workflow of an earlier stage waits for time to pass."""
+        timers = self.tracker.lineages.world.timers.queue[:_LOOK_BEHIND]
+        pending = (self.tracker.track(Firing(timer)) for timer in timers if not timer.cancelled)
+        return any(not each.is_optional and self._stage_of(each) < stage for each in pending)
 
     def _rank(self, event: SimulatedEvent, tracked: TrackedEvent) -> _Rank:
         if tracked.is_optional and tracked.point not in self._plan.stages:
@@ -188,9 +206,8 @@ class Steering:
         if queue is not None:
             # Priority inheritance. Without it, a paused tell would block its actor for everybody.
             waiting = map(self.tracker.track, islice(queue, _LOOK_BEHIND))
-            return _Rank(min(map(self._stage_of, waiting)), number=event.order[1])
-        deadline = event.timer.when if type(event) is Firing else -1
-        self._ranks[tracked] = _Rank(self._stage_of(tracked), deadline, event.order[1])
+            return _Rank(min(map(self._stage_of, waiting)), *_age(event))
+        self._ranks[tracked] = _Rank(self._stage_of(tracked), *_age(event))
         return self._ranks[tracked]
 
     def _queue_of(self, event: SimulatedEvent) -> Iterable[SimulatedEvent] | None:
@@ -203,3 +220,15 @@ class Steering:
         if type(event) is WakeUp and not event.can_wait:
             return world.wake_ups.ready
         return None
+
+
+def _age(event: SimulatedEvent) -> tuple[int, int]:
+    deadline = event.timer.when if type(event) is Firing else -1
+    return deadline, event.order[1]
+
+
+def _keeps_time_from_passing(event: SimulatedEvent) -> bool:
+    """Tell whether an event cannot be late, unlike a reply, a packet or a sleep of asyncio."""
+    if type(event) is Firing:
+        return not event.timer.is_work
+    return isinstance(event, WakeUp | Turn)

@@ -45,7 +45,7 @@ from effactor_interpreters.simulation.workflows.lineage import (
 
 if TYPE_CHECKING:
     from asyncio import Task
-    from collections.abc import Iterable, Sequence
+    from collections.abc import Sequence
 
     from effactor_interpreters.simulation.events.events import Key, SimulatedEvent
 
@@ -158,7 +158,8 @@ class WorkflowTracker:
         self._have_acted: set[Workflow] = set()  # since their latest yield points
         self._lines: dict[str, tuple[int, ...]] = {}  # where each task waits, by its path
         self._running: _RunningStep | None = None
-        self._seen: set[Lineage] = {TEST}
+        self._begun: set[Lineage] = {TEST}
+        self._offered: list[TrackedEvent] = []  # in the latest step
 
     def track(self, event: SimulatedEvent) -> TrackedEvent:
         """Return what is known about a pending event."""
@@ -171,12 +172,9 @@ class WorkflowTracker:
     def track_all(self, options: Sequence[SimulatedEvent]) -> list[TrackedEvent]:
         """Return what is known about the options of a step. Call it once before each step."""
         self._end_step()
-        known_lineages = len(self._seen)
         pending = self._pending
-        offered = [pending.get(event.key) or self.track(event) for event in options]
-        if len(self._seen) > known_lineages:
-            self._count_siblings(offered)
-        return offered
+        self._offered = [pending.get(event.key) or self.track(event) for event in options]
+        return self._offered
 
     def on_step(self, event: SimulatedEvent) -> TrackedEvent:
         """Record the step in which *event* is about to happen."""
@@ -185,6 +183,9 @@ class WorkflowTracker:
         tracked = self.track(event)
         del self._pending[event.key]
         self.lineages.on_step(event, tracked.origin)
+        if tracked.origin.lineage not in self._begun:
+            self._begun.add(tracked.origin.lineage)
+            self._count_siblings()
         if tracked.point is not None:
             self.points.append(tracked.point)
             self._latest[tracked.workflow] = tracked.point
@@ -220,9 +221,9 @@ class WorkflowTracker:
         index = bisect_right(self.steps, number, key=lambda step: step.first_record)
         return self.steps[index - 1].point if index else beginning_of(TEST)
 
-    def _count_siblings(self, offered: Iterable[TrackedEvent]) -> None:
+    def _count_siblings(self) -> None:
         families: dict[Lineage, set[Lineage]] = {}
-        for lineage in {each.origin.lineage for each in offered if not each.is_optional}:
+        for lineage in {each.origin.lineage for each in self._offered if not each.is_optional}:
             # The last round adds a parent to its own family, because it competes with its children.
             for depth in range(len(lineage) + 1):
                 families.setdefault(lineage[:depth], set()).add(lineage[: depth + 1])
@@ -253,7 +254,6 @@ class WorkflowTracker:
         if event.is_another_way or event.is_fault:
             return TrackedEvent(Origin(TEST), TEST, None, beginning_of(TEST), is_optional=True)
         origin = self.lineages.origin_of(event)
-        self._seen.add(origin.lineage)
         workflow = origin.lineage[: self.depth]
         wait = self._wait_before(event, origin) if workflow in self._latest else _BEGINNING
         previous = self._latest.setdefault(workflow, beginning_of(workflow))

@@ -10,13 +10,13 @@ from typing import TYPE_CHECKING, Any
 
 import anyio
 import pytest
-from effactor_interpreters.simulation.strategies.holding import HoldingBack
 from simulation.stale_cache import connection, serving, stale_cache
 
 from effactor.interpreters import explore, replay
 from effactor_interpreters.simulation.exploration.search_loop import search
 from effactor_interpreters.simulation.exploration.trials import Trials
 from effactor_interpreters.simulation.scenario.arguments import as_scenario
+from effactor_interpreters.simulation.strategies.pausing import Pausing
 
 if TYPE_CHECKING:
     from effactor.interpreters import Verdict
@@ -110,7 +110,7 @@ def test_a_task_is_not_held_back_for_ever_while_others_are_busy_because_they_wai
         await asyncio.gather(task, count_until(task))
 
     trials = Trials(as_scenario("explore", test), 0, max_steps=700)
-    found = search(HoldingBack(0), trials, 12)
+    found = search(Pausing(0), trials, 12)
     assert found.failing is None
 
 
