@@ -32,7 +32,7 @@ from effactor_interpreters.simulation.choices.conditions import (
 from effactor_interpreters.simulation.choices.script import Chooser
 from effactor_interpreters.simulation.events.events import SimulatedEvent
 from effactor_interpreters.simulation.events.in_flight import Delivery
-from effactor_interpreters.simulation.exploration.explore import failure_with_culprits
+from effactor_interpreters.simulation.exploration.explore import failure_of, failure_with_culprits
 from effactor_interpreters.simulation.exploration.replay import replay
 from effactor_interpreters.simulation.exploration.search_loop import search
 from effactor_interpreters.simulation.exploration.trials import Trials
@@ -233,7 +233,10 @@ class World:
         return found.failing or first
 
     def _story(self, scenario: Any, run: Run[Any]) -> str:
-        failure = failure_with_culprits(run, self._trials(scenario))
+        if self._settings.source is None:  # a token runs once, as under a debugger
+            failure = failure_of(run, scenario)
+        else:
+            failure = failure_with_culprits(run, self._trials(scenario))
         tokens = ", ".join(repr(token) for token in self._ran)
         example = f"  replay:  @example(..., world=World({tokens}))"
         # Hypothesis shows the error itself.

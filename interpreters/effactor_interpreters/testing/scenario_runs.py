@@ -18,13 +18,20 @@ from zlib import crc32
 
 import pytest
 
+from effactor._internal.arguments import to_seconds
 from effactor_interpreters.fibers.source_lines import is_machinery
 from effactor_interpreters.simulation.choices.conditions import CALM
 from effactor_interpreters.simulation.choices.servers import real_servers
 from effactor_interpreters.simulation.choices.token import Recording, decode
 from effactor_interpreters.simulation.errors import BadToken, NonDeterminism, Violation
-from effactor_interpreters.simulation.exploration.explore import Failure, explore, failure_of
+from effactor_interpreters.simulation.exploration.explore import (
+    Failure,
+    explore,
+    failure_of,
+    failure_with_culprits,
+)
 from effactor_interpreters.simulation.exploration.replay import replay_checked
+from effactor_interpreters.simulation.exploration.trials import Trials
 from effactor_interpreters.simulation.reports.explain import text_report
 from effactor_interpreters.simulation.scenario.arguments import (
     as_scenario,
@@ -176,6 +183,13 @@ class ItemSearch:
         self._limit.check()
         return run
 
+    def _allowed_trials(self, run: Run[Any]) -> Trials:
+        """Return the conditions of the test. Those of a saved token may be stricter."""
+        order = self._settings.get("order", CALM.order)
+        max_delay = to_seconds(self._settings.get("max_delay", CALM.max_delay))
+        conditions = replace(run.recorded.conditions, order=order, max_delay=max_delay)
+        return Trials(as_scenario("replay", self._scenario), run.seed, self._steps, conditions)
+
     def _kept(self) -> list[KeptToken]:
         try:
             return kept(self._item.path, name_of(self._item))
@@ -261,7 +275,7 @@ class ItemSearch:
             return None
         # `NonDeterminism` says that the token could not be followed, and not that the test fails.
         if run.error is not None and not isinstance(run.error, NonDeterminism):
-            return failure_of(run, self._scenario)
+            return failure_with_culprits(run, self._allowed_trials(run))
         finding.fixed.append(entry)
         if lost := run.misaligned:
             count = len(recording.script.deviations) + len(recording.script.faults)
