@@ -532,7 +532,7 @@ def hostile(sim: Simulation) -> None:
 def test_drawings_are_written_to_files(lost: Failure, tmp_path: Path) -> None:
     source = lost.diagram()
     assert source.startswith("sequenceDiagram")
-    assert "differs from the default order" in source
+    assert source.count(": cause") == 3
     assert "other" not in source
     assert lost.diagram(tmp_path / "out.html") == source
     assert (tmp_path / "out.html").read_text(encoding="utf-8") == lost.html()

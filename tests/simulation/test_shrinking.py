@@ -131,8 +131,8 @@ def test_a_livelock_is_not_followed_by_a_search_for_runs_that_pass() -> None:
     failure = explore(spins, max_steps=100).failure
     assert failure is not None
     assert isinstance(failure.error, Livelock)
-    # The run itself, the shrunk one, the audit and what finds out what it depends on.
-    assert runs[0] == 4
+    # The run itself, the shrunk one, and the audit.
+    assert runs[0] == 3
 
 
 @pytest.mark.search
@@ -207,7 +207,10 @@ def test_a_failure_has_a_cause_although_no_time_is_left_to_shrink_it(seed: int) 
         try:
             await overtaken_by_all(2, 2)()
         finally:
-            await asyncio.gather(*(asyncio.sleep(0) for _ in range(5)))  # in any order
+            for _ in range(
+                3
+            ):  # in any order; with more than two at once, experiments find the cause
+                await asyncio.gather(asyncio.sleep(0), asyncio.sleep(0))
 
     scenario = as_scenario("explore", test)
     trials_of = trials.Trials(scenario, seed, 10_000)

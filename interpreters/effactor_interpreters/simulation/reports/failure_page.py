@@ -124,7 +124,7 @@ def failure_element(runs: ComparedRuns) -> str:
 
 def _other_workflows(failure: FailureFacts) -> str:
     needs = explain.preconditions(failure)
-    sentences = [needs and f"The failure needs {needs}", explain.bystanders(failure)]
+    sentences = [needs and f"The failure needs {needs}", explain.bystanders(failure).capitalize()]
     text = " ".join(f"{sentence}." for sentence in sentences if sentence)
     return text and f'<p class="key">{safe(text)} Only the workflows that race are drawn.</p>'
 

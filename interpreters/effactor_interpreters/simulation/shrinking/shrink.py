@@ -161,9 +161,9 @@ def same_finding(one: BaseException | None, other: BaseException | None) -> bool
 
 
 def track_workflows(
-    failing: Run[Any], repeat: Callable[[Chooser], Run[Any]]
+    failing: Run[Any], repeat: Callable[[Chooser], Run[Any]], fewest: int = 2
 ) -> Iterator[WorkflowTracker]:
-    """Repeat a run for each depth at which workflows compete, that with the most of them first.
+    """Repeat a run for each depth at which *fewest* workflows compete, the busiest depth first.
 
     Faults and cancellations are placed by the number of a step, so a run that has any cannot be
     repeated in another order, and gets no tracker. Nor does a livelock, whose runs are long.
@@ -178,7 +178,9 @@ def track_workflows(
         return tracking.tracker
 
     top = track(1)
-    for depth in sorted(+top.siblings, key=lambda each: (-top.siblings[each], each)):
+    rivals = top.lineages.rivals()
+    depths = [depth for depth in sorted(rivals) if rivals[depth] + 1 >= fewest]
+    for depth in sorted(depths, key=lambda each: -rivals[each]):
         yield top if depth == 1 else track(depth)
 
 

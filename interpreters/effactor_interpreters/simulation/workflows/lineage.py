@@ -97,6 +97,7 @@ class Lineages:
         self._durable_runs: dict[str, Lineage] = {}
         self._asks: dict[int, _OpenAsk] = {}  # by the `id` of the reply object
         self._children: Counter[tuple[Lineage, str]] = Counter()
+        self._created_in: dict[Lineage, int] = {}  # the number of a step
         # For each step: its origin, and how many events had been created before it.
         self._steps: list[Origin] = [Origin(TEST)]
         self._events_before: list[int] = [-1]
@@ -110,7 +111,12 @@ class Lineages:
 
     def origin_of(self, event: SimulatedEvent) -> Origin:
         """Attribute an event. Call this once for each event, because it numbers new children."""
-        cause = self._steps[self.step_that_created(event)]
+        step = self.step_that_created(event)
+        origin = self._attribute(event, self._steps[step])
+        self._created_in.setdefault(origin.lineage, step)
+        return origin
+
+    def _attribute(self, event: SimulatedEvent, cause: Origin) -> Origin:
         if isinstance(event, MessageArrival):
             return self._of_message(event, cause)
         if type(event) is Return:
@@ -135,6 +141,27 @@ class Lineages:
             # An actor may reply later, while it handles the message of another workflow.
             reply = event.reply.asked
             self._asks[id(reply)] = _OpenAsk(reply, Origin(origin.lineage, request=event.subject))
+
+    def rivals(self) -> Counter[int]:
+        """Count, for each depth, how many siblings a lineage has had at one moment, at most.
+
+        The depth with the most is where the test is concurrent. Depths without any are left out.
+        """
+        last_steps = {origin.lineage: step for step, origin in enumerate(self._steps)}
+        for lineage, step in list(last_steps.items()):
+            for depth in range(1, len(lineage)):  # a lineage lives on in its descendants
+                last_steps[lineage[:depth]] = max(step, last_steps.get(lineage[:depth], 0))
+        changes: list[tuple[int, int, Lineage]] = []
+        for lineage, step in self._created_in.items():
+            if lineage != TEST:
+                end = last_steps.get(lineage, len(self._steps))
+                changes += [(step, 1, lineage[:-1]), (end, -1, lineage[:-1])]
+        children: Counter[Lineage] = Counter()
+        rivals: Counter[int] = Counter()
+        for _, change, parent in sorted(changes):
+            children[parent] += change
+            rivals[len(parent) + 1] = max(rivals[len(parent) + 1], children[parent] - 1)
+        return +rivals
 
     def adopt_programs(self, paths: Iterable[str], lineage: Lineage) -> None:
         """Give a lineage to those *paths* that are new programs: `run_free` has no event."""

@@ -26,6 +26,7 @@ from weakref import ref
 
 from effactor_interpreters.fibers.source_lines import frames_of, is_machinery
 from effactor_interpreters.simulation.events.events import (
+    SCENARIO,
     Arrival,
     Firing,
     MessageArrival,
@@ -141,8 +142,6 @@ class WorkflowTracker:
         points: The yield points that have happened, in order.
         steps: All steps that have happened, in order.
         led_to: For each yield point, the first one that the code after it has waited at.
-        siblings: For each depth, how many further workflows have competed with one of their family
-            at one moment, at most. The depth with the most is where the test is concurrent.
     """
 
     def __init__(self, depth: int) -> None:
@@ -150,7 +149,7 @@ class WorkflowTracker:
         self.points: list[YieldPoint] = []
         self.steps: list[TrackedStep] = []
         self.led_to: dict[YieldPoint, YieldPoint] = {}
-        self.siblings: Counter[int] = Counter()
+        self._senders: dict[YieldPoint, YieldPoint] = {}  # the point that has led to each tell
         self.depth: int = depth
         self._pending: dict[Key, TrackedEvent] = {}
         self._counts: Counter[tuple[Workflow, Wait]] = Counter()
@@ -158,8 +157,6 @@ class WorkflowTracker:
         self._have_acted: set[Workflow] = set()  # since their latest yield points
         self._lines: dict[str, tuple[int, ...]] = {}  # where each task waits, by its path
         self._running: _RunningStep | None = None
-        self._begun: set[Lineage] = {TEST}
-        self._offered: list[TrackedEvent] = []  # in the latest step
 
     def track(self, event: SimulatedEvent) -> TrackedEvent:
         """Return what is known about a pending event."""
@@ -173,8 +170,7 @@ class WorkflowTracker:
         """Return what is known about the options of a step. Call it once before each step."""
         self._end_step()
         pending = self._pending
-        self._offered = [pending.get(event.key) or self.track(event) for event in options]
-        return self._offered
+        return [pending.get(event.key) or self.track(event) for event in options]
 
     def on_step(self, event: SimulatedEvent) -> TrackedEvent:
         """Record the step in which *event* is about to happen."""
@@ -183,9 +179,6 @@ class WorkflowTracker:
         tracked = self.track(event)
         del self._pending[event.key]
         self.lineages.on_step(event, tracked.origin)
-        if tracked.origin.lineage not in self._begun:
-            self._begun.add(tracked.origin.lineage)
-            self._count_siblings()
         if tracked.point is not None:
             self.points.append(tracked.point)
             self._latest[tracked.workflow] = tracked.point
@@ -216,20 +209,14 @@ class WorkflowTracker:
         pending = [each.point for each in self._pending.values() if not each.is_optional]
         return [*order, *filter(None, pending)]
 
+    def with_tells(self, point: YieldPoint) -> tuple[YieldPoint, ...]:
+        """Return a point and the tells after it, which get their places in a mailbox at once."""
+        return point, *(tell for tell, sender in self._senders.items() if sender == point)
+
     def point_of_record(self, number: int) -> YieldPoint:
         """Return the yield point that has led to the record with this number."""
         index = bisect_right(self.steps, number, key=lambda step: step.first_record)
         return self.steps[index - 1].point if index else beginning_of(TEST)
-
-    def _count_siblings(self) -> None:
-        families: dict[Lineage, set[Lineage]] = {}
-        for lineage in {each.origin.lineage for each in self._offered if not each.is_optional}:
-            # The last round adds a parent to its own family, because it competes with its children.
-            for depth in range(len(lineage) + 1):
-                families.setdefault(lineage[:depth], set()).add(lineage[: depth + 1])
-        for parent, members in families.items():
-            depth = len(parent) + 1
-            self.siblings[depth] = max(self.siblings[depth], len(members) - 1)
 
     def _end_step(self) -> None:
         """Find out what the latest step has done, unless that is known already."""
@@ -264,6 +251,8 @@ class WorkflowTracker:
             return TrackedEvent(origin, workflow, None, previous, is_optional=False)
         self._counts[workflow, wait] += 1
         point = YieldPoint(workflow, wait, self._counts[workflow, wait])
+        if event.kind == "tell" and cause and event.source != SCENARIO:
+            self._senders[point] = self.steps[cause - 1].point
         if point.can_pause:
             self.led_to.setdefault(previous, point)
         return TrackedEvent(origin, workflow, point, previous, is_optional=wait is _TIMEOUT)

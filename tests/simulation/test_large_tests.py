@@ -1,0 +1,179 @@
+"""The search finds a race among many workflows, and the report names only those that race."""
+
+from __future__ import annotations
+
+import asyncio
+import re
+import subprocess
+import sys
+from dataclasses import replace
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+import pytest
+from effort import SEED
+
+from benchmarks.large_tests import shop
+from benchmarks.large_tests.figures import named_in, names_only_culprits
+from benchmarks.large_tests.planted import RACES, plant
+from benchmarks.large_tests.styles import STYLES
+from effactor import Do, gather, program
+from effactor.interpreters import Durable, Failure, Simulation, explore, replay
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+pytestmark = pytest.mark.search
+
+RACE_BY_NAME = {race.name: race for race in RACES}
+
+
+def failure_of(scenario: Callable[..., Any], **options: Any) -> Failure:
+    failure = explore(scenario, 500, **options).failure
+    assert failure is not None
+    return failure
+
+
+def without_list_of_events(page: str) -> str:
+    return page.rpartition("<details")[0]
+
+
+@pytest.mark.parametrize(
+    ("style", "race"),
+    [
+        ("programs", "late cancellation"),
+        ("programs", "revived order"),
+        ("programs", "two replicas down"),
+        ("tasks", "half a transfer"),
+        ("tasks", "seat sold twice"),
+        ("sleeping tasks", "lost update"),
+        ("threads", "stale cache"),
+        pytest.param("durable runs", "lost update", marks=pytest.mark.campaign),
+    ],
+)
+def test_a_planted_race_is_found_and_only_its_culprits_are_named(style: str, race: str) -> None:
+    test = plant(RACE_BY_NAME[race], 0, most_workflows=10, most_steps=14)
+    failure = failure_of(STYLES[style](test))
+    assert str(failure.error) == race
+    assert names_only_culprits(test, failure), failure.explain()
+    assert named_in(failure.race) == test.culprits
+    assert named_in(without_list_of_events(failure.html())) == test.culprits
+    assert explore(STYLES[style](replace(test, is_fixed=True)), 10).ok
+
+
+@pytest.mark.campaign
+@pytest.mark.parametrize("style", ["programs", "tasks"])
+@pytest.mark.parametrize("race", ["lost update", "stale cache"])
+def test_a_race_that_needs_one_pause_is_found_with_any_seed(style: str, race: str) -> None:
+    test = plant(RACE_BY_NAME[race], SEED, most_workflows=15, most_steps=25)
+    failure = failure_of(STYLES[style](test), seed=SEED)
+    assert names_only_culprits(test, failure), failure.explain()
+
+
+@pytest.mark.parametrize("race", RACES, ids=lambda race: race.name)
+def test_the_culprits_of_a_fixed_twin_pass_in_each_order_and_those_of_the_race_do_not(
+    race: Any,
+) -> None:
+    test = plant(race, 0)
+    culprits = [replace(w, requests=w.requests[:1], place=0) for w in test.workflows if w.role]
+    small = replace(test, workflows=culprits)
+    assert not explore(STYLES["programs"](small), 300).ok
+    assert explore(STYLES["programs"](replace(small, is_fixed=True)), 300).ok
+
+
+SENTENCES = {
+    "stale price": (
+        r"SetPrice\('oil', 9\) from reprice#1 came between GetPrice\('oil'\) and "
+        r"SetPrice\('oil', 5\) from checkout#[258]"
+    ),
+    "late cancellation": (
+        r"Move\(8, 'shipped', 'paid'\) from checkout#8 came between Status\(8\) and "
+        r"Move\(8, 'cancelled', ''\) from cancel#1"
+    ),
+    "revived order": (
+        r"Move\(5, 'paid', ''\) from fraud_check#1 came between Move\(5, 'paid', 'new'\) and "
+        r"Move\(5, 'shipped', 'paid'\) from checkout#5; and Move\(5, 'cancelled', 'held'\) from "
+        r"support#1 came before Move\(5, 'paid', ''\) from fraud_check#1"
+    ),
+}
+
+
+@pytest.mark.parametrize("race", shop.CULPRITS)
+def test_the_report_on_the_shop_names_the_messages_that_race(race: str) -> None:
+    failure = failure_of(shop.shop(race))
+    assert re.fullmatch(SENTENCES[race], failure.race)
+    drawn = {record.source for record in failure.trace if record.step in failure.relevant}
+    programs = [path[1:].partition("#")[0] for path in drawn if "#" in path]
+    assert sorted(programs) == sorted(shop.CULPRITS[race])
+    assert replay(shop.shop(race), failure.passing_token).ok
+
+
+async def in_tasks(sim: Simulation, programs: list[Any]) -> None:
+    await asyncio.gather(*map(sim.system.run_free, programs))
+
+
+async def in_branches(sim: Simulation, programs: list[Any]) -> None:
+    await sim.system.run_free(gather(programs))
+
+
+async def in_forks(sim: Simulation, programs: list[Any]) -> None:
+    @program
+    def everything() -> Do[None, Any]:
+        forks = []
+        for each in programs:
+            forks += [(yield from each.fork())]
+        for fork in forks:
+            yield from fork.join()
+
+    await sim.system.run_free(everything())
+
+
+async def beside_a_heartbeat(sim: Simulation, programs: list[Any]) -> None:
+    async def beat() -> None:
+        while not service.done():
+            await asyncio.sleep(0.1)
+
+    service = asyncio.create_task(in_tasks(sim, programs))
+    await asyncio.gather(service, beat())
+
+
+async def in_durable_runs(sim: Simulation, programs: list[Any]) -> None:
+    async with Durable(
+        sim.system, "shop.db", [shop.checkout, shop.cancel, shop.reprice]
+    ) as durable:
+        for number, each in enumerate(programs):
+            await durable.start(each, id=f"order-{number}")
+        for number in range(len(programs)):
+            await durable.result(f"order-{number}")
+
+
+@pytest.mark.parametrize(
+    "run_all", [in_tasks, in_branches, in_forks, beside_a_heartbeat, in_durable_runs]
+)
+def test_it_does_not_matter_how_the_test_starts_its_workflows(run_all: Any) -> None:
+    async def test(sim: Simulation) -> None:
+        for name, actor in shop.ACTORS.items():
+            await sim.system.spawn(actor, name)
+        await run_all(sim, shop.workflows("late cancellation")[6:12])
+        shop.check(sim)
+
+    failure = failure_of(test)
+    messages = re.findall(r"\w+\(.*?\)", failure.race)
+    assert messages == ["Move(8, 'shipped', 'paid')", "Status(8)", "Move(8, 'cancelled', '')"]
+    assert not re.search(r"Move\((7|9|10),", failure.explain(250))
+    assert "needs:" not in failure.explain()
+    assert not failure.needs_any_order
+
+
+@pytest.mark.process
+def test_another_process_finds_the_same_token_and_replays_it() -> None:
+    failure = failure_of(shop.shop("late cancellation"))
+    code = f"""
+from benchmarks.large_tests.shop import shop
+from effactor.interpreters import explore, replay
+print(replay(shop("late cancellation"), {failure.token!r}).error)
+print(explore(shop("late cancellation"), 500).failure.token)
+"""
+    root = Path(__file__).parents[2]
+    printed = subprocess.check_output([sys.executable, "-c", code], cwd=root, text=True)
+    assert printed.splitlines() == [str(failure.error), failure.token]
