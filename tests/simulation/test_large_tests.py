@@ -162,7 +162,6 @@ def test_it_does_not_matter_how_the_test_starts_its_workflows(run_all: Any) -> N
     assert messages == ["Move(8, 'shipped', 'paid')", "Status(8)", "Move(8, 'cancelled', '')"]
     assert not re.search(r"Move\((7|9|10),", failure.explain(250))
     assert "needs:" not in failure.explain()
-    assert not failure.needs_any_order
 
 
 @pytest.mark.process

@@ -203,20 +203,21 @@ class Lineages:
             if cause.is_in_server:
                 self._servers.add(path)
             else:
-                self.owners[path] = self._of_new_task(task, path, cause.lineage)
+                self.owners[path] = self._of_new_task(task, event, cause.lineage)
         if path in self._servers:
             return Origin(cause.lineage, is_in_server=True)
         return Origin(self.owners.get(path, cause.lineage))
 
-    def _of_new_task(self, task: Task[Any], path: str, parent: Lineage) -> Lineage:
+    def _of_new_task(self, task: Task[Any], event: WakeUp, parent: Lineage) -> Lineage:
         frame = next(frames_of(task.get_coro()), None)
-        module: str = "" if frame is None else frame.f_globals.get("__name__", "")
-        if not module.startswith(_DURABLE_ENGINE):
-            return self._new_child(parent, path)
-        self.engine_tasks.add(path)
+        if frame is None or not frame.f_globals.get("__name__", "").startswith(_DURABLE_ENGINE):
+            return self._new_child(parent, event.source)
+        self.engine_tasks.add(event.source)
         name = task.get_name()
         if not name.startswith(TASK_OF_RUN):
-            return parent
+            # A public method is a task of the user's, as in `gather(durable.cancel(id), ...)`.
+            is_internal = event.waker in self.engine_tasks or frame.f_code.co_name.startswith("_")
+            return parent if is_internal else self._new_child(parent, event.source)
         # A run gets a new task each time that it is loaded, and stays the same workflow.
         if name not in self._durable_runs:
             self._durable_runs[name] = self._new_child(parent, "run")

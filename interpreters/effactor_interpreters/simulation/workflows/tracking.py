@@ -293,12 +293,12 @@ class _RunningStep(NamedTuple):
 
 
 def _runs_users_code(event: SimulatedEvent) -> bool:
-    """Tell whether an event that resumes no task runs a handler, a callback or a thread."""
+    """Tell whether an event that resumes no task runs a handler or a thread."""
     if type(event) is Arrival:
         return isinstance(event.subject, str)  # and not a packet or a statement
     if type(event) is Turn:
         return event.fiber is None  # what a program does shows in the trace
-    return isinstance(event, MessageArrival | WakeUp)
+    return not event.is_callback if type(event) is WakeUp else isinstance(event, MessageArrival)
 
 
 def _lines_of(task: Task[Any]) -> tuple[int, ...]:
