@@ -79,7 +79,7 @@ class Draw:
         directive = self.one_of(Directive.RESTART, Directive.STOP, Directive.RESUME)
         a = self.one_of(*family.kinds)(self)
         b = self.one_of(*family.kinds)(self)
-        return s.Scenario(tuple(clients), a, b, directive)
+        return s.Scenario(tuple(clients), a, b, directive, family.has_all_for_one and self.flag())
 
 
 # ---------------------------------------------------------------- kinds of actors
@@ -112,6 +112,14 @@ def concurrent(draw: Draw) -> s.Kind:
 
 def virtual(draw: Draw) -> s.Kind:
     return s.Kind(is_virtual=True)
+
+
+def with_waiting_hooks(draw: Draw) -> s.Kind:
+    return s.Kind(has_waiting_hooks=True, concurrency=draw.one_of(1, 1, 1, 2))
+
+
+def with_threads(draw: Draw) -> s.Kind:
+    return s.Kind(has_threads=True, workers=draw.one_of(0, 0, 2), concurrency=draw.one_of(1, 2))
 
 
 ANY_KIND: Final = (plain, plain, with_hooks, with_mailbox, pooled, concurrent)
@@ -171,6 +179,21 @@ def shut_down(draw: Draw) -> s.Step:
     return s.ShutDown(draw.one_of("drain", "after_current", "now"))
 
 
+def send_step(draw: Draw, step: s.Step) -> s.Step:
+    """Draw a message whose handler takes this step, and perhaps one more."""
+    work = s.Work((step, *draw.steps(draw.one_of(0, 1))), draw.style())
+    return draw.one_of(s.Tell, s.Ask)(draw.actor(), work)
+
+
+def send_blocking_work(draw: Draw) -> s.Step:
+    work = s.Work((s.Block(), *draw.steps(draw.one_of(0, 1))))
+    return draw.one_of(s.Tell, s.Ask)(draw.actor(), work)
+
+
+def tell_child_with_waiting_hooks(draw: Draw) -> s.Step:
+    return s.TellChild(draw.work(), s.Kind(has_waiting_hooks=True))
+
+
 def publish(draw: Draw) -> s.Step:
     return s.Publish(draw.work())
 
@@ -184,10 +207,12 @@ class Family(NamedTuple):
     Attributes:
         steps: Each draws a step. All families also have asks and tells.
         kinds: Each draws how an actor is spawned.
+        has_all_for_one: Whether a failure may also restart or stop the other actors.
     """
 
     steps: tuple[Callable[[Draw], s.Step], ...]
     kinds: tuple[Callable[[Draw], s.Kind], ...] = (plain,)
+    has_all_for_one: bool = False
 
 
 FAMILIES: Final = {
@@ -281,6 +306,33 @@ FAMILIES: Final = {
         )
     ),
     "threads": Family((lambda draw: s.InThread(), lambda draw: s.InThread(), gather_or_race)),
+    "handlers in threads": Family(
+        (send_blocking_work, send_blocking_work, gather_or_race, fail, stop),
+        (plain, with_threads, with_threads),
+    ),
+    "hooks that wait": Family(
+        (
+            lambda draw: send_step(draw, s.Stop(draw.actor(), "now")),
+            lambda draw: send_step(draw, stop(draw)),
+            tell_child_with_waiting_hooks,
+            stop,
+            fail,
+            shut_down,
+        ),
+        (plain, with_waiting_hooks, with_waiting_hooks),
+    ),
+    "supervision": Family(
+        (
+            lambda draw: send_step(draw, s.Raise()),
+            lambda draw: send_step(draw, s.Raise()),
+            tell_child_with_waiting_hooks,
+            stop,
+            watch,
+            look,
+        ),
+        (with_hooks, with_waiting_hooks),
+        has_all_for_one=True,
+    ),
 }
 
 

@@ -9,16 +9,20 @@ results and equal logs of actors, also for code that shares variables.
 from __future__ import annotations
 
 import asyncio
+import threading
+import time
 from dataclasses import dataclass
 from functools import cache, partial
 from typing import TYPE_CHECKING, Any, ClassVar, Final, Literal
 
+from simulation.interchange.surroundings import PacedThread
 from typing_extensions import override
 
 from effactor import (
     Actor,
     ActorRef,
     ActorSystem,
+    AllForOneStrategy,
     Directive,
     MemoryMailbox,
     Middleware,
@@ -67,6 +71,9 @@ NEWS: Final = topic("news", object)
 END: Final = "the end"
 """The last entry of each history."""
 
+CANCELLED_HOOK: Final = "a last hook was cancelled"
+"""No history may have this entry."""
+
 _ALL_IS_OVER: Final = 1000
 """Seconds after which nothing happens any more."""
 
@@ -85,6 +92,7 @@ class Stage:
         self.semaphore = Semaphore(1, name="semaphore")
         self.tasks: list[asyncio.Task[None]] = []
         self.has_ended = False
+        self.loop_thread = threading.current_thread()
         self._history = history
 
     def note(self, name: str, what: object) -> None:
@@ -246,6 +254,36 @@ class WorkerWithHooks(Worker):
         self.stage.note(self.context.self_ref.path, "stopped")
 
 
+class WorkerWithWaitingHooks(Worker):
+    def __init__(self, stage: Stage) -> None:
+        self.stage: Stage = stage
+
+    async def _wait_in(self, hook: str) -> None:
+        path = self.context.self_ref.path
+        self.stage.note(path, f"{hook} began")
+        await asyncio.sleep(0)
+        self.stage.note(path, f"{hook} ended")
+
+    async def _wait_in_last_hook(self, hook: str) -> None:
+        try:
+            await self._wait_in(hook)
+        except asyncio.CancelledError:
+            self.stage.note(hook, CANCELLED_HOOK)
+            raise
+
+    @override
+    async def on_started(self) -> None:
+        await self._wait_in("on_started")
+
+    @override
+    async def on_pre_restart(self, error: BaseException, message: object) -> None:
+        await self._wait_in_last_hook("on_pre_restart")
+
+    @override
+    async def on_stopped(self) -> None:
+        await self._wait_in_last_hook("on_stopped")
+
+
 class Noting(Middleware):
     @override
     async def on_receive(self, ctx: Any, message: Any, next_fn: Next) -> Any:
@@ -268,12 +306,18 @@ class Kind:
     workers: int = 0
     has_middleware: bool = False
     is_virtual: bool = False
+    has_waiting_hooks: bool = False
+    has_threads: bool = False
 
     def spawn(self, stage: Stage, name: str) -> Program[ActorRef[Any]]:
         if self.is_virtual:
             return pure(virtual(Worker, name))
         actor: Any = partial(WorkerWithHooks, stage) if self.has_hooks else Worker
+        if self.has_waiting_hooks:
+            actor = partial(WorkerWithWaitingHooks, stage)
         options: dict[str, Any] = {}
+        if self.has_threads:
+            options["dispatcher"] = "thread"
         if self.capacity or self.has_priorities:
             order = "priority" if self.has_priorities else "fifo"
             overflow = self.overflow if self.capacity else "block"
@@ -317,6 +361,8 @@ class Tell(Step):
     @override
     def call(self, stage: Stage, name: str) -> object:
         ref, job, options = self._sent(stage, name)
+        if threading.current_thread() is not stage.loop_thread:
+            return ref.tell_threadsafe(job, options=options)
         return ref.tell_nowait(job, options=options)
 
 
@@ -522,6 +568,19 @@ class AwaitInProgram(Step):
 
 
 @dataclass(frozen=True)
+class Block(Step):
+    """A blocking call of a handler in a thread. On the event loop it does nothing."""
+
+    @override
+    def call(self, stage: Stage, name: str) -> object:
+        thread = threading.current_thread()
+        if isinstance(thread, PacedThread):
+            thread.block()
+        elif thread is not stage.loop_thread:
+            time.sleep(0)
+
+
+@dataclass(frozen=True)
 class InThread(Step):
     @override
     def program(self, stage: Stage, name: str) -> AnyProgram:
@@ -701,9 +760,11 @@ class Scenario:
     a: Kind = Kind()
     b: Kind = Kind()
     directive: Directive = Directive.RESTART
+    is_all_for_one: bool = False
 
     def make_system(self, **options: Any) -> ActorSystem:
-        strategy = OneForOneStrategy(decider=lambda _: self.directive)
+        kind = AllForOneStrategy if self.is_all_for_one else OneForOneStrategy
+        strategy = kind(decider=lambda _: self.directive)
         return ActorSystem("it", strategy=strategy, **options)
 
     async def play(self, system: ActorSystem, history: list[str]) -> None:

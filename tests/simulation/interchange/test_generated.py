@@ -11,6 +11,7 @@ from effort import seeds
 from simulation.interchange.families import FAMILIES, scenario_of, shrunk
 from simulation.interchange.oracle import TICKS, assert_simulated, live_history
 from simulation.interchange.steps import (
+    CANCELLED_HOOK,
     END,
     Ask,
     AwaitInProgram,
@@ -65,23 +66,30 @@ def check_with_shrinking(check: Callable[[Scenario], None], scenario: Scenario) 
         pytest.fail(f"only once: {smallest}")  # the threads of a live run may take another order
 
 
-def assert_live_histories_are_simulated(conditions: Conditions, scenario: Scenario) -> None:
-    histories = {tuple(live_history(scenario, direct_calls)): None for direct_calls in TICKS}
+def assert_live_histories_are_simulated(
+    conditions: Conditions, scenario: Scenario, load_seed: int | None = None
+) -> None:
+    histories = {tuple(live_history(scenario, calls, load_seed)): None for calls in TICKS}
     for history in histories:
         assert history[-1] == END
+        assert not any(entry.endswith(CANCELLED_HOOK) for entry in history)
         assert_simulated(scenario, list(history), conditions)
 
 
-@pytest.mark.parametrize("count", [10, pytest.param(50, marks=pytest.mark.campaign)])
+@pytest.mark.parametrize("count", [5, pytest.param(50, marks=pytest.mark.campaign)])
+@pytest.mark.parametrize("load", ["idle", "loaded"])
 @pytest.mark.parametrize("conditions", CONDITIONS)
 @pytest.mark.parametrize("family", FAMILIES)
 def test_each_live_history_is_that_of_a_simulated_order(
-    family: str, conditions: str, count: int
+    family: str, conditions: str, load: str, count: int
 ) -> None:
-    check = partial(assert_live_histories_are_simulated, CONDITIONS[conditions])
     for seed in seeds(count):
-        # Each of the conditions gets other scenarios.
-        check_with_shrinking(check, scenario_of(family, f"{conditions} {count} {seed}"))
+        load_seed = seed if load == "loaded" else None
+        check = partial(
+            assert_live_histories_are_simulated, CONDITIONS[conditions], load_seed=load_seed
+        )
+        # Each combination of the parameters gets other scenarios.
+        check_with_shrinking(check, scenario_of(family, f"{conditions} {load} {count} {seed}"))
 
 
 _STOPS_ITS_ASKER: Final = Ask("a", Work((Stop("b", "now"),)))
