@@ -121,7 +121,7 @@ def test_a_run_with_a_handler_in_a_thread_does_not_claim_all_schedules() -> None
         await blocking.ask("work")
 
     verdict = explore(scenario, strategy="exhaustive")
-    assert "not tried: thread switches inside of handlers" in str(verdict)
+    assert "not tried: thread switches other than at sleeps" in str(verdict)
 
 
 def test_a_run_with_a_thread_does_not_claim_all_schedules() -> None:

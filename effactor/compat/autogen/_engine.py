@@ -165,14 +165,14 @@ class LocalAgentEngine:
                 "publish_message: either topic_id or message_channel must be a MessageChannel "
                 f"such as DefaultTopicId(), got {quoted(topic_id)} and {quoted(message_channel)}"
             )
+        system = self._actors.system
+        if system.count_send():
+            await system.let_others_run()  # or a loop that only publishes would block others
         delivery = self._delivery(message, channel, sender, cancellation_token, message_id)
         if self._observer.is_wanted:
             self._observer.published(delivery, self._publish)
         else:
             self._publish(delivery)
-        system = self._actors.system
-        if system.has_sent_many():
-            await system.let_others_run()  # or a loop that only publishes would block others
 
     def _publish(self, delivery: Delivery) -> None:
         """Bring a message to its subscribers, or let it wait for the start."""
@@ -194,7 +194,6 @@ class LocalAgentEngine:
                 except ActorStopped as error:  # the engine stops, and builds no agents any more
                     target = f"/{system.actor_system.name}/{agent_id}"
                     system.dead_letter(delivery, target, str(error), Loss.SHUT_DOWN)
-        system.count_sent(len(agents))
 
     def _delivery(
         self,

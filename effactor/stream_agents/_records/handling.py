@@ -98,6 +98,8 @@ async def send(
 
     To send an event on with its timestamp and its headers, pass the result of `Batch.metadata_of`.
     """
+    if system.count_send():
+        await system.let_others_run()
     broker = system.groups.broker
     event = agents_event()
     key = topic.key_of(message, key)
@@ -107,7 +109,6 @@ async def send(
         text = f"{what}; start a lasting task with @app.task"
         system.log.warning(text)
         raise RuntimeError(text)
-    system.count_sent()
 
     def publish() -> Awaitable[object] | None:
         if event is None or event.system.groups.broker is not broker:
@@ -119,5 +120,3 @@ async def send(
     waits = publish() if tracer is None else in_publish_span(tracer, topic.name, publish)
     if waits is not None:
         await waits
-    elif system.has_sent_many():
-        await system.let_others_run()

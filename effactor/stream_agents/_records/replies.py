@@ -172,7 +172,6 @@ class ReplyTopics:
             self._subscribed.add(name)
 
     def _send_request(self, ask: _WaitingAsk, event: OutgoingEvent) -> None:
-        self._system.count_sent()
         topic, request, key, partition, metadata = event
         stored = self._broker.publish(topic, request, key, None, partition, metadata)
         if stored is not None:

@@ -64,10 +64,6 @@ class Load:
         if self._has_started:
             self._bursts_left = _BURSTS
 
-    def stop(self) -> None:
-        self._has_started = False
-        self._bursts_left = 0
-
     def on_turn(self) -> None:
         if self._bursts_left:
             self._bursts_left -= 1

@@ -7,12 +7,14 @@ that the clients get, and search random orders for them.
 from __future__ import annotations
 
 import asyncio
+import logging
 from dataclasses import dataclass
 from random import Random
 from typing import TYPE_CHECKING, Any, Final, Literal
 
 import pytest
 from effort import seeds
+from waiting import until
 
 from effactor import ActorSystem, Do, free_call, free_run, free_signal, program
 from effactor.interpreters import Durable
@@ -70,15 +72,20 @@ class Scenario:
     async def _answers_of(self, number: int) -> list[str]:
         return [await send(each, self.run, f"client {number}") for each in self.clients[number]]
 
+    async def _has_started(self) -> bool:
+        return await send("look", self.run, "the test") == "done"
+
     async def play(self, url: str, other_runs: int = 0) -> list[object]:
         async with ActorSystem() as system, Durable(system, url, [receiver, parent]) as durable:
             _opened[:] = [durable]
-            load = asyncio.gather(*(send("start", f"{self.run}+{n}", "") for n in range(other_runs)))
+            load = asyncio.gather(
+                *(send("start", f"{self.run}+{n}", "") for n in range(other_runs))
+            )
             clients = map(self._answers_of, range(len(self.clients)))
             answers: list[object] = [*await asyncio.gather(*clients)]
             await load
-            while await send("signal", self.run, "the test") != "done":
-                await asyncio.sleep(0)  # the parent has yet to start it
+            await until(self._has_started)
+            await send("signal", self.run, "the test")
             answers.append(await durable.result(self.run))
             if any("start as child" in client for client in self.clients):
                 answers.append(await durable.result(f"parent of {self.run}"))
@@ -89,7 +96,9 @@ def scenario_of(seed: str) -> Scenario:
     random = Random(seed)
     starts: list[Request] = ["start", "start", "start as child"]
     others: list[Request] = ["signal", "signal", "look"]
-    clients = [random.choices(others, k=random.choice((1, 2))) for _ in range(random.choice((2, 3)))]
+    clients = [
+        random.choices(others, k=random.choice((1, 2))) for _ in range(random.choice((2, 3)))
+    ]
     random.choice(clients)[0] = random.choice(starts)
     return Scenario(f"run {seed}", clients)
 
@@ -113,8 +122,13 @@ def simulated_answers(scenario: Scenario, conditions: Conditions, seed: int) -> 
 @pytest.mark.parametrize("other_runs", [0, 6], ids=["idle", "loaded"])
 @pytest.mark.parametrize("order", ["any", "asyncio"])
 def test_the_answers_of_a_real_postgres_are_those_of_a_simulated_order(
-    postgres_url: str, order: Literal["any", "asyncio"], other_runs: int, count: int
+    postgres_url: str,
+    order: Literal["any", "asyncio"],
+    other_runs: int,
+    count: int,
+    caplog: pytest.LogCaptureFixture,
 ) -> None:
+    caplog.set_level(logging.ERROR, "effactor.durable")  # each run ends with unread signals
     conditions = Conditions(order=order, max_delay=0)
     for seed in seeds(count):
         scenario = scenario_of(f"{order} {other_runs} {count} {seed}")

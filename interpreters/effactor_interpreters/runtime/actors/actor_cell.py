@@ -183,7 +183,7 @@ class ActorCell(Cell):
         """Send a message."""
         system = self.system
         system.told += 1
-        if system.told >= MANY_TOLD:
+        if system.told > MANY_TOLD and system.must_wait_at_threshold(system):
             await system.let_others_run()
         if not is_held(self, message, options):
             tell_in_envelope(self, message, options, "tell")

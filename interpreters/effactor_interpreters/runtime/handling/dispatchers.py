@@ -1,8 +1,7 @@
 """Dispatchers: pools of threads for `def` handlers that would block the event loop, and hosts.
 
 An actor still handles one message at a time: its cell waits until the thread has ended. It
-waits also when the handler is canceled, because a thread cannot be. In a simulated world
-such a handler is one step on the loop's own thread.
+waits also when the handler is canceled, because a thread cannot be.
 """
 
 from __future__ import annotations
@@ -47,13 +46,16 @@ FREE_THREAD: Final = "free_thread"
 
 _FREE_THREADS: Final = 200  # they mostly wait for a network, so the number of cores does not count
 
+_SIMULATED_THREADS: Final = 32
+"""The largest pool that Python makes by default. A simulation must not depend on the machine."""
+
 handled_in_thread: ContextVar[MessageEnvelope | None] = ContextVar(
     "effactor_handled_in_thread", default=None
 )
 """The envelope of the message that this thread handles.
 
 A dispatcher sets it around a handler. `context.message` reads it, and so does the simulator, to
-know who sends.
+refuse a `tell_nowait` from that thread.
 """
 
 
@@ -83,12 +85,13 @@ class Dispatcher:
         """How many threads it may have; None if Python or the user's executor decides that."""
         return self._pool if isinstance(self._pool, int) else None
 
-    def executor(self) -> Executor:
+    def executor(self, default_size: int | None = None) -> Executor:
         """Return the pool, started when it is first needed."""
         if isinstance(self._pool, Executor):
             return self._pool
         if self._own_executor is None:
-            self._own_executor = ThreadPoolExecutor(self._pool, f"effactor-{self.name}")
+            size = self._pool or default_size
+            self._own_executor = ThreadPoolExecutor(size, f"effactor-{self.name}")
         return self._own_executor
 
     def end(self) -> None:
@@ -104,22 +107,22 @@ class Dispatcher:
         variables = copy_context()  # the handler's own may be entered on the loop meanwhile
         variables.run(handled_in_thread.set, envelope)
         system = cell.system
-        running = system.world.in_thread(
-            self.executor, partial(variables.run, handler, cell.actor, message)
-        )
-        if not running.done():
-            cell.extras.thread = running
-            try:
-                await self._wait(cell, running)
-            finally:
-                cell.extras.thread = None
-                if not running.done():  # the shutdown's time is over
-                    system.log.error(
-                        "a handler of %s still runs in a thread of the dispatcher %r, and a "
-                        "thread cannot be cancelled",
-                        cell.full_path,
-                        self.name,
-                    )
+        executor = self.executor(_SIMULATED_THREADS if system.world.is_simulated else None)
+        running = executor.submit(variables.run, handler, cell.actor, message)
+        cell.extras.thread = running
+        try:
+            await self._wait(cell, running)
+        finally:
+            cell.extras.thread = None
+            # A simulation also closes handlers after a crash and at its end, with their threads.
+            is_left_running = system.out_of_time or not system.world.is_simulated
+            if is_left_running and not running.done():
+                system.log.error(
+                    "a handler of %s still runs in a thread of the dispatcher %r, and a "
+                    "thread cannot be cancelled",
+                    cell.full_path,
+                    self.name,
+                )
         try:
             return running.result()
         except NoGuardHolds:
@@ -130,7 +133,8 @@ class Dispatcher:
         """Wait for a thread, also while the handler is canceled, if there is time."""
         cancellation: CancelledError | None = None
         loop = cell.system.loop
-        while not running.done():
+        # It waits even for a thread that has ended already, which a simulated thread never has.
+        while True:
             waiting = loop.create_future()
             running.add_done_callback(partial(_wake, loop, waiting))
             try:
@@ -139,6 +143,8 @@ class Dispatcher:
                 cancellation = error
                 if running.cancel() or cell.system.out_of_time:
                     break  # it has not started, or the time limit of the shutdown is over
+            if running.done():
+                break
         if cancellation is not None:
             raise cancellation
 

@@ -86,11 +86,11 @@ UNFINISHED: Final = frozenset({Marker, Raised, Refusal})
 
 
 def batch_steps(system: System) -> Iterator[None]:
-    """Yield once for each step of a batch, until `BATCH` or `BATCH_SECONDS` is reached."""
+    """Yield once for each step of a batch, until `BATCH`, `BATCH_SECONDS` or many tells."""
     deadline = system.time_slice.clock() + BATCH_SECONDS
     for _ in range(BATCH):
         yield
-        if system.time_slice.clock() >= deadline:
+        if system.time_slice.clock() >= deadline or system.tell_series is not None:
             return
 
 
@@ -179,14 +179,17 @@ def conclude(cell: Cell, item: Any, reply: Reply | None, answer: object) -> None
 def batch(cell: Cell, inbox: Any) -> Steps[None]:
     """Handle up to `BATCH` items of *inbox*, a deque or the like, one after another."""
     driver = cell.driver
-    clock = cell.system.time_slice.clock
+    system = cell.system
+    system.tell_series = None
+    clock = system.time_slice.clock
     deadline = clock() + BATCH_SECONDS
     reply: Reply | None
     item: Any
     failure: BaseException | None = None
     answer: Any
     for _ in range(BATCH):
-        if not inbox:
+        # After many tells the batch ends, so that the next message begins a series of its own.
+        if not inbox or system.tell_series is not None:
             return
         if driver is not None and (driver.guarded or driver.must_cancel) and cell.killed is None:
             driver.reset()  # an earlier handler's timeout or cancellation is not this one's
@@ -218,7 +221,7 @@ def batch(cell: Cell, inbox: Any) -> Steps[None]:
                 answer = yield from receive(item, cell)
             elif isinstance(item, SystemMessage):
                 message = item.about
-                answer = yield from cell.system.wiring.reactions[type(item)](cell, item)
+                answer = yield from system.wiring.reactions[type(item)](cell, item)
             else:
                 _find_handler(cell, inbox, item, reply)
                 continue

@@ -8,7 +8,6 @@ sees to cancellation tokens, the time to live, streamed replies and the stop pol
 from __future__ import annotations
 
 from asyncio import CancelledError
-from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
 from effactor.actors._message import PLAIN, is_declared
@@ -288,6 +287,5 @@ def _forget_late_cancellation(cell: Cell) -> Steps[None]:
 
     Else the handler of the next message would be canceled in its place.
     """
-    if cell.killed is None and cell.driver is not None and not cell.driver.forget_cancel():
-        with suppress(CancelledError):
-            yield  # a real task forgets it only by raising it
+    if cell.killed is None and cell.driver is not None:
+        yield from cell.driver.drop_pending_cancel()

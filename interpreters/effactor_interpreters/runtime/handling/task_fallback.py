@@ -8,6 +8,7 @@ It sets a private flag of a task, which is not checked: without it, asyncio logs
 from __future__ import annotations
 
 from asyncio import CancelledError
+from contextlib import suppress
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, final
 from weakref import WeakKeyDictionary
@@ -50,9 +51,11 @@ class TaskDriver(Driver):
             self.task.cancel(msg)
 
     @override
-    def forget_cancel(self) -> bool:
-        """Return False: a task forgets a cancellation only by raising it."""
-        return False
+    def drop_pending_cancel(self) -> Steps[None]:
+        """Let the task raise its cancellation, which is the only way in which it forgets one."""
+        if self.task is not None and self.task.cancelling():
+            with suppress(CancelledError):
+                yield
 
     @override
     def close(self) -> None:

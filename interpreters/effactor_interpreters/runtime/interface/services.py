@@ -100,13 +100,11 @@ class Services:
         """Raise a RuntimeError that names *what*, unless the caller runs on the event loop."""
         check_here(self._system, what)
 
-    def count_sent(self, messages: int = 1) -> None:
-        """Count messages that were sent without a wait, for `has_sent_many`."""
-        self._system.told += messages
-
-    def has_sent_many(self) -> bool:
-        """Tell whether a sender must call `let_others_run`, or else would block the event loop."""
-        return self._system.told >= MANY_TOLD
+    def count_send(self) -> bool:
+        """Count a message that is about to be sent; return whether to `let_others_run` first."""
+        system = self._system
+        system.told += 1
+        return system.told > MANY_TOLD and system.must_wait_at_threshold(system)
 
     async def let_others_run(self) -> None:
         """Give the event loop a turn."""

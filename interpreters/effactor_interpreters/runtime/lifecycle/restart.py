@@ -21,6 +21,7 @@ from effactor.actors._stash_and_become import stash
 from effactor.events import Restarted
 from effactor_interpreters.runtime.lifecycle import start_and_stop
 from effactor_interpreters.runtime.lifecycle.start_and_stop import (
+    begin_last_hooks,
     middlewares_of,
     new_instance,
     restore,
@@ -71,7 +72,7 @@ def _end_instance(cell: Cell, error: BaseException, message: object) -> Steps[No
         yield from cell.own_router.rest()
         cell.own_router.retire()
     cell.system.timers.end(cell)
-    extras.in_last_hooks = True
+    yield from begin_last_hooks(cell)
     if not extras.instance_over:
         unstash_all(cell)  # what it has stashed goes back into the mailbox
         yield from run_last_hook(cell, "on_pre_restart", error, message)

@@ -13,7 +13,6 @@ if TYPE_CHECKING:
     import asyncio
     from collections import deque
     from collections.abc import Callable, Mapping, Sequence
-    from concurrent.futures import Executor, Future
     from contextlib import AbstractContextManager
     from datetime import datetime
     from random import Random
@@ -114,12 +113,6 @@ class World(Protocol):
 
     def is_here(self) -> bool:
         """Tell whether the code that runs now may use what belongs to the loop."""
-        ...
-
-    def in_thread(
-        self, executor: Callable[[], Executor], function: Callable[[], Any]
-    ) -> Future[Any]:
-        """Run *function* in a thread of the pool that *executor* returns."""
         ...
 
     def from_thread(self, what: str, function: Callable[[], object]) -> None:

@@ -10,7 +10,8 @@ asks go through the run queue.
 
 Invariants:
 
-* A task's first ask is refused only if asks have used a whole slice since the loop's last turn.
+* A task's first ask is refused only if asks have used a whole slice since the loop's last turn, or
+  if the run queue has paused the slice after many tells.
 * Between two turns of the loop, asks get one slice, and a short rest of the one before.
 * Only code on the loop gets time. Other threads and loops take the slow path, which refuses them.
 
@@ -25,6 +26,7 @@ from __future__ import annotations
 
 from asyncio import Future
 from contextvars import Context
+from math import inf
 from threading import get_ident
 from typing import TYPE_CHECKING, Final, final
 from weakref import ref
@@ -54,13 +56,24 @@ class TimeSlice:
     Attributes:
         clock: Returns seconds. It is constant while there is no slice, and then costs nothing.
         now: When the latest turn of a cell ended, or the present task began to ask.
+        is_paused: Whether all asks go through the run queue until `resume`.
     """
 
-    __slots__ = ("_asker", "_awaits_loop", "_deadline", "_loop", "_thread", "clock", "now")
+    __slots__ = (
+        "_asker",
+        "_awaits_loop",
+        "_deadline",
+        "_loop",
+        "_thread",
+        "clock",
+        "is_paused",
+        "now",
+    )
 
     def __init__(self) -> None:
         self.clock: Callable[[], float] = _no_time
         self.now: float = 0.0
+        self.is_paused: bool = False
         self._deadline = 0.0
         self._loop: AbstractEventLoop
         self._thread: int | None = None
@@ -77,6 +90,15 @@ class TimeSlice:
     def disable(self) -> None:
         """Send all asks through the run queue from now on."""
         self._thread = None
+
+    def pause(self) -> None:
+        """End the present slice, and begin no other until `resume`."""
+        self.is_paused = True
+        self._deadline = -inf
+
+    def resume(self) -> None:
+        """Allow a new slice."""
+        self.is_paused = False
 
     @property
     def is_enabled(self) -> bool:
@@ -101,7 +123,7 @@ class TimeSlice:
         return self.now < self._deadline or self._begin_next()
 
     def _begin_next(self) -> bool:
-        if self._awaits_loop:
+        if self._awaits_loop or self.is_paused:
             return False
         self._awaits_loop = True
         self._loop.call_soon(self._loop_had_a_turn, context=Context())

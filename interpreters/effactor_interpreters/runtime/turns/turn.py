@@ -145,11 +145,15 @@ class Driver:
         if self.waiting is None or not self.waiting.cancel(msg=msg):
             self.must_cancel = True
 
-    def forget_cancel(self) -> bool:
-        """Forget a cancellation that has not reached the handler; return whether that worked."""
+    def forget_cancel(self) -> None:
+        """Forget a cancellation that has not reached the handler."""
         self.must_cancel = False
         self.cancellations = 0
-        return True  # it fails only in the driver of a real task
+
+    def drop_pending_cancel(self) -> Generator[object, Any, None]:
+        """Do the same from within the driver. It waits only in the driver of a real task."""
+        self.forget_cancel()
+        yield from ()
 
     def end_grace(self) -> None:
         """Learn that a canceled handler has ended."""

@@ -11,6 +11,10 @@ makes, wakes or cancels tasks and then awaits `asyncio.sleep(0)` continues after
 With `order="asyncio"` only the first of them may resume. Otherwise one of the first `MOST_OFFERED`
 may, so that a step does not get dearer with their number.
 
+A task that waits for a simulated database server is ready at once, because the server takes no
+time. In production it is not in the loop's queue yet, so everything may overtake it, with either
+`order`. That is how concurrent transactions commit, and return, in any order.
+
 An ask may not have waited: live, an idle actor answers on the asker's stack. So a task that gets a
 reply while no other task has run may continue before all that are ready, with either `order`.
 
@@ -37,7 +41,7 @@ from effactor_interpreters.simulation.events.events import SCENARIO, Firing, Sim
 from effactor_interpreters.simulation.events.timers import MOST_OFFERED
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Container, Sequence
+    from collections.abc import Callable, Container, Iterator, Sequence
 
     from effactor_interpreters.simulation.internals.handles import SimulatedHandle
 
@@ -72,6 +76,7 @@ class WakeUp(SimulatedEvent):
         waker: Path of the task or handler that has made or woken it; empty if that was none.
         is_callback: Whether what became ready later must come after it.
         is_early: Whether live it becomes ready some turns later, as after `asyncio.gather`.
+        awaits_server: Whether live it becomes ready only when a server has answered.
         can_wait: Whether others can continue while it is held back.
         late_until: The step up to which it comes last, because it was overtaken.
         since: When it became ready, in nanoseconds.
@@ -85,6 +90,7 @@ class WakeUp(SimulatedEvent):
     begins: bool = False
     is_callback: bool = False
     is_early: bool = False
+    awaits_server: bool = False
     can_wait: bool = False
     late_until: int = 0
     since: int = 0
@@ -136,6 +142,7 @@ class WakeUps:
         direct: The one of `ready` that may not have waited at all, live; or None.
         has_late: Whether one of them was ever overtaken.
         is_passing_on: Whether a callback runs that live would have a turn of its own.
+        next_awaits_server: Whether the next wake-up that is added waits for a server.
         moves: How many steps have changed something, as far as that is known.
     """
 
@@ -145,6 +152,7 @@ class WakeUps:
         self.direct: WakeUp | None = None
         self.has_late: bool = False
         self.is_passing_on: bool = False
+        self.next_awaits_server: bool = False
         self.moves: int = 0
         self._paused = paused
         self._left_out = left_out
@@ -163,7 +171,9 @@ class WakeUps:
         """Learn that somebody is ready."""
         event.since = now
         event.is_early = self.is_passing_on
-        event.can_wait = not (self._exact or event.is_callback)
+        event.awaits_server = self.next_awaits_server
+        self.next_awaits_server = False
+        event.can_wait = event.awaits_server or not (self._exact or event.is_callback)
         place = event.place
         last = self._last_turns.pop(event.source, None)
         queue = self.ready
@@ -212,14 +222,18 @@ class WakeUps:
             self._running.add(consumer)
         self._has_reply = True
 
+    def queued(self) -> Iterator[WakeUp]:
+        """List the wake-ups that would surely be in the queue of a live loop, in its order."""
+        return (event for event in self.ready if not event.awaits_server)
+
     def is_any_before(self, number: int) -> bool:
         """Tell whether anybody is ready since before the event of that number, and not paused."""
-        first = next((event for event in self.ready if event.target not in self._paused), None)
+        first = next((event for event in self.queued() if event.target not in self._paused), None)
         return first is not None and first.order[1] < number
 
     def are_all_early_before(self, number: int) -> bool:
         """Tell whether live, none of those before the event of that number need be ready yet."""
-        before = takewhile(lambda event: event.order[1] < number, self.ready)
+        before = takewhile(lambda event: event.order[1] < number, self.queued())
         return all(event.is_early or event.target in self._paused for event in before)
 
     def holds_up_socket(self, number: int, woken: range, steps: int) -> bool:
@@ -268,7 +282,7 @@ class WakeUps:
                 (late if event.late_until > steps else able).append(event)
             is_paused = event.target in paused
             # Nothing overtakes a callback, nor, in asyncio's order, a task that can run.
-            if event.is_callback or (self._exact and not is_paused):
+            if event.is_callback or not (event.can_wait or is_paused):
                 break
             room -= not is_paused
             wakers.add(event.waker)

@@ -9,6 +9,5 @@
 * `handover`: a real thread that runs only while the simulation's thread waits for it; the timeout
   for one that blocks in C or spins
 
-Does not belong here: when a socket has to wait (that is in `sockets`); handlers of actors with a
-dispatcher, which run on the simulation's thread (that is in `stepping`).
+Does not belong here: when a socket has to wait (that is in `sockets`).
 """
