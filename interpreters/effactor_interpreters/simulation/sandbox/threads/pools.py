@@ -22,6 +22,7 @@ from socket import getaddrinfo, getnameinfo
 from typing import TYPE_CHECKING, Any, Final, NoReturn
 
 from effactor._internal.private_names import PYTHON, PrivateNames, Used
+from effactor_interpreters.runtime.handling import dispatchers
 from effactor_interpreters.simulation.internals.patches import Patches
 from effactor_interpreters.simulation.sandbox.threads import started_threads
 from effactor_interpreters.simulation.sandbox.threads.calls import SimulatedPool, ThreadWait
@@ -48,6 +49,9 @@ _FUTURES: Final = PrivateNames(
     *_OF_INITIALIZERS,
 )
 
+
+_WAKING_MODULES: Final = frozenset(("asyncio.futures", dispatchers.__name__))
+"""The callbacks that these modules give to a future only wake the event loop."""
 
 _DEFAULT_WORKERS: Final = 32
 """Of the loop's own executor: live, their number depends on the machine."""
@@ -97,8 +101,9 @@ def _complete(threads: SimulatedThreads, future: Future[object], set_outcome: Jo
     """
     call = threads.running
     callbacks: list[object] = vars(future)["_done_callbacks"]
-    modules = {getattr(callback, "__module__", None) for callback in callbacks}
-    if modules <= {"asyncio.futures"} or call is None or call.is_unwinding:
+    functions = [getattr(callback, "func", callback) for callback in callbacks]  # of a `partial`
+    modules = {getattr(function, "__module__", None) for function in functions}
+    if modules <= _WAKING_MODULES or call is None or call.is_unwinding:
         threads.send(set_outcome)
         return
     try:
