@@ -88,8 +88,7 @@ def test_a_class_says_how_its_actors_run(world: World) -> None:
 
     ran: Any = world.run(body)
     assert [noted for _thread, noted in ran] == ["noted"] * 11
-    in_threads = world.name in {"live", "queued", "tasks"}
-    assert all((thread != threading.get_ident()) == in_threads for thread, _noted in ran)
+    assert all(thread != threading.get_ident() for thread, _noted in ran)
 
 
 async def test_spawn_and_a_subclass_say_otherwise(system: ActorSystem) -> None:

@@ -723,9 +723,11 @@ def test_a_simulation_has_no_threads() -> None:
         assert way in str(error)
 
 
-def test_in_a_simulation_a_handler_in_a_thread_is_one_step() -> None:
+def test_in_a_simulation_a_handler_runs_in_another_thread_too() -> None:
     def scenario(sim: Simulation) -> Any:
         ref = sim.spawn(Caller, dispatcher="thread")
         return sim.run(ref.free_ask(Call(lambda _actor: threading.get_ident())))
 
-    assert simulate(scenario).value == threading.get_ident()
+    run = simulate(scenario)
+    assert run.ok
+    assert run.value != threading.get_ident()
