@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import logging
 from functools import partial
+from random import Random
 from typing import TYPE_CHECKING, Final
 
 import pytest
@@ -69,7 +70,10 @@ def check_with_shrinking(check: Callable[[Scenario], None], scenario: Scenario) 
 def assert_live_histories_are_simulated(
     conditions: Conditions, scenario: Scenario, load_seed: int | None = None
 ) -> None:
-    histories = {tuple(live_history(scenario, calls, load_seed)): None for calls in TICKS}
+    speeds = list(TICKS)
+    if load_seed is not None:  # the load takes far longer than the scenario
+        speeds = Random(load_seed).sample(speeds, 2)
+    histories = {tuple(live_history(scenario, calls, load_seed)): None for calls in speeds}
     for history in histories:
         assert history[-1] == END
         assert not any(entry.endswith(CANCELLED_HOOK) for entry in history)
