@@ -15,6 +15,7 @@ from effactor import (
     ActorSystem,
     MemoryMailbox,
     SendOptions,
+    free_ask,
     free_call,
     gather,
     pool,
@@ -164,6 +165,18 @@ async def test_one_sender_tells_at_most_256_messages_in_a_turn_of_the_loop(
 ) -> None:
     meter = await measure(sender, target, [length] * count)
     assert meter.most_in_a_turn <= 256
+
+
+async def test_a_flood_of_tells_does_not_starve_the_asks_of_new_actors() -> None:
+    async with ActorSystem() as system:
+        asks = gather([free_ask(Sink, 1), free_ask(Sink, 2)])
+        await system.run_free(asks)  # the shortcut needs a class that has had a message
+        meter = Meter(await send_to("bounded", system))
+        caller = await system.spawn(Caller)
+        for _ in range(40):
+            caller.tell_nowait(partial(meter.send_series, 100))
+        await system.run_free(asks)
+        assert len(meter.were_interrupted) < 40
 
 
 @pytest.mark.search

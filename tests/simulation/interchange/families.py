@@ -73,7 +73,7 @@ class Draw:
         clients: list[s.Work] = []
         count = self.one_of(1, 2, 2, 3)
         for _ in range(count):
-            self._left = _MOST_STEPS // count
+            self._left = family.most_steps // count
             steps = self.steps(self.one_of(1, 2, 3))
             clients.append(s.Work(steps, self.one_of("async", "program")))
         directive = self.one_of(Directive.RESTART, Directive.STOP, Directive.RESUME)
@@ -208,11 +208,13 @@ class Family(NamedTuple):
         steps: Each draws a step. All families also have asks and tells.
         kinds: Each draws how an actor is spawned.
         has_all_for_one: Whether a failure may also restart or stop the other actors.
+        most_steps: The limit of one scenario.
     """
 
     steps: tuple[Callable[[Draw], s.Step], ...]
     kinds: tuple[Callable[[Draw], s.Kind], ...] = (plain,)
     has_all_for_one: bool = False
+    most_steps: int = _MOST_STEPS
 
 
 FAMILIES: Final = {
@@ -309,6 +311,7 @@ FAMILIES: Final = {
     "handlers in threads": Family(
         (send_blocking_work, send_blocking_work, gather_or_race, fail, stop),
         (plain, with_threads, with_threads),
+        most_steps=4,  # each message has several events in its thread, and real switches are slow
     ),
     "hooks that wait": Family(
         (

@@ -72,7 +72,7 @@ class Load:
     async def _send_burst(self) -> None:
         size = self._random.choice(_BURST_SIZES)
         sink = self._random.choice((*self._sinks, None))
-        with suppress(ActorStopped):  # the scenario may shut the system down
+        with suppress(ActorStopped):  # a supervisor of the scenario may stop all actors
             if sink is None:
                 await self._relay.tell(size)
                 return

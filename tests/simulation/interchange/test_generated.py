@@ -102,6 +102,16 @@ _STREAM_OF_STREAMS: Final = ForEachItem((ForEachItem(is_async=True),), is_async=
 _SLEEPS_TWICE: Final = (Sleep(1), Sleep(0))
 _ASKS_IN_A_CIRCLE: Final = Ask("b", Work((Ask("a"),), "async"))
 ONCE_MISSED: Final = {
+    "an ask first handles an earlier message, which stops the asker": Scenario(
+        (
+            Work((Tell("a", Work((Stop("b", "now"),))),)),
+            Work((Ask("b", Work((Ask("a"),), "async")),)),
+        )
+    ),
+    "a refused asker continues before the hook that began after the refusal": Scenario(
+        (Work((Stop("b", "current"), Ask("b"))), Work((Sleep(0),))),
+        b=Kind(has_waiting_hooks=True),
+    ),
     "a short sleep ends before a long one with the same deadline": Scenario(
         (Work((Both("gather", _SLEEPS_TWICE, (Sleep(1),)),)),)
     ),

@@ -26,7 +26,6 @@ from __future__ import annotations
 
 from asyncio import Future
 from contextvars import Context
-from math import inf
 from threading import get_ident
 from typing import TYPE_CHECKING, Final, final
 from weakref import ref
@@ -64,6 +63,7 @@ class TimeSlice:
         "_awaits_loop",
         "_deadline",
         "_loop",
+        "_paused_thread",
         "_thread",
         "clock",
         "is_paused",
@@ -77,6 +77,7 @@ class TimeSlice:
         self._deadline = 0.0
         self._loop: AbstractEventLoop
         self._thread: int | None = None
+        self._paused_thread: int | None = None  # keeps `_thread` during a pause
         # Returns the task that has asked last. Until one has, `object()` matches no task.
         self._asker: Callable[[], object] = object
         self._awaits_loop = False  # whether the loop has had no turn since the slice began
@@ -90,19 +91,24 @@ class TimeSlice:
     def disable(self) -> None:
         """Send all asks through the run queue from now on."""
         self._thread = None
+        self._paused_thread = None
 
     def pause(self) -> None:
-        """End the present slice, and begin no other until `resume`."""
-        self.is_paused = True
-        self._deadline = -inf
+        """Send all asks through the run queue until `resume`."""
+        if not self.is_paused:
+            self.is_paused = True
+            self._paused_thread = self._thread
+            self._thread = None
 
     def resume(self) -> None:
-        """Allow a new slice."""
-        self.is_paused = False
+        """End a pause, if there is one."""
+        if self.is_paused:
+            self.is_paused = False
+            self._thread = self._paused_thread
 
     @property
     def is_enabled(self) -> bool:
-        """Whether waiting for a turn of the loop can bring time."""
+        """Whether an ask that has no time now may count on time after a turn of the loop."""
         return self._thread is not None
 
     def has_time(self) -> bool:
@@ -123,7 +129,7 @@ class TimeSlice:
         return self.now < self._deadline or self._begin_next()
 
     def _begin_next(self) -> bool:
-        if self._awaits_loop or self.is_paused:
+        if self._awaits_loop:
             return False
         self._awaits_loop = True
         self._loop.call_soon(self._loop_had_a_turn, context=Context())

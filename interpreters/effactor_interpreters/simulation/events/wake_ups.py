@@ -157,7 +157,7 @@ class WakeUps:
         self._paused = paused
         self._left_out = left_out
         self._exact = exact
-        # The path that has resumed last, unless a timer or packet came since; see `item_arrives`.
+        # The path that resumed last, unless a timer or packet came since; see `outcome_arrives`.
         self._running: set[str] = set()
         self._has_reply = False  # whether a reply has arrived since
         self._last_turns: dict[str, _Turn] = {}  # by path
@@ -213,14 +213,14 @@ class WakeUps:
         """Learn of a reply, which live may have come within the call."""
         self._has_reply = True
 
-    def item_arrives(self, consumer: str, number: int) -> None:
-        """Learn of an item of a stream, which was sent with the event of this number.
+    def outcome_arrives(self, waiter: str, number: int) -> None:
+        """Learn of a reply or notice, which was sent with the event of this number.
 
-        Live, that has woken its consumer at once, before all that have become ready since.
+        Live, that has woken its waiter at once, before all that have become ready since.
         """
         if not self.is_any_before(number):
-            self._running.add(consumer)
-        self._has_reply = True
+            self._running.add(waiter)
+            self._has_reply = True
 
     def queued(self) -> Iterator[WakeUp]:
         """List the wake-ups that would surely be in the queue of a live loop, in its order."""
