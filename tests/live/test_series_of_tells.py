@@ -49,7 +49,7 @@ async def send_to(target: str, system: ActorSystem) -> Send:
     match target:
         case "mixed":
             sends = cycle([await send_to(each, system) for each in TARGETS])
-            return lambda: next(sends)()
+            return lambda: next(sends)()  # noqa: PLW0108 - each call takes the next target
         case "many":
             refs = cycle([await system.spawn(Sink) for _ in range(600)])
             return lambda: next(refs).tell(1)

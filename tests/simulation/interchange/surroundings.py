@@ -125,7 +125,7 @@ class PacedThreads(Executor):
         return thread.future
 
     def on_turn(self) -> None:
-        while self.unfinished and self._random.choice((False, True)):
+        while self.unfinished and self._random.randrange(2):
             thread = self._random.choice(self.unfinished)
             thread.advance()
             if thread.future.done():
