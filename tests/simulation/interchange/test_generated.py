@@ -108,10 +108,6 @@ ONCE_MISSED: Final = {
             Work((Ask("b", Work((Ask("a"),), "async")),)),
         )
     ),
-    "a refused asker continues before the hook that began after the refusal": Scenario(
-        (Work((Stop("b", "current"), Ask("b"))), Work((Sleep(0),))),
-        b=Kind(has_waiting_hooks=True),
-    ),
     "a short sleep ends before a long one with the same deadline": Scenario(
         (Work((Both("gather", _SLEEPS_TWICE, (Sleep(1),)),)),)
     ),
@@ -173,6 +169,18 @@ ONCE_MISSED: Final = {
 @pytest.mark.parametrize("name", ONCE_MISSED)
 def test_so_is_that_of_a_rare_scenario(name: str, order: str) -> None:
     assert_live_histories_are_simulated(CONDITIONS[order], ONCE_MISSED[name])
+
+
+def test_a_refused_asker_may_continue_before_a_hook_that_began_after_the_refusal() -> None:
+    scenario = scenario_of("hooks that wait", "asyncio loaded 50 3")
+    assert_live_histories_are_simulated(CONDITIONS["asyncio"], scenario, load_seed=3)
+
+
+@pytest.mark.parametrize("load_seed", range(8))
+def test_other_load_interrupts_no_client_at_a_tell(load_seed: int) -> None:
+    client = Work((Sleep(0), Sleep(0), Sleep(0), Tell("a"), Tell("a"), Tell("a")), "async")
+    scenario = Scenario((client, client), a=Kind(capacity=10))
+    assert_live_histories_are_simulated(CONDITIONS["asyncio"], scenario, load_seed)
 
 
 def assert_messages_stay_in_order(scenario: Scenario, seed: int = 0) -> None:
