@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import logging
 from functools import partial
+from random import Random
 from typing import TYPE_CHECKING, Final
 
 import pytest
@@ -11,6 +12,7 @@ from effort import seeds
 from simulation.interchange.families import FAMILIES, scenario_of, shrunk
 from simulation.interchange.oracle import TICKS, assert_simulated, live_history
 from simulation.interchange.steps import (
+    CANCELLED_HOOK,
     END,
     Ask,
     AwaitInProgram,
@@ -65,23 +67,33 @@ def check_with_shrinking(check: Callable[[Scenario], None], scenario: Scenario) 
         pytest.fail(f"only once: {smallest}")  # the threads of a live run may take another order
 
 
-def assert_live_histories_are_simulated(conditions: Conditions, scenario: Scenario) -> None:
-    histories = {tuple(live_history(scenario, direct_calls)): None for direct_calls in TICKS}
+def assert_live_histories_are_simulated(
+    conditions: Conditions, scenario: Scenario, load_seed: int | None = None
+) -> None:
+    speeds = list(TICKS)
+    if load_seed is not None:  # the load takes far longer than the scenario
+        speeds = Random(load_seed).sample(speeds, 2)
+    histories = {tuple(live_history(scenario, calls, load_seed)): None for calls in speeds}
     for history in histories:
         assert history[-1] == END
+        assert not any(entry.endswith(CANCELLED_HOOK) for entry in history)
         assert_simulated(scenario, list(history), conditions)
 
 
-@pytest.mark.parametrize("count", [10, pytest.param(50, marks=pytest.mark.campaign)])
+@pytest.mark.parametrize("count", [5, pytest.param(50, marks=pytest.mark.campaign)])
+@pytest.mark.parametrize("load", ["idle", "loaded"])
 @pytest.mark.parametrize("conditions", CONDITIONS)
 @pytest.mark.parametrize("family", FAMILIES)
 def test_each_live_history_is_that_of_a_simulated_order(
-    family: str, conditions: str, count: int
+    family: str, conditions: str, load: str, count: int
 ) -> None:
-    check = partial(assert_live_histories_are_simulated, CONDITIONS[conditions])
     for seed in seeds(count):
-        # Each of the conditions gets other scenarios.
-        check_with_shrinking(check, scenario_of(family, f"{conditions} {count} {seed}"))
+        load_seed = seed if load == "loaded" else None
+        check = partial(
+            assert_live_histories_are_simulated, CONDITIONS[conditions], load_seed=load_seed
+        )
+        # Each combination of the parameters gets other scenarios.
+        check_with_shrinking(check, scenario_of(family, f"{conditions} {load} {count} {seed}"))
 
 
 _STOPS_ITS_ASKER: Final = Ask("a", Work((Stop("b", "now"),)))
@@ -90,6 +102,12 @@ _STREAM_OF_STREAMS: Final = ForEachItem((ForEachItem(is_async=True),), is_async=
 _SLEEPS_TWICE: Final = (Sleep(1), Sleep(0))
 _ASKS_IN_A_CIRCLE: Final = Ask("b", Work((Ask("a"),), "async"))
 ONCE_MISSED: Final = {
+    "an ask first handles an earlier message, which stops the asker": Scenario(
+        (
+            Work((Tell("a", Work((Stop("b", "now"),))),)),
+            Work((Ask("b", Work((Ask("a"),), "async")),)),
+        )
+    ),
     "a short sleep ends before a long one with the same deadline": Scenario(
         (Work((Both("gather", _SLEEPS_TWICE, (Sleep(1),)),)),)
     ),
@@ -151,6 +169,18 @@ ONCE_MISSED: Final = {
 @pytest.mark.parametrize("name", ONCE_MISSED)
 def test_so_is_that_of_a_rare_scenario(name: str, order: str) -> None:
     assert_live_histories_are_simulated(CONDITIONS[order], ONCE_MISSED[name])
+
+
+def test_a_refused_asker_may_continue_before_a_hook_that_began_after_the_refusal() -> None:
+    scenario = scenario_of("hooks that wait", "asyncio loaded 50 3")
+    assert_live_histories_are_simulated(CONDITIONS["asyncio"], scenario, load_seed=3)
+
+
+@pytest.mark.parametrize("load_seed", range(8))
+def test_other_load_interrupts_no_client_at_a_tell(load_seed: int) -> None:
+    client = Work((Sleep(0), Sleep(0), Sleep(0), Tell("a"), Tell("a"), Tell("a")), "async")
+    scenario = Scenario((client, client), a=Kind(capacity=10))
+    assert_live_histories_are_simulated(CONDITIONS["asyncio"], scenario, load_seed)
 
 
 def assert_messages_stay_in_order(scenario: Scenario, seed: int = 0) -> None:

@@ -10,7 +10,8 @@ asks go through the run queue.
 
 Invariants:
 
-* A task's first ask is refused only if asks have used a whole slice since the loop's last turn.
+* A task's first ask is refused only if asks have used a whole slice since the loop's last turn, or
+  if the run queue has paused the slice after many tells.
 * Between two turns of the loop, asks get one slice, and a short rest of the one before.
 * Only code on the loop gets time. Other threads and loops take the slow path, which refuses them.
 
@@ -54,16 +55,29 @@ class TimeSlice:
     Attributes:
         clock: Returns seconds. It is constant while there is no slice, and then costs nothing.
         now: When the latest turn of a cell ended, or the present task began to ask.
+        is_paused: Whether all asks go through the run queue until `resume`.
     """
 
-    __slots__ = ("_asker", "_awaits_loop", "_deadline", "_loop", "_thread", "clock", "now")
+    __slots__ = (
+        "_asker",
+        "_awaits_loop",
+        "_deadline",
+        "_loop",
+        "_paused_thread",
+        "_thread",
+        "clock",
+        "is_paused",
+        "now",
+    )
 
     def __init__(self) -> None:
         self.clock: Callable[[], float] = _no_time
         self.now: float = 0.0
+        self.is_paused: bool = False
         self._deadline = 0.0
         self._loop: AbstractEventLoop
         self._thread: int | None = None
+        self._paused_thread: int | None = None  # keeps `_thread` during a pause
         # Returns the task that has asked last. Until one has, `object()` matches no task.
         self._asker: Callable[[], object] = object
         self._awaits_loop = False  # whether the loop has had no turn since the slice began
@@ -77,10 +91,24 @@ class TimeSlice:
     def disable(self) -> None:
         """Send all asks through the run queue from now on."""
         self._thread = None
+        self._paused_thread = None
+
+    def pause(self) -> None:
+        """Send all asks through the run queue until `resume`."""
+        if not self.is_paused:
+            self.is_paused = True
+            self._paused_thread = self._thread
+            self._thread = None
+
+    def resume(self) -> None:
+        """End a pause, if there is one."""
+        if self.is_paused:
+            self.is_paused = False
+            self._thread = self._paused_thread
 
     @property
     def is_enabled(self) -> bool:
-        """Whether waiting for a turn of the loop can bring time."""
+        """Whether an ask that has no time now may count on time after a turn of the loop."""
         return self._thread is not None
 
     def has_time(self) -> bool:
