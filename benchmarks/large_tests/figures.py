@@ -21,7 +21,6 @@ TOPIC: Final = "large tests"
 
 ORDERS: Final = 500
 _ORDERS_OF_TWIN: Final = 30
-_MAX_STEPS: Final = 20_000  # a step of a durable run is seven steps of the simulator
 
 _STYLES_WITH_TARGETS: Final = ("programs", "tasks")
 _TARGETS: Final = {2: 95, 3: 50}
@@ -55,8 +54,8 @@ def names_only_culprits(test: PlantedTest, failure: Failure) -> bool:
 def search(test: PlantedTest, style: str, seed: int) -> Outcome:
     """Search one test and its fixed twin."""
     write = STYLES[style]
-    verdict = explore(write(test), ORDERS, seed, max_steps=_MAX_STEPS)
-    twin = explore(write(replace(test, is_fixed=True)), _ORDERS_OF_TWIN, seed, max_steps=_MAX_STEPS)
+    verdict = explore(write(test), ORDERS, seed)
+    twin = explore(write(replace(test, is_fixed=True)), _ORDERS_OF_TWIN, seed)
     failure = verdict.failure
     if failure is not None and str(failure.error) != test.race.name:
         raise AssertionError(f"this is not the planted race:\n{failure}")
@@ -72,7 +71,9 @@ def style_rows(style: str, seeds: Sequence[int]) -> Iterator[Row]:
     """Search each kind of race with each seed. That takes minutes, so it prints its progress."""
     outcomes: list[Outcome] = []
     for seed, race in product(seeds, RACES):
-        outcomes.append(search(plant(race, seed), style, seed))
+        # A step of the other styles is up to ten times as slow, so they get the smallest tests.
+        test = plant(race, seed) if style in _STYLES_WITH_TARGETS else plant(race, seed, 10, 15)
+        outcomes.append(search(test, style, seed))
         print(f"{style}, {race.name}, seed {seed}: {outcomes[-1]}", file=sys.stderr)
     for parties, target in _TARGETS.items():
         searched = [each for each in outcomes if each.parties == parties]

@@ -8,6 +8,9 @@ A workflow is a generator that yields requests and gets their replies, so `style
 test as programs, tasks, threads or durable runs.
 """
 
+# Each role is called in one place, with one argument.
+# ruff: noqa: FBT001
+
 from __future__ import annotations
 
 import random
@@ -205,7 +208,7 @@ RACES: Final = (
 
 @dataclass(frozen=True, slots=True)
 class Workflow:
-    """Requests about its own order. If it has a *role*, that comes before the request at *place*."""
+    """Requests about its own order. Its *role*, if it has one, comes at *place*."""
 
     requests: Sequence[Request]
     place: int

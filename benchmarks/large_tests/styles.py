@@ -23,7 +23,7 @@ from effactor import Actor, ActorRef, Do, free_ask, program
 from effactor.errors import AskFailed
 from effactor.interpreters import Durable, Simulation
 
-Scenario: TypeAlias = Callable[[Simulation], Any]
+Scenario: TypeAlias = Callable[..., Any]
 
 
 class Service(Actor[Operation]):
@@ -102,7 +102,7 @@ def tasks(test: PlantedTest) -> Scenario:
 def sleeping_tasks(test: PlantedTest) -> Scenario:
     """Tasks use a fake database, whose calls take 5 ms. Only one at a time may use `payments`."""
 
-    async def scenario(sim: Simulation) -> None:
+    async def scenario() -> None:
         stores: dict[str, Values] = {name: {} for name in SERVICES}
         lock = asyncio.Lock()
 
@@ -129,7 +129,7 @@ def threads(test: PlantedTest) -> Scenario:
             time.sleep(0.001)
             request = _resume(steps, apply(stores[request.service], request.operation))
 
-    async def scenario(sim: Simulation) -> None:
+    async def scenario() -> None:
         stores: dict[str, Values] = {name: {} for name in SERVICES}
         async with asyncio.TaskGroup() as group:
             for index, name in _names(test).items():

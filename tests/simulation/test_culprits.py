@@ -182,7 +182,7 @@ def test_the_statements_of_the_culprits_are_named_among_many_threads(tmp_path: P
 
     async def deposit() -> None:
         [(balance,)] = await asyncio.to_thread(run, "SELECT balance FROM wallet")
-        await asyncio.to_thread(run, f"UPDATE wallet SET balance = {balance + 1}")
+        await asyncio.to_thread(run, f"UPDATE wallet SET balance = {balance + 1}")  # noqa: S608
 
     async def browse() -> None:
         for _ in range(3):

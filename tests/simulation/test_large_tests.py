@@ -130,7 +130,7 @@ async def in_forks(sim: Simulation, programs: list[Any]) -> None:
 
 async def beside_a_heartbeat(sim: Simulation, programs: list[Any]) -> None:
     async def beat() -> None:
-        while not service.done():
+        while not service.done():  # noqa: ASYNC110
             await asyncio.sleep(0.1)
 
     service = asyncio.create_task(in_tasks(sim, programs))

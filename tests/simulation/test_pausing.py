@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import time
+from contextlib import AsyncExitStack
 from itertools import permutations
 from typing import TYPE_CHECKING, Any
 
@@ -141,15 +142,14 @@ async def threads(sim: Simulation, log: list[str]) -> None:
 
 
 async def clients_of_a_server(sim: Simulation, log: list[str]) -> None:
-    async with serving(), connection() as a, connection() as b:
-        async with connection() as c, connection() as d:
-            requests = {"a": a, "b": b, "c": c, "d": d}
+    async with serving(), AsyncExitStack() as stack:
+        requests = {name: await stack.enter_async_context(connection()) for name in NAMES}
 
-            async def step(name: str) -> None:
-                await requests[name]("row")
-                log.append(name)
+        async def step(name: str) -> None:
+            await requests[name]("row")
+            log.append(name)
 
-            await tasks_that(step)
+        await tasks_that(step)
 
 
 async def durable_runs(sim: Simulation, log: list[str]) -> None:

@@ -261,7 +261,7 @@ class _Shrinking:
 
     @property
     def _searched_runs(self) -> int:
-        """How many runs may go into a search for another failure, which seldom ends in a long run."""
+        """How many runs may go into a search for another failure; fewer if the runs are long."""
         return min(SEARCHED, _SEARCHED_STEPS // max(1, self.best.steps))
 
     def attempt(self, script: Script) -> bool:

@@ -191,7 +191,8 @@ class WorkflowTracker:
             step.has_acted = _runs_users_code(event)
         else:
             step.has_acted = bool(self._lines.get(event.source) or _lines_of(task))
-        self._running = _RunningStep(event.source, tracked.origin.lineage, task and ref(task))
+        weak_task = None if task is None else ref(task)
+        self._running = _RunningStep(event.source, tracked.origin.lineage, weak_task)
         return tracked
 
     def order_of_effects(self) -> list[YieldPoint]:
@@ -225,7 +226,7 @@ class WorkflowTracker:
             return
         self._running = None
         step = self.steps[-1]
-        task = running.task and running.task()
+        task = None if running.task is None else running.task()
         if task is not None:
             self._lines[running.path] = _lines_of(task)
             step.has_acted |= bool(self._lines[running.path])
