@@ -114,7 +114,7 @@ def test_of_many_workflows_with_the_same_race_two_remain() -> None:
     assert len(names) == 2
     assert " and 1 more afterwards" in failure.explain()  # each of them would take the only item
     # In the run that passes, they begin in another order and so get other numbers.
-    diagrams = failure.html().partition("race are drawn")[2].partition("<details")[0]
+    diagrams = failure.html().partition("The failure needs")[0]
     assert set(re.findall(r"buy#\d", diagrams)) == names
 
 

@@ -81,7 +81,8 @@ class Routes:
             branches = [self._count_branch(*pair) for pair in zip_longest(route, route[1:])]
             # Of equally rare ones the first, because the later ones only follow from it.
             rarest = min(branches, key=lambda branch: branch.runs)
-            if self._share(rarest) < 1:
+            # The route of the test varies with the order in which the workflows end.
+            if workflow != TEST and self._share(rarest) < 1:
                 rarest.example = points
                 self._rare[rarest] = None
 

@@ -27,11 +27,13 @@ from effactor_interpreters.simulation.events.events import (
     SCENARIO,
     Arrival,
     Beginning,
+    Firing,
     MessageArrival,
     Return,
     Returning,
     TakingFromInbox,
 )
+from effactor_interpreters.simulation.events.timers import is_timeout
 from effactor_interpreters.simulation.events.turns import Turn
 from effactor_interpreters.simulation.events.wake_ups import WakeUp
 from effactor_interpreters.simulation.sandbox.sockets import Packet
@@ -79,6 +81,11 @@ def task_of(event: WakeUp) -> Task[Any] | None:
     """Return the task that an event resumes; None for a handler or a callback."""
     task = None if event.is_callback else getattr(event.callback.function, "__self__", None)
     return cast("Task[Any]", task) if issubclass(type(task), Task) else None
+
+
+def _outlives_message(event: Firing) -> bool:
+    """Tell whether a timer is an actor's own, as for idleness, and no wait of a handler."""
+    return not (event.timer.is_sleep or is_timeout(event.timer.what))
 
 
 class Lineages:
@@ -131,6 +138,8 @@ class Lineages:
         if type(event) is Beginning:
             self.owners[event.source] = self._new_child(TEST, event.source)
             return Origin(self.owners[event.source])
+        if type(event) is Firing and event.source not in self.owners and _outlives_message(event):
+            return Origin(TEST)
         return Origin(TEST) if event.source == SCENARIO and not cause.is_in_server else cause
 
     def on_step(self, event: SimulatedEvent, origin: Origin) -> None:

@@ -149,7 +149,7 @@ class WorkflowTracker:
         self.points: list[YieldPoint] = []
         self.steps: list[TrackedStep] = []
         self.led_to: dict[YieldPoint, YieldPoint] = {}
-        self._senders: dict[YieldPoint, YieldPoint] = {}  # the point that has led to each tell
+        self._causes: dict[YieldPoint, YieldPoint] = {}  # of tells and turns
         self.depth: int = depth
         self._pending: dict[Key, TrackedEvent] = {}
         self._counts: Counter[tuple[Workflow, Wait]] = Counter()
@@ -210,9 +210,16 @@ class WorkflowTracker:
         pending = [each.point for each in self._pending.values() if not each.is_optional]
         return [*order, *filter(None, pending)]
 
-    def with_tells(self, point: YieldPoint) -> tuple[YieldPoint, ...]:
-        """Return a point and the tells after it, which get their places in a mailbox at once."""
-        return point, *(tell for tell, sender in self._senders.items() if sender == point)
+    def with_consequences(self, point: YieldPoint) -> tuple[YieldPoint, ...]:
+        """Return a point, and those after it that may be impossible to move away from it.
+
+        A tell gets its place in a mailbox at once, and no time passes before a program's turn.
+        """
+        points = [point]
+        for consequence, cause in self._causes.items():
+            if cause == point or (cause in points and not cause.wait.actor):
+                points.append(consequence)
+        return tuple(points)
 
     def point_of_record(self, number: int) -> YieldPoint:
         """Return the yield point that has led to the record with this number."""
@@ -253,7 +260,9 @@ class WorkflowTracker:
         self._counts[workflow, wait] += 1
         point = YieldPoint(workflow, wait, self._counts[workflow, wait])
         if event.kind == "tell" and cause and event.source != SCENARIO:
-            self._senders[point] = self.steps[cause - 1].point
+            self._causes[point] = self.steps[cause - 1].point
+        elif type(event) is Turn and point.can_pause:
+            self._causes[point] = previous
         if point.can_pause:
             self.led_to.setdefault(previous, point)
         return TrackedEvent(origin, workflow, point, previous, is_optional=wait is _TIMEOUT)
