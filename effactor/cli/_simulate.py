@@ -69,7 +69,12 @@ _RESET = click.option(
 @click.option("--faults", metavar="MODULE:NAME", help="A Faults object with the faults to inject.")
 @_SERVER
 @_RESET
-@click.option("--max-steps", type=_COUNT, default=MAX_STEPS, help="Twice as many are a livelock.")
+@click.option(
+    "--max-steps",
+    type=_COUNT,
+    default=MAX_STEPS,
+    help="How many events of a run to explore. A run twice as long is a livelock.",
+)
 @click.option("--budget", type=_SECONDS, metavar="SECONDS", help="Time limit for the search.")
 @click.option(
     "--html",

@@ -5,6 +5,8 @@ from __future__ import annotations
 import asyncio
 import re
 import sqlite3
+import threading
+import time
 from contextlib import closing
 from typing import TYPE_CHECKING, Any
 
@@ -16,6 +18,7 @@ from effactor.interpreters import Failure, Simulation, explore, replay
 from effactor.testing import World, worlds
 from effactor_interpreters.simulation.choices.token import decode
 from effactor_interpreters.simulation.exploration import trials
+from effactor_interpreters.simulation.exploration.explore import failure_with_culprits
 from effactor_interpreters.simulation.stepping.simulated_world import current_world
 from effactor_interpreters.simulation.workflows.swaps import deciding_swap
 
@@ -169,6 +172,101 @@ def test_a_race_within_one_of_many_workflows_names_its_subtasks() -> None:
     failure = failure_of(test)
     assert re.fullmatch(LOST_RACE, failure.race)
     assert "browse" not in failure.explain()
+
+
+def test_a_failure_in_another_line_does_not_make_a_precondition_a_bystander() -> None:
+    def test(sim: Simulation) -> None:
+        log = sim.actor(sim.spawn(Stock, "stock")).log
+        sim.run_all([asks("open", "open"), asks("pay", "check", "act"), asks("undo", "undo")])
+        assert log[0] == "open" or not has_other_bug
+        assert log != ["open", "check", "undo", "act"]
+
+    has_other_bug = False
+    run = replay(test, failure_of(test).token)
+    has_other_bug = True
+    failure = failure_with_culprits(run, trials.Trials(test, 0, 1000))
+    assert "needs:   open#1 first" in failure.explain()
+
+
+def test_a_workflow_that_only_a_bystander_needs_is_a_bystander_too() -> None:
+    def is_wrong(log: list[str]) -> bool:
+        is_frozen = log.index("freeze") < log.index("act") < log.index("thaw")
+        return in_order("check", "undo", "act")(log) and not is_frozen
+
+    programs = [asks("freeze", "freeze"), asks("thaw", "thaw"), asks("pay", "check", "act")]
+    failure = failure_of(shop([*programs, asks("undo", "undo")], is_wrong), strategy="deviations")
+    assert failure.race == "'undo' from undo#1 came between 'check' and 'act' from pay#1"
+    assert "thaw#1" not in failure.explain()
+
+
+async def browse(stock: ActorRef[str], times: int = 3) -> None:
+    for _ in range(times):
+        await stock.ask("look")
+
+
+def test_a_deadlock_of_tasks_that_ask_under_their_locks_names_no_bystander() -> None:
+    async def test(sim: Simulation) -> None:
+        stock = await sim.system.spawn(Stock, "stock")
+        locks = [asyncio.Lock(), asyncio.Lock()]
+
+        async def transfer(first: int, delay: int) -> None:
+            await browse(stock, delay)
+            async with locks[first]:
+                await stock.ask("count")
+                async with locks[1 - first]:
+                    pass
+
+        await asyncio.gather(browse(stock), transfer(0, 0), browse(stock), transfer(1, 4))
+
+    text = failure_of(test).explain()
+    assert "the timing of 2 more workflows" in text
+    assert "browse#" not in text
+
+
+@pytest.mark.parametrize("seed", range(3))
+def test_a_timeout_within_one_workflow_is_not_blamed_on_others(seed: int) -> None:
+    async def test(sim: Simulation) -> None:
+        stock = await sim.system.spawn(Stock, "stock")
+
+        async def pay() -> None:
+            try:
+                async with asyncio.timeout(0.3):
+                    await stock.ask("pay")
+            except TimeoutError:
+                raise AssertionError("timed out") from None
+
+        await asyncio.gather(browse(stock), pay(), browse(stock), browse(stock))
+
+    failure = failure_of(test, seed=seed)
+    assert re.search("timeout of pay#1 expired|timer of asyncio in pay#1 fired", failure.race)
+    assert "browse#" not in failure.explain()
+
+
+def test_threads_that_the_test_starts_are_named_with_their_variable() -> None:
+    def test() -> None:
+        row = {"n": 0}
+
+        def idle(times: int = 3) -> None:
+            for _ in range(times):
+                time.sleep(0.001)
+
+        def add(delay: int) -> None:
+            idle(delay)
+            before = row["n"]
+            idle(1)
+            row["n"] = before + 1
+
+        threads = [threading.Thread(target=add, args=[delay]) for delay in (0, 5)]
+        threads += [threading.Thread(target=idle) for _ in range(2)]
+        for thread in threads:
+            thread.start()
+        for thread in threads:
+            thread.join()
+        assert row["n"] == 2
+
+    failure = failure_of(test)
+    assert re.match(r"read row\['n'\] from add#\d came between read .* from add#", failure.race)
+    assert "idle#" not in failure.explain()
 
 
 def test_the_statements_of_the_culprits_are_named_among_many_threads(tmp_path: Path) -> None:

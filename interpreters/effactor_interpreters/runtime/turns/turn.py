@@ -151,7 +151,7 @@ class Driver:
         self.cancellations = 0
 
     def drop_pending_cancel(self) -> Generator[object, Any, None]:
-        """Do the same from within the driver. It waits only in the driver of a real task."""
+        """Call `forget_cancel` from within the driver. A real task has to wait for that."""
         self.forget_cancel()
         yield from ()
 

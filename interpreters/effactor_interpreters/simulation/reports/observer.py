@@ -17,7 +17,7 @@ import sys
 import threading
 import traceback
 from collections import Counter
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
 from inspect import CO_ASYNC_GENERATOR, CO_COROUTINE, CO_GENERATOR, getattr_static
 from types import CodeType, FrameType
@@ -58,7 +58,7 @@ from effactor_interpreters.simulation.workflows.tracking import (
 from effactor_interpreters.simulation.world.record import RecordEntry
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Generator, Iterator
 
     from effactor.traces._steps import SourceLine
     from effactor_interpreters.runtime.state.cell import Cell
@@ -336,7 +336,8 @@ class StepObserver:
             self._handled[given["target"]] = self._latest
 
     def _copy(self, value: object) -> ValueSnapshot:
-        snapshot = snapshot_of(value)
+        with _without_thread_switches():
+            snapshot = snapshot_of(value)
         self._work += snapshot.size
         return snapshot
 
@@ -388,7 +389,8 @@ class StepObserver:
             for name, value in attributes.items()
             if not name.startswith("_") and not hasattr(value, "__get__") and not callable(value)
         }
-        state = snapshot_of_fields("", (defaults | getattr(actor, "__dict__", {})).items())
+        with _without_thread_switches():
+            state = snapshot_of_fields("", (defaults | getattr(actor, "__dict__", {})).items())
         self._work += state.size
         return state
 
@@ -472,6 +474,20 @@ class StepObserver:
         path = world.participants.sender()
         self.awaited_locks.pop(path, None)
         self._latest.uses.append(LockUse(path, verb, self._locks[lock], self.last_line(path)))
+
+
+@contextmanager
+def _without_thread_switches() -> Generator[None]:
+    """Keep a `repr` from adding events to the run: that of a thread calls `is_alive`."""
+    world = current_world.get()
+    if world is None:
+        yield
+        return
+    world.threads.may_switch = False
+    try:
+        yield
+    finally:
+        world.threads.may_switch = True
 
 
 def _overlapping_handler(world: SimulatedWorld) -> Cell | None:

@@ -21,7 +21,7 @@ from __future__ import annotations
 import gc
 from collections import deque
 from dataclasses import dataclass, field, replace
-from itertools import dropwhile, pairwise, product
+from itertools import pairwise, product
 from time import perf_counter
 from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple
 
@@ -161,11 +161,9 @@ def same_finding(one: BaseException | None, other: BaseException | None) -> bool
 
 
 def track_workflows(
-    failing: Run[Any], repeat: Callable[[Chooser], Run[Any]], fewest: int = 2
+    failing: Run[Any], repeat: Callable[[Chooser], Run[Any]]
 ) -> Iterator[WorkflowTracker]:
     """Repeat a run for each depth at which workflows compete, the busiest depth first.
-
-    The depths above the first one with *fewest* competing workflows are left out.
 
     Faults and cancellations are placed by the number of a step, so a run that has any cannot be
     repeated in another order, and gets no tracker. Nor does a livelock, whose runs are long.
@@ -181,8 +179,7 @@ def track_workflows(
 
     top = track(1)
     rivals = top.lineages.rivals()
-    depths = dropwhile(lambda depth: rivals[depth] + 1 < fewest, sorted(rivals))
-    for depth in sorted(depths, key=lambda each: -rivals[each]):
+    for depth in sorted(rivals, key=lambda each: (-rivals[each], each)):
         yield top if depth == 1 else track(depth)
 
 

@@ -12,17 +12,18 @@ from itertools import pairwise, zip_longest
 from typing import TYPE_CHECKING, Final
 
 from effactor_interpreters.simulation.workflows.lineage import TEST
+from effactor_interpreters.simulation.workflows.tracking import routes_of
 
 if TYPE_CHECKING:
-    from collections.abc import Collection, Iterable, Sequence
+    from collections.abc import Collection, Sequence
 
     from effactor_interpreters.simulation.workflows.tracking import Wait, Workflow, YieldPoint
 
-_RARE: Final = 2
-"""A branch is rare if at most one of so many runs that could take it have taken it."""
+_RARE: Final = 0.5
+"""A branch is rare if at most this share of the runs that could take it have taken it."""
 
-_SELDOM: Final = 10
-"""A pause at a yield point that fewer than one of so many runs reach would be wasted."""
+_SELDOM: Final = 0.1
+"""If a smaller share of the runs reaches a yield point, a pause there would be wasted."""
 
 _CRITICAL_SECTION: Final = 4
 """A pause has blocked another workflow if that continues within so many yield points after it."""
@@ -44,26 +45,16 @@ class Branch:
     returns: int = 0
 
 
-def routes_of(points: Iterable[YieldPoint]) -> dict[Workflow, list[YieldPoint]]:
-    """Split the yield points of a run by their workflows, in the order in which these begin."""
-    routes: dict[Workflow, list[YieldPoint]] = {}
-    for point in points:
-        routes.setdefault(point.workflow, []).append(point)
-    return routes
-
-
 class Routes:
     """The routes of all runs so far, for the workflows of one depth.
 
     Attributes:
-        runs: How many runs were added.
         lengths: How many yield points each workflow had in its first run.
         between_messages: The yield points that lie between two successive messages to one actor.
         blocking: The waits at which a paused workflow has blocked others, as by holding a lock.
     """
 
     def __init__(self) -> None:
-        self.runs: int = 0
         self.lengths: dict[Workflow, int] = {}
         self.between_messages: set[YieldPoint] = set()
         self.blocking: set[Wait] = set()
@@ -74,7 +65,6 @@ class Routes:
 
     def add(self, points: Sequence[YieldPoint]) -> None:
         """Learn from the yield points of a run."""
-        self.runs += 1
         for workflow, route in routes_of(points).items():
             self.lengths.setdefault(workflow, len(route))
             self._visits.setdefault(workflow, Counter()).update(route)
@@ -119,10 +109,10 @@ class Routes:
         """List the yield points at which it is worth pausing a workflow."""
         visits = self._visits[workflow]
         most = max(visits.values())
-        usual = (point for point, count in visits.items() if count * _SELDOM >= most)
+        usual = (point for point, count in visits.items() if count >= most * _SELDOM)
         return [point for point in usual if point.can_pause]
 
     def next_rare_branch(self) -> Branch | None:
         """Return the rare branch whose turn it is; None if no branch is rare."""
-        rare = (branch for branch in self._rare if self._share(branch) * _RARE <= 1)
+        rare = (branch for branch in self._rare if self._share(branch) <= _RARE)
         return min(rare, key=lambda branch: (branch.returns, branch.runs), default=None)

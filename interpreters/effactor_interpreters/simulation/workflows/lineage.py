@@ -111,7 +111,7 @@ class Lineages:
 
     @cached_property
     def world(self) -> SimulatedWorld:
-        """The world of the run. It is looked up in the first step: a chooser is older."""
+        """The world of the run. A chooser is created before its world, so this is lazy."""
         world = current_world.latest()
         assert world is not None
         return world

@@ -16,7 +16,7 @@ from __future__ import annotations
 import math
 from collections import Counter
 from dataclasses import dataclass, field
-from itertools import islice
+from itertools import islice, pairwise
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from effactor_interpreters.simulation.events.events import Firing, MessageArrival
@@ -28,6 +28,7 @@ from effactor_interpreters.simulation.workflows.tracking import (
     Workflow,
     WorkflowTracker,
     YieldPoint,
+    routes_of,
 )
 
 if TYPE_CHECKING:
@@ -56,16 +57,22 @@ class Plan:
             another of these points. A workflow without any begins in the stage of its parent, or
             late if that is the test. Within a stage, events happen in the order of their creation.
         lengths: How many yield points each workflow is expected to have.
+        timeouts: For a point after which its workflow is to time out, the stage of that timeout.
     """
 
     stages: dict[YieldPoint, int] = field(default_factory=dict[YieldPoint, int])
     lengths: Mapping[Workflow, int] = field(default_factory=dict[Workflow, int])
+    timeouts: Mapping[YieldPoint, int] = field(default_factory=dict[YieldPoint, int])
 
     @staticmethod
     def in_order(points: Sequence[YieldPoint]) -> Plan:
         """Make the plan that takes *points* one after the other."""
         stages = {point: stage for stage, point in enumerate(points)}
-        return Plan(stages, Counter(point.workflow for point in points))
+        routes = routes_of(points)
+        lengths = {workflow: len(route) for workflow, route in routes.items()}
+        pairs = (pair for route in routes.values() for pair in pairwise(route))
+        timeouts = {point: stages[following] for point, following in pairs if following.is_timeout}
+        return Plan(stages, lengths, timeouts)
 
 
 class Tracking:
@@ -161,6 +168,8 @@ class Steering:
         workflow = tracked.workflow
         stage = self._stage_of(tracked)
         self.stages.append(stage)
+        if tracked.point in self._plan.timeouts:
+            stage = self._plan.timeouts[tracked.point] + 1  # what it waits for must come too late
         self._lengths[workflow] += 1
         excess = self._lengths[workflow] - self._plan.lengths.get(workflow, 0) - _SPARE_POINTS
         self._current[workflow] = stage + max(0, excess)
@@ -195,10 +204,13 @@ class Steering:
         """Tell whether a workflow of an earlier stage waits for time to pass."""
         timers = self.tracker.lineages.world.timers.queue[:_LOOK_BEHIND]
         pending = (self.tracker.track(Firing(timer)) for timer in timers if not timer.cancelled)
-        return any(not each.is_optional and self._stage_of(each) < stage for each in pending)
+        return any(self._is_wanted(each) and self._stage_of(each) < stage for each in pending)
+
+    def _is_wanted(self, tracked: TrackedEvent) -> bool:
+        return not tracked.is_optional or tracked.point in self._plan.stages
 
     def _rank(self, event: SimulatedEvent, tracked: TrackedEvent) -> _Rank:
-        if tracked.is_optional and tracked.point not in self._plan.stages:
+        if not self._is_wanted(tracked):
             return _LAST
         if tracked.point is None:
             return _FIRST if self._steps_without_point[event.source] < _SPINNING else _LAST

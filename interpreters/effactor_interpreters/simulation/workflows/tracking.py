@@ -46,7 +46,7 @@ from effactor_interpreters.simulation.workflows.lineage import (
 
 if TYPE_CHECKING:
     from asyncio import Task
-    from collections.abc import Sequence
+    from collections.abc import Iterable, Sequence
 
     from effactor_interpreters.simulation.events.events import Key, SimulatedEvent
 
@@ -84,9 +84,14 @@ class YieldPoint(NamedTuple):
         return self.wait is _BEGINNING
 
     @property
+    def is_timeout(self) -> bool:
+        """Whether it is a timer that stands for no work, or a cancellation."""
+        return self.wait is _TIMEOUT
+
+    @property
     def can_pause(self) -> bool:
         """Whether it lies within its workflow, and is no timeout."""
-        return self.wait is not _BEGINNING and self.wait is not _TIMEOUT
+        return not (self.is_beginning or self.is_timeout)
 
 
 _BEGINNING: Final = Wait("begin")
@@ -96,6 +101,14 @@ _TIMEOUT: Final = Wait("timeout")
 def beginning_of(workflow: Workflow) -> YieldPoint:
     """Return the first yield point of a workflow."""
     return YieldPoint(workflow, _BEGINNING, 1)
+
+
+def routes_of(points: Iterable[YieldPoint]) -> dict[Workflow, list[YieldPoint]]:
+    """Split the yield points of a run by their workflows, in the order in which these begin."""
+    routes: dict[Workflow, list[YieldPoint]] = {}
+    for point in points:
+        routes.setdefault(point.workflow, []).append(point)
+    return routes
 
 
 @dataclass(slots=True, eq=False)
@@ -141,7 +154,7 @@ class WorkflowTracker:
     Attributes:
         points: The yield points that have happened, in order.
         steps: All steps that have happened, in order.
-        led_to: For each yield point, the first one that the code after it has waited at.
+        led_to: For each yield point, the next yield point that its workflow has reached.
     """
 
     def __init__(self, depth: int) -> None:
@@ -195,17 +208,23 @@ class WorkflowTracker:
         self._running = _RunningStep(event.source, tracked.origin.lineage, weak_task)
         return tracked
 
-    def order_of_effects(self) -> list[YieldPoint]:
+    def order_of_effects(self, *, by_first: bool = False) -> list[YieldPoint]:
         """List the yield points in the order in which the code after them has run.
 
         A task may get its reply early and resume late. A steered run has nothing between the two,
         so it repeats this run only if it takes the reply late as well. The points at which
         workflows were still waiting when the run ended come last.
+
+        Args:
+            by_first: Whether the first effect of a point counts, and not the last. A task may take
+                a lock and send a message, which arrives much later.
         """
         order: dict[YieldPoint, None] = {}
+        placed: set[YieldPoint] = set()
         for step in self.steps:
-            if step.has_acted:
+            if step.has_acted and not (by_first and step.point in placed):
                 order.pop(step.point, None)
+                placed.add(step.point)
             order[step.point] = None
         pending = [each.point for each in self._pending.values() if not each.is_optional]
         return [*order, *filter(None, pending)]
