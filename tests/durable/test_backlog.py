@@ -243,8 +243,9 @@ async def test_a_step_that_was_in_line_at_a_deploy_has_its_whole_timeout_afterwa
 async def test_a_replay_counts_a_timeout_from_when_its_step_has_got_a_thread() -> None:
     async with worker() as durable:
         await durable.start(job(width=THREADS), id="blocks")
+        await asyncio.sleep(1)  # in some orders, the next run would get a thread first
         await durable.start(with_long_timeout(), id="r")
-        await asyncio.sleep(5)
+        await asyncio.sleep(4)
         assert "timer 1000.0 s" in (await durable.status("r")).waits  # without a date
         await asyncio.sleep(95)
     async with worker() as durable:

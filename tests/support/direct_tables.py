@@ -42,7 +42,7 @@ class DirectTables:
     """A database that only the test changes. Its clock for leases stands at 0."""
 
     def __init__(self) -> None:
-        self.database = SimulatedDatabase("runs.db", used=lambda: None)
+        self.database = SimulatedDatabase("runs.db")
 
     def write(self, transaction: Transaction[A]) -> A:
         """Commit a transaction."""

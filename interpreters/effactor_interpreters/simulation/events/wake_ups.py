@@ -234,11 +234,12 @@ class WakeUps:
     def are_all_early_before(self, number: int) -> bool:
         """Tell whether live, none of those before the event of that number need be ready yet."""
         before = takewhile(lambda event: event.order[1] < number, self.queued())
-        # A task that was overtaken stands for one whose `await` has taken longer.
-        return all(
-            event.is_early or (event.can_wait and event.late_until) or event.target in self._paused
-            for event in before
-        )
+        return all(event.is_early or event.target in self._paused for event in before)
+
+    def are_all_overtaken_before(self, number: int) -> bool:
+        """Tell whether all before the event of that number are held back by a deviation."""
+        before = takewhile(lambda event: event.order[1] < number, self.queued())
+        return all(event.can_wait and event.late_until for event in before)
 
     def holds_up_socket(self, number: int, woken: range, steps: int) -> bool:
         """Tell whether the callback of a socket has to wait for one that is ready.
