@@ -178,7 +178,8 @@ def _read_any_replica(_is_fixed: bool) -> Steps:
     yield Request("payments", Put("outage", first and second))
 
 
-class Race(NamedTuple):
+@dataclass(frozen=True, slots=True)
+class Race:
     """A kind of race. *has_happened* looks at the final values of all services."""
 
     name: str

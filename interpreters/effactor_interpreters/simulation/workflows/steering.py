@@ -168,7 +168,7 @@ class Steering:
         workflow = tracked.workflow
         stage = self._stage_of(tracked)
         self.stages.append(stage)
-        if tracked.point in self._plan.timeouts:
+        if tracked.point is not None and tracked.point in self._plan.timeouts:
             stage = self._plan.timeouts[tracked.point] + 1  # what it waits for must come too late
         self._lengths[workflow] += 1
         excess = self._lengths[workflow] - self._plan.lengths.get(workflow, 0) - _SPARE_POINTS

@@ -21,7 +21,7 @@ from bisect import bisect_right
 from collections import Counter
 from dataclasses import dataclass
 from functools import lru_cache
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeAlias
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeAlias, cast
 from weakref import ref
 
 from effactor_interpreters.fibers.source_lines import frames_of, is_machinery
@@ -337,11 +337,11 @@ def _lines_of(task: Task[Any]) -> tuple[int, ...]:
 
 def _type_of(message: object) -> str:
     """Name the type of a message. Untyped actors get a word, or a tuple that begins with one."""
-    match message:
-        case str(word) | tuple((str(word), *_)) if word.isalpha():
-            return word
-        case _:
-            return type(message).__name__
+    name = type(message).__name__
+    word = message
+    if type(message) is tuple:
+        word = next(iter(cast("tuple[object, ...]", message)), None)
+    return word if type(word) is str and word.isalpha() else name
 
 
 @lru_cache(maxsize=4096)
