@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
 from typing import TYPE_CHECKING
 
 import pytest
@@ -12,6 +12,9 @@ from plugin_sessions import AUTO, command_of
 from effactor_interpreters.simulation.choices.servers import real_servers
 from effactor_interpreters.simulation.servers.redis import RedisWatcher
 from effactor_interpreters.testing import explore_marker
+
+with suppress(ImportError):  # the environment of `make test-core` does not have it
+    import asyncpg  # noqa: F401 - pytester would unload it after a session, which it does not survive
 
 if TYPE_CHECKING:
     from plugin_sessions import Session
