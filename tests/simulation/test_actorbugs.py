@@ -222,3 +222,9 @@ def test_tools_are_compared_and_one_that_hangs_is_stopped(
     assert row == "| outdated_results | not found |"
     assert complete.endswith("| 0 of 1 |")
     assert passed.endswith("| 0 of 1 |")
+
+
+@pytest.mark.campaign
+def test_pos_gets_most_runs_when_the_pauses_of_a_small_test_have_been_tried() -> None:
+    (bug,) = (each for each in BUGS if each.name == "figure_8")
+    assert not explore(bug.scenario, 1000, seed=1, **bug.conditions).ok

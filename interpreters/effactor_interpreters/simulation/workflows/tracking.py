@@ -4,7 +4,7 @@ The tracker cuts the tree of lineages at a *depth*. At depth 1, each task of the
 with all its subtasks. At depth 2, each of these subtasks is a workflow of its own.
 
 A yield point is named by what its workflow waits for, and not by its position. So "the reply to
-the first `Charge`" stays the same point when a cache miss adds three steps before it.
+the first charge" stays the same point when a cache miss adds three steps before it.
 
 Not each event is a yield point:
 
