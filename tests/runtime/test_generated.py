@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, TypeAlias
 
 import pytest
 from effort import scaled
-from hypothesis import given, settings
+from hypothesis import example, given, settings
 from hypothesis import strategies as st
 from worlds import Live
 
@@ -54,7 +54,7 @@ from effactor_interpreters.runtime.system.actor_system import system_of
 
 if TYPE_CHECKING:
     from effactor import ActorSystem
-    from effactor.interpreters import Simulation
+    from effactor.interpreters import Request, Simulation
 
 pytestmark = pytest.mark.search
 
@@ -317,6 +317,14 @@ class Recorded:
     outcome: Exit[Any, Any] | None = None
 
 
+def stop_with_its_scope(request: Request, outcome: Exit[Any, Any]) -> None:
+    """Let a `scoped` stop a spawned actor. `run_free` cannot, because it got only the spawn."""
+    assert request.fiber is not None
+    scope = request.fiber.spawn_scope
+    if scope and isinstance(request.operation, actors.Spawn) and isinstance(outcome, Succeeded):
+        scope.add_finalizer(free_stop(outcome.value).then(free_join(outcome.value)))
+
+
 async def recorded(system: ActorSystem, value: Program[Any, Any]) -> Recorded:
     """Run it live, operation by operation."""
     for name in NAMES:
@@ -327,6 +335,7 @@ async def recorded(system: ActorSystem, value: Program[Any, Any]) -> Recorded:
         (request,) = stepped.requests
         record.operations.append(request.operation)
         record.exits.append(await system.run_free(request.operation.exit()))
+        stop_with_its_scope(request, record.exits[-1])
         request.settle(record.exits[-1])
     record.outcome = stepped.outcome
     return record
@@ -368,6 +377,7 @@ def _listed(operation: Any) -> tuple[Any, ...]:
 
 
 @given(sequential)
+@example(scoped(free_spawn(Cell).bind(lambda ref: free_ask(ref, Put(1)))))
 def test_a_dry_run_that_is_given_lives_answers_lists_the_same_operations(
     value: Program[Any, Any],
 ) -> None:

@@ -19,6 +19,7 @@ from effactor.testing import World, worlds
 from effactor_interpreters.simulation.choices.token import decode
 from effactor_interpreters.simulation.exploration import trials
 from effactor_interpreters.simulation.exploration.explore import failure_with_culprits
+from effactor_interpreters.simulation.shrinking import culprits
 from effactor_interpreters.simulation.stepping.simulated_world import current_world
 from effactor_interpreters.simulation.workflows.swaps import deciding_swap
 
@@ -131,6 +132,15 @@ def test_preconditions_are_named_in_one_line() -> None:
     assert text.count("enable#1") == 1
     assert "the timing of 1 more workflow does" in text
     assert "The failure needs enable#1 first; audit#1 afterwards." in failure.html()
+
+
+def test_a_workflow_that_could_not_be_moved_is_not_called_a_bystander(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr(culprits._Experiments, "_has_kept", lambda *_: False)
+    programs = [asks("open", "open"), asks("pay", "check", "act"), asks("undo", "undo"), BROWSE]
+    text = failure_of(shop(programs, in_order("open", "check", "undo", "act"))).explain(200)
+    assert "1 more workflow does not matter; 1 more workflow may have to run before or" in text
 
 
 def test_two_whole_workflows_in_the_wrong_order_are_culprits() -> None:
