@@ -100,7 +100,7 @@ class ProjectClient(DurableClient):
 
     def _start_after_commit(self, program: Program[Any, Any, Any], run: str) -> None:
         self._check_in_sweep("start", program)
-        stored = self._on_loop("start", lambda each: stored_start(each, program, run))
+        stored = self._on_loop("start", lambda each: stored_start("start", each, program, run))
         for earlier in _uncommitted(run):
             if earlier.call is not None and earlier.call.digest != stored.call.digest:
                 raise ValueError(

@@ -3,8 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-import sqlite3
-from contextlib import closing, suppress
+from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import partial
 from typing import TYPE_CHECKING, Any, cast
@@ -895,29 +894,6 @@ async def test_temporal_without_a_store_warns(
     async with ActorSystem() as system, Durable(system, url, [main]) as durable:
         assert await durable.run(main(), id="without a store") == "paid 1"
     assert "store no checkpoints" in caplog.text
-
-
-async def test_a_file_from_before_checkpoints_gets_their_table(tmp_path: Path) -> None:
-    path = tmp_path / "shop.db"
-    async with process(main, path=path):
-        pass
-    with closing(sqlite3.connect(path)) as connection:
-        connection.execute("DROP TABLE checkpoints")
-    OUTSIDE.body = pay_one
-    assert await life(STEP, path=path) == "paid 1"
-
-
-async def test_a_postgres_from_before_checkpoints_gets_their_table(
-    postgres_server: PostgresNode,
-) -> None:
-    url = postgres_server.new_schema()
-    async with process(main, path=url):
-        pass
-    connection = await asyncpg.connect(with_search_path(url))
-    await connection.execute("DROP TABLE effactor_checkpoints")
-    await connection.close()
-    OUTSIDE.body = pay_one
-    assert await life(STEP, path=url) == "paid 1"
 
 
 @pytest.mark.search

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import math
 from typing import TYPE_CHECKING
 
 import pytest
@@ -12,13 +11,14 @@ from direct_tables import HELD, Columns, DirectTables, direct_tables
 from effactor.errors import RunStuck
 from effactor_interpreters.durable.damage import LARGEST_COUNT
 from effactor_interpreters.durable.held_exceptions import RunRaised
-from effactor_interpreters.durable.sql import run_ownership
+from effactor_interpreters.durable.sql import routing, run_ownership
+from effactor_interpreters.durable.sql.routing import DueRuns
 from effactor_interpreters.durable.sql.run_ownership import (
     Claim,
-    DueRuns,
     LostRun,
     News,
     Ownership,
+    QueueHead,
     Refusal,
     Renewal,
 )
@@ -47,7 +47,7 @@ def tables() -> Iterator[DirectTables]:
 
 def add_run(tables: DirectTables, run: str = "r", **columns: object) -> None:
     usual: Columns = {"state": "running", "started": 0, "state_changed": 0, "epoch": 1}
-    tables.insert("runs", id=run, **usual | columns)
+    tables.insert("runs", id=run, program="order", **usual | columns)
 
 
 def join(name: str = "eve") -> Transaction[None]:
@@ -202,26 +202,27 @@ def test_a_replica_lives_while_it_has_its_row(
     assert tables.write(run_ownership.is_living(name)) is is_living
 
 
-@pytest.mark.parametrize(("expires", "has_replicas"), [(1, True), (-1, False)])
+@pytest.mark.parametrize(("expires", "lacking"), [(1, None), (-1, "order")])
 def test_a_replica_whose_lease_has_ended_performs_no_runs(
-    tables: DirectTables, expires: float, has_replicas: bool
+    tables: DirectTables, expires: float, lacking: str | None
 ) -> None:
     tables.update("replicas", expires=expires)
-    assert tables.write(run_ownership.has_replicas()) is has_replicas
+    add_run(tables)
+    assert tables.write(routing.program_without_worker("r")) == lacking
 
 
 # ---------------------------------------------------------------- polls
 
-NO_NEWS = News(math.inf, math.inf, {}, has_terminations=False)
+NO_NEWS = News([], [], {}, has_terminations=False)
 
 
 @pytest.mark.parametrize(
     ("row", "news"),
     [
-        ({"wake": 5}, NO_NEWS._replace(begun_wake=5)),
-        ({"wake": 0.5}, NO_NEWS._replace(begun_wake=0.5)),
-        ({"wake": 5, "epoch": 0}, NO_NEWS._replace(new_wake=5)),
-        ({"wake": -1e300}, NO_NEWS._replace(begun_wake=0)),
+        ({"wake": 5}, NO_NEWS._replace(begun=[QueueHead(5)])),
+        ({"wake": 0.5}, NO_NEWS._replace(begun=[QueueHead(0.5)])),
+        ({"wake": 5, "epoch": 0}, NO_NEWS._replace(new=[QueueHead(5)])),
+        ({"wake": -1e300}, NO_NEWS._replace(begun=[QueueHead(0)])),
         ({"wake": "text"}, NO_NEWS),
         ({"wake": 5, "refused_by": "ada"}, NO_NEWS),
         ({"owner": "ada", "inbox_count": 1}, NO_NEWS._replace(inbox_counts={"r": 1})),
@@ -266,14 +267,14 @@ def test_the_due_runs_have_their_earliest_time_and_freed_ones_have_none(
 ) -> None:
     add_run(tables, "begun", wake=begun_wake)
     add_run(tables, "new", wake=new_wake, epoch=0)
-    assert tables.write(run_ownership.due_runs()) == due
+    assert tables.write(routing.due_runs()) == {"order": due}
 
 
 # ---------------------------------------------------------------- claims
 
 
-def claimed_runs(tables: DirectTables, most: int, **options: bool) -> list[str]:
-    claims = tables.write(run_ownership.claim("ada", NOW, most, **options))
+def claimed_runs(tables: DirectTables, most: int, *, are_new: bool = False) -> list[str]:
+    claims = tables.write(run_ownership.claim("ada", NOW, most, are_new=are_new))
     return [claim.ownership.run for claim in claims]
 
 

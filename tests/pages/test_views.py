@@ -181,7 +181,7 @@ def copy_of_sample(folder: Path, change: str) -> str:
 
 @pytest.fixture
 def killed(tmp_path: Path) -> str:
-    file = copy_of_sample(tmp_path, "INSERT INTO replicas VALUES ('killed', 9e999)")
+    file = copy_of_sample(tmp_path, "INSERT INTO replicas (name, expires) VALUES ('killed', 9e999)")
     shutil.copy(file, f"{file}-owner")
     return file
 

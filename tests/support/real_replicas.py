@@ -18,6 +18,7 @@ import replica_launcher
 from faulty_network import FaultyNetwork
 from replica_launcher import Settings
 from replica_programs import NEW_RELEASE, PACKERS, PARCELS, Note, Receipt, Tally, add, order
+from tenant_jobs import JOBS
 
 from effactor.errors import RunStuck, StoreFailed
 from effactor.interpreters import ActorSystem, Durable
@@ -128,7 +129,7 @@ class Cluster:
     ) -> None:
         self.url: Final = url
         self.notes: Final = notes
-        self.client: Final = Durable(system, url, NEW_RELEASE, actors=[Tally])
+        self.client: Final = Durable(system, url, [*NEW_RELEASE, *JOBS], actors=[Tally])
         self._launcher = launcher
         self._exits = exits
 
@@ -141,12 +142,15 @@ class Cluster:
         is_new_release: bool = False,
         skew: float = 0.0,
         clocks_stop_in_pause: bool = False,
+        only: list[str] | None = None,
     ) -> RealReplica:
         """Start a replica, and wait until it serves. A URL with two hosts can have no network."""
         network = FaultyNetwork(self.url if has_network else "")
         url = await self._exits.enter_async_context(network.open()) if has_network else self.url
         folder = str(self.notes.folder)
-        settings = Settings(folder, url, lease, store, is_new_release, skew, clocks_stop_in_pause)
+        settings = Settings(
+            folder, url, lease, store, is_new_release, skew, clocks_stop_in_pause, only
+        )
         replica = RealReplica(self._launcher.fork(settings), network)
         self._exits.callback(replica.send, signal.SIGKILL)
         await self.notes.wait_for("serving", pid=replica.pid)

@@ -18,6 +18,7 @@ from importlib import import_module
 from typing import NamedTuple, NoReturn
 
 from replica_programs import CLOCKS, FOLDER_VARIABLE, NEW_RELEASE, OLD_RELEASE, Tally, note
+from tenant_jobs import JOBS, jobs_named
 from typing_extensions import override
 
 from effactor.interpreters import ActorSystem, Durable
@@ -36,6 +37,7 @@ class Settings(NamedTuple):
     is_new_release: bool
     skew: float
     clocks_stop_in_pause: bool
+    only: list[str] | None
 
 
 class LogToNotes(logging.Handler):
@@ -45,6 +47,7 @@ class LogToNotes(logging.Handler):
         # asyncpg leaves this error in a future if an attempt to connect is canceled.
         is_expected = record.exc_info is None or "unexpected connection_lost() call" in text
         is_expected |= "has raised KeyError" in record.getMessage()  # the bug of some orders
+        is_expected |= "has failed: KeyError" in record.getMessage()  # after an operator's `fail`
         note("logged" if is_expected else "crashed", text)
 
 
@@ -67,7 +70,8 @@ async def serve(settings: Settings) -> None:
     durable = Durable(
         system,
         settings.url,
-        programs,
+        [*programs, *JOBS],
+        only=jobs_named(settings.only),
         actors=[Tally],
         store=settings.store,
         lease=settings.lease,

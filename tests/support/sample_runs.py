@@ -277,7 +277,9 @@ def add_copies(runs: int) -> Transaction[None]:
 def idle_owner(file: str) -> Generator[None]:
     """Let a file have a living replica, which performs nothing."""
     database = SqliteDatabase(file)
-    join = partial(execute, "INSERT INTO effactor_replicas VALUES ('5f0c1be27a94', 9e999)")
+    join = partial(
+        execute, "INSERT INTO effactor_replicas VALUES ('5f0c1be27a94', 9e999, '', NULL)"
+    )
     try:
         assert database.own()
         database.apply(partial(run_transaction, join))

@@ -13,7 +13,7 @@ from effactor_interpreters.durable.python_cleanup import RefusedBlock, cleanup_s
 from effactor_interpreters.durable.state_machine import Machine
 
 if TYPE_CHECKING:
-    from effactor_interpreters.durable.engine import Engine, Environment, RunSnapshot
+    from effactor_interpreters.durable.engine import Engine, Environment, PendingRound, RunSnapshot
 
 
 @final
@@ -58,7 +58,21 @@ async def check_runs(
             errors[run] = error
         except LookupError:
             continue  # it has ended since it was listed, and was pruned
+    for pending in await engine.pending_rounds():
+        try:
+            _check_round(pending, environment)
+        except (Undecodable, ValueError) as error:
+            reason = f"its next round cannot run: {error}"
+            errors.setdefault(pending.run, RunStuck(pending.run, reason))
+            errors.raised.pop(pending.run, None)
     return errors
+
+
+def _check_round(pending: PendingRound, environment: Environment) -> None:
+    if pending.call is not None:
+        environment.programs.decode(pending.call.name, pending.call.body)
+    for body in pending.signals:
+        environment.programs.values.loads(body)
 
 
 async def _check_run(
@@ -68,7 +82,7 @@ async def _check_run(
     machine = Machine(run, environment, snapshot.journal, is_silent=True)
     try:
         await take_turns(machine.replay(), asyncio.Lock())
-        unread_signals = [event.body for event in machine.unread() if event.kind == "signal"]
+        unread_signals = [event.body for event in machine.unread_signals()]
         for body in [*unread_signals, *snapshot.signals]:
             environment.programs.values.loads(body)
         if checks_steps:

@@ -219,6 +219,7 @@ class DurableClient:
         value: object = None,
         *,
         key: str | None = None,
+        start: Program[Any, Any, Any] | None = None,
         connection: object = None,
     ) -> None:
         """Store a signal for a run. It waits there for its `free_signal`.
@@ -229,15 +230,22 @@ class DurableClient:
             value: What that returns.
             key: The id of the delivery, such as that of a webhook's event. A run gets one signal
                 for each key.
+            start: A call of one of the `programs`. It begins a new round if the id has no
+                unfinished run. `Durable.signal` explains rounds.
             connection: As for `start`. The run is locked until your commit, so commit soon.
 
         Raises:
-            LookupError: If there is no run of this id, or it has ended.
+            LookupError: Without *start*, if there is no run of this id, or it has ended.
+            ValueError: With *start*, if the id belongs to a run that was started in another way.
         """
+        if start is not None:
+            self._check_in_sweep("signal", start)
         caller = CallerThread()
         within = None if connection is None else user_connection("signal", connection, caller)
         self._call(
-            "signal", lambda each: each.signal(id, name, value, key=key, connection=within), caller
+            "signal",
+            lambda each: each.signal(id, name, value, key=key, start=start, connection=within),
+            caller,
         )
 
     # ------------------------------------------------------------ reading

@@ -52,24 +52,31 @@ class RunStatus:
 
     Attributes:
         id: The id of the run.
-        program: The call that started it, as text.
+        program: The call that started it, or its latest round, as text.
         state: "running" also while no worker is running; "stuck"; or how it has ended:
             "succeeded", "failed" or "cancelled" (also by `terminate`).
-        started: The time of its start.
+        started: The time of its start, or of the start of its latest round.
         changed: The time of its last event.
         waits: What it waits for, as texts; at most 20.
-        reason: Why it is stuck, has failed or was terminated; otherwise empty.
+        reason: Why it is stuck, has failed or was terminated. For a running run, it says if no
+            worker for its workflow is alive. Otherwise it is empty.
         progress: The value of its latest `free_progress`, or None. If this process lacks a class
             of that value, it is a text. So is a value of over 64 KiB that has a part which can be
             slow to decode: a set, a fraction, a range, or a mapping that is no plain JSON object.
         unread_signals: The names of the signals that it has got and not read; at most 20. A name
             that stays here is often misspelled.
         traceback: If it is stuck at an exception, the traceback of that. Otherwise this field and
-            the following ones are empty.
+            the next four are empty.
         step: The step that has raised the exception; empty if the program's own code has.
         step_key: The idempotency key of that step, with which `resume` performs it again.
         limits: The name of the `Limit` of each permit that it holds, or is in line for.
         children: The ids of the child runs for which it waits; at most 20.
+        rounds: How many rounds have begun, if `signal(..., start=)` has made the id. Otherwise this
+            field and the following ones are 0 or empty.
+        waiting_signals: How many signals no round has read yet.
+        failed_rounds: How many rounds have failed.
+        last_failure: The error of the last round that has failed.
+        last_failure_at: The time of that failure.
     """
 
     id: str
@@ -86,6 +93,11 @@ class RunStatus:
     step_key: str = ""
     limits: tuple[str, ...] = ()
     children: tuple[str, ...] = ()
+    rounds: int = 0
+    waiting_signals: int = 0
+    failed_rounds: int = 0
+    last_failure: str = ""
+    last_failure_at: datetime | None = None
 
 
 def with_exception(status: RunStatus, held: HeldException) -> RunStatus:
@@ -102,10 +114,12 @@ def with_exception(status: RunStatus, held: HeldException) -> RunStatus:
     )
 
 
-def with_stuck_children(status: RunStatus, children: Iterable[str]) -> RunStatus:
-    """Say in the waits of a parent that these of its children are stuck."""
+def with_stuck_children(
+    status: RunStatus, children: Iterable[str], trouble: str = "is stuck"
+) -> RunStatus:
+    """Say in the waits of a parent that these of its children cannot continue."""
     stuck = {signal_text(exit_signal(child)) for child in children}
-    waits = [f"{wait}, which is stuck" if wait in stuck else wait for wait in status.waits]
+    waits = [f"{wait}, which {trouble}" if wait in stuck else wait for wait in status.waits]
     return replace(status, waits=tuple(waits))
 
 
@@ -145,12 +159,21 @@ class RunObserver(Protocol):
 
 
 class Environment(NamedTuple):
-    """What the runs of one `Durable` share."""
+    """What the runs of one `Durable` share.
+
+    Attributes:
+        only: The names of the workflows that this process runs; None for all.
+    """
 
     system: System
     programs: Programs
     performer: Performer
     observers: Sequence[RunObserver] = ()
+    only: tuple[str, ...] | None = None
+
+    def runs(self, program: str) -> bool:
+        """Tell whether this process runs the workflow of this name."""
+        return self.only is None or program in self.only
 
     @property
     def metrics(self) -> RunMetrics:
@@ -182,6 +205,19 @@ class RunSnapshot(NamedTuple):
 
     journal: Sequence[JournalEvent]
     signals: Sequence[str] = ()
+
+
+class PendingRound(NamedTuple):
+    """What the next round of an id will have to decode.
+
+    Attributes:
+        call: The latest `start=`; None if no round runs, so that a new signal must bring the call.
+        signals: The encoded values of the signals that wait while no round runs.
+    """
+
+    run: str
+    call: ProgramCall | None
+    signals: Sequence[str]
 
 
 class Engine(Protocol):
@@ -264,8 +300,19 @@ class Engine(Protocol):
         """Count the runs in each state."""
         ...
 
-    async def due_age(self) -> float | None:
-        """Return the seconds for which the oldest due run has waited for a process, if known."""
+    async def due_ages(self) -> dict[str, float]:
+        """Return the seconds for which the oldest due run of each workflow has waited for a worker.
+
+        An engine that cannot tell workflows apart uses the empty name for all of them.
+        """
+        ...
+
+    async def runs_without_worker(self) -> dict[str, int]:
+        """Count the running runs of each workflow for which no worker is alive, if known."""
+        ...
+
+    async def pending_rounds(self) -> list[PendingRound]:
+        """List the ids that may have a further round."""
         ...
 
     async def limit_waits(self) -> LimitWaits:
@@ -367,3 +414,10 @@ def report_unread(run: str, signals: Sequence[str]) -> None:
     texts = [f"signal {quoted(name)}" for name in signals if not is_reserved(name)]
     if texts:
         LOG.warning("the run %s has ended without receiving %s", quoted(run), quoted(texts))
+
+
+def report_waiting(run: str, signals: Sequence[str]) -> None:
+    """Warn of the signals, by their names, that are left over when the last round has ended."""
+    if signals:
+        text = "a round of %s has ended without reading %s, which wait for a signal with start="
+        LOG.warning(text, quoted(run), quoted([f"signal {quoted(name)}" for name in signals]))

@@ -54,6 +54,13 @@ class ProgramCall(NamedTuple):
     digest: str
     body: str
 
+    def with_seed(self, seed: str) -> ProgramCall:
+        """Give a seed to a call that was encoded with an empty one.
+
+        The arguments are not decoded, because this process may lack their classes.
+        """
+        return self._replace(body=self.body.replace('""', f'"{seed}"', 1))
+
 
 class DecodedCall(NamedTuple):
     """What the body of a `ProgramCall` holds."""
@@ -85,8 +92,10 @@ class Programs:
             sweep sets them, because after its `upgrade` the client still calls the old functions.
     """
 
-    def __init__(self, where: str, programs: Iterable[object], values: Values) -> None:
-        check_type(where, "programs", programs, Iterable, "a list of functions with @program")
+    def __init__(
+        self, where: str, programs: Iterable[object], values: Values, argument: str = "programs"
+    ) -> None:
+        check_type(where, argument, programs, Iterable, "a list of functions with @program")
         self.values: Values = values
         self.users: WeakKeyDictionary[CoordinationHandle, str] = WeakKeyDictionary()
         self.former: list[object] = []
@@ -95,7 +104,7 @@ class Programs:
             body = getattr(function, "__effactor_program__", None)
             if body is None:
                 raise TypeError(
-                    f"{where}: programs must be functions with @program, "
+                    f"{where}: {argument} must be functions with @program, "
                     f"got {_mistake_in(function)}"
                 )
             name = body.function.__name__

@@ -206,7 +206,8 @@ def id_exists(child: str) -> ValueError:
     """Make the defect of a `free_run` whose id another run has."""
     return ValueError(
         f"free_run: a run with the id {quoted(child)} exists; leave out id=, choose a new one, or "
-        "use free_start, which starts a run once for each id"
+        "use free_start, which starts a run once for each id; in a workflow that has rounds or "
+        "returns Again, make a new id each time, for example from free_uuid()"
     )
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections import Counter
-from collections.abc import Awaitable
+from collections.abc import Awaitable, Iterable, Mapping
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final, final
 
@@ -25,6 +25,7 @@ if TYPE_CHECKING:
 
 _RUNS: Final = "effactor.durable.runs"
 _DUE_AGE: Final = "effactor.runs.due.age"
+_WITHOUT_WORKER: Final = "effactor.runs.without_worker"
 _LIMIT_WAITING: Final = "effactor.limit.waiting"
 _LIMIT_WAIT_AGE: Final = "effactor.limit.wait.age"
 _LIMIT_STUCK: Final = "effactor.limit.stuck"
@@ -120,9 +121,9 @@ class DurableRuns(Part):
                 counts.update(await engine.counts())
             return [Reading(runs, {"effactor.run.state": state}) for state, runs in counts.items()]
         if name == _DUE_AGE:
-            ages = [await engine.due_age() for engine in engines]
-            known = [age for age in ages if age is not None]
-            return [Reading(max(known), {})] if known else []
+            return _largest_by_program([await engine.due_ages() for engine in engines])
+        if name == _WITHOUT_WORKER:
+            return _largest_by_program([await engine.runs_without_worker() for engine in engines])
         if name == _LIMIT_STUCK:
             return [Reading(sum([await engine.stuck_permits() for engine in engines]), {})]
         if name in {_LIMIT_WAITING, _LIMIT_WAIT_AGE}:
@@ -131,3 +132,14 @@ class DurableRuns(Part):
                 return [Reading(sum(each.total for each in waits), {})]
             return [Reading(max(each.age for each in waits), {})]
         return []
+
+
+def _largest_by_program(of_engines: Iterable[Mapping[str, float]]) -> list[Reading]:
+    largest: dict[str, float] = {}
+    for values in of_engines:
+        for program, value in values.items():
+            largest[program] = max(value, largest.get(program, 0))
+    return [
+        Reading(value, {"effactor.program": program} if program else {})
+        for program, value in largest.items()
+    ]

@@ -23,13 +23,11 @@ from typing import TYPE_CHECKING, Final, NamedTuple, TypeVar, final
 
 from effactor._internal.arguments import imported
 from effactor_interpreters.storage.database import (
-    ADDED_TABLES,
     FORMAT,
     POLL_INTERVAL,
     CommitUnknown,
     Hints,
     check_format,
-    creation_of,
     schema_statements,
 )
 from effactor_interpreters.storage.errors import StoreFailed
@@ -277,13 +275,6 @@ class PostgresDatabase:
         read = partial(execute, "SELECT format, identity FROM effactor_format")
         [[stored_format, identity]] = await self._transact(read, is_repeatable=True)
         check_format(self.path, stored_format)
-        for table in ADDED_TABLES:
-            if not await self._transact(
-                partial(_has_table, self.schema, table), is_repeatable=True
-            ):
-                await self._transact(
-                    partial(_add_table, self.schema, table), begins=True, is_repeatable=True
-                )
         self._identity = identity
 
     # ------------------------------------------------------------ transactions
@@ -488,14 +479,8 @@ async def _fetch(connection: AsyncpgConnection, sql: str, statement: Statement) 
     return rows
 
 
-def _has_table(schema: str, table: str = _FORMAT_TABLE) -> Transaction[bool]:
-    return bool((yield from execute(_HAS_TABLE, schema, table)))
-
-
-def _add_table(schema: str, table: str) -> Transaction[None]:
-    yield from lock("tables")
-    if not (yield from _has_table(schema, table)):
-        yield from execute(creation_of(table))
+def _has_table(schema: str) -> Transaction[bool]:
+    return bool((yield from execute(_HAS_TABLE, schema, _FORMAT_TABLE)))
 
 
 def _create_tables(schema: str) -> Transaction[None]:

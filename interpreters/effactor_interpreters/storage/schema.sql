@@ -12,7 +12,9 @@ CREATE TABLE IF NOT EXISTS effactor_service (
 -- The processes that perform runs. durable/sql/run_ownership.py explains the protocol.
 CREATE TABLE IF NOT EXISTS effactor_replicas (
     name text PRIMARY KEY,
-    expires float8 NOT NULL  -- the end of its lease, by the clock of the database
+    expires float8 NOT NULL,  -- the end of its lease, by the clock of the database
+    programs text DEFAULT '',  -- the names of the workflows that it knows, with spaces between
+    only_programs text  -- those that it runs, or NULL for all. See durable/sql/routing.py.
 );
 
 CREATE TABLE IF NOT EXISTS effactor_runs (
@@ -35,13 +37,20 @@ CREATE TABLE IF NOT EXISTS effactor_runs (
     crashes bigint DEFAULT 0,  -- of its owners, since it last made progress
     strikes bigint DEFAULT 0,  -- those of them that came in its turn; see durable/sql/probation.py
     inbox_count bigint DEFAULT 0,  -- how many items were ever put into its inbox
-    inbox_read bigint DEFAULT 0  -- how many of them its owner knows
+    inbox_read bigint DEFAULT 0,  -- how many of them its owner knows
+    first_epoch bigint NOT NULL DEFAULT 0,  -- its epoch when it last joined the line of new runs
+    first_generation bigint DEFAULT 0,  -- its generation when it last counted as a new run
+    next_round text  -- NULL if its id runs only once. See durable/sql/rounds.py.
 );
--- A run with neither an owner nor an epoch has never had an owner, and so has not begun.
+-- A run that has no owner and still has its first epoch was never claimed, and so has not begun.
 CREATE INDEX IF NOT EXISTS effactor_runs_due ON effactor_runs (wake)
-    WHERE owner IS NULL AND wake IS NOT NULL AND epoch > 0;
+    WHERE owner IS NULL AND wake IS NOT NULL AND epoch > first_epoch;
 CREATE INDEX IF NOT EXISTS effactor_runs_new ON effactor_runs (wake)
-    WHERE owner IS NULL AND wake IS NOT NULL AND coalesce(epoch, 0) <= 0;
+    WHERE owner IS NULL AND wake IS NOT NULL AND coalesce(epoch, 0) <= first_epoch;
+-- The same two lines for each workflow, for the workers with only=.
+CREATE INDEX IF NOT EXISTS effactor_runs_queued
+    ON effactor_runs (program, (CASE WHEN epoch > first_epoch THEN 0 ELSE 1 END), wake)
+    WHERE owner IS NULL AND wake IS NOT NULL;
 CREATE INDEX IF NOT EXISTS effactor_runs_owned ON effactor_runs (owner) WHERE owner IS NOT NULL;
 CREATE INDEX IF NOT EXISTS effactor_runs_by_start ON effactor_runs (started, id);
 CREATE INDEX IF NOT EXISTS effactor_runs_by_state ON effactor_runs (state, started, id);
@@ -102,8 +111,25 @@ CREATE TABLE IF NOT EXISTS effactor_inbox (
 CREATE TABLE IF NOT EXISTS effactor_signal_keys (
     run text {BYTEWISE},
     key text {BYTEWISE},
+    name text,  -- of the signal
+    n bigint,  -- the number that the signal got in the inbox
+    at float8,
     PRIMARY KEY (run, key)
 ) {WITHOUT_ROWID};
+
+-- The ids that a signal with start= has made. durable/sql/rounds.py explains the protocol.
+CREATE TABLE IF NOT EXISTS effactor_rounds (
+    run text {BYTEWISE} PRIMARY KEY,
+    program text,  -- this column and the next three are the latest start=, without a seed
+    call text,
+    digest text,
+    body text,
+    ended bigint DEFAULT 0,  -- how many rounds have ended
+    items_at_end bigint DEFAULT 0,  -- the inbox_count of the run when the last of them ended
+    failed bigint DEFAULT 0,  -- how many of them have failed
+    failed_at float8,  -- the time of the last failure
+    failure text DEFAULT ''  -- its error
+);
 
 -- The outcomes of calls inside steps. checkpoints.py explains the columns.
 CREATE TABLE IF NOT EXISTS effactor_checkpoints (

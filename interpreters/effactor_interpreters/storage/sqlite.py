@@ -34,12 +34,10 @@ from typing import TYPE_CHECKING, Any, Final, Generic, TypeVar
 
 from effactor_interpreters.storage.commit_thread import CommitThread
 from effactor_interpreters.storage.database import (
-    ADDED_TABLES,
     FORMAT,
     POLL_INTERVAL,
     Hints,
     check_format,
-    creation_of,
     schema,
 )
 from effactor_interpreters.storage.errors import StoreFailed
@@ -179,8 +177,6 @@ class SqliteDatabase:
         if not tables:
             header = f"PRAGMA application_id = {_APPLICATION}; PRAGMA user_version = {FORMAT};"
             connection.executescript(f"BEGIN IMMEDIATE; {for_sqlite(schema())} {header} COMMIT")
-        for table in ADDED_TABLES:  # it takes no lock if the table exists
-            connection.execute(for_sqlite(creation_of(table)))
 
     def _explained(self, error: Exception) -> Exception:
         """Turn an error of SQLite into one that names the way out."""

@@ -56,6 +56,7 @@ _SPELLINGS: Final = {
     "SKIP_LOCKED": _Spelling("FOR UPDATE SKIP LOCKED", ""),
     "LOCK": _Spelling("pg_advisory_xact_lock(hashtext(%))", "%"),
     "IN": _Spelling("= ANY(%)", "IN (SELECT value FROM json_each(%))"),
+    "POSITION": _Spelling("strpos", "instr"),  # of its second argument in its first; 0 if missing
     # The clock of leases. That of a file never ends, as its holder has the lock of the file.
     "NOW": _Spelling(_SERVER_TIME, "0"),
     "SERVER_STARTED": _Spelling("extract(epoch FROM pg_postmaster_start_time())::float8", "0"),

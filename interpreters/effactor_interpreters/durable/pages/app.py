@@ -243,7 +243,8 @@ class RunsApp:
         )
 
     async def _replicas(self, _request: Request) -> Response:
-        return await self._page("replicas", due_age=await self._engine.due_age())
+        ages = await self._engine.due_ages()
+        return await self._page("replicas", due_age=max(ages.values(), default=0))
 
     # ------------------------------------------------------------ actions
 

@@ -13,6 +13,8 @@ The modules with SQL have transactions, and do no I/O:
 * `inbox`: signals and cancellations: a key counts once; whether a signal beats a timeout; how many
   unread signals a run holds
 * `commands`: any process creates, repairs, terminates and prunes runs; a start with a used id
+* `rounds`: a signal with `start=` begins a run under a used id; when the next round begins
+* `routing`: which replica takes which workflow, with `only=`; workflows that have no worker
 * `children`: runs start and cancel runs, and get their exits
 * `marks`: the owner notes takeovers and repeated steps for readers
 * `service_name`: refuses a second service in the same tables; the default name of a service

@@ -8,6 +8,8 @@ Invariants:
 * A child and its row are created together, so a repeated step finds both or neither.
 * The transaction that ends a child sends its exit, and marks it as no longer awaited. So the exit
   reaches the parent once.
+* A cancelled child that no worker has ever claimed ends at once. It has nothing to clean up, and
+  its parent must not wait for a worker that is missing or has a long backlog.
 """
 
 from __future__ import annotations
@@ -24,11 +26,13 @@ if TYPE_CHECKING:
 
     from effactor_interpreters.durable.run_steps import RunToStart
     from effactor_interpreters.durable.sql.inbox import StoredItem
+    from effactor_interpreters.durable.state_machine import Ending
     from effactor_interpreters.storage.transactions import Transaction
 
 _INSERT_CHILD: Final = """
     INSERT INTO effactor_children (child, parent, step, is_awaited) VALUES ($1, $2, $3, $4)
 """
+_HAS_NEVER_BEGUN: Final = "SELECT id FROM effactor_runs WHERE id = $1 AND epoch = first_epoch"
 _STOP_AWAITING: Final = """
     UPDATE effactor_children SET is_awaited = false WHERE child = $1 AND is_awaited RETURNING parent
 """
@@ -61,17 +65,29 @@ def start_all(starts: Sequence[ChildStart], now: float) -> Transaction[set[str]]
     return steps | {step for [step] in earlier}
 
 
-def cancel(runs: Sequence[str], now: float) -> Transaction[list[StoredItem]]:
-    """Cancel those of these children whose exits are still awaited. Any other has ended."""
+def cancel(runs: Sequence[str], ending: Ending, now: float) -> Transaction[list[StoredItem]]:
+    """Cancel those of these children whose exits are still awaited. Any other has ended.
+
+    A child that has never begun gets this *ending* at once.
+    """
     sql = "SELECT child FROM effactor_children WHERE child = $1 AND is_awaited"
     awaited = yield from execute_many(sql, [(run,) for run in runs])
-    return (yield from inbox.send_all([NewItem(child, "cancel") for [child] in awaited], now))
+    return (yield from _cancel([child for [child] in awaited], ending, now))
 
 
-def cancel_all(parent: str, now: float) -> Transaction[None]:
+def cancel_all(parent: str, ending: Ending, now: float) -> Transaction[None]:
     """Cancel the unfinished children of a run that has ended without its finalizers."""
     awaited = yield from execute(_STOP_AWAITING_ALL, parent)
-    yield from inbox.send_all([NewItem(child, "cancel") for [child] in awaited], now)
+    yield from _cancel([child for [child] in awaited], ending, now)
+
+
+def _cancel(runs: list[str], ending: Ending, now: float) -> Transaction[list[StoredItem]]:
+    # This locks the children against a claim, and before their parent, as the end of a child does.
+    arrivals = yield from inbox.send_all([NewItem(child, "cancel") for child in runs], now)
+    for [child] in (yield from execute_many(_HAS_NEVER_BEGUN, [(run,) for run in runs])):
+        yield from commands.terminate(child, ending, now)
+        arrivals += yield from tell_parent(child, ending.body, now)
+    return arrivals
 
 
 def is_awaited(child: str) -> Transaction[bool]:

@@ -23,6 +23,7 @@ from functools import partial
 from itertools import islice
 from typing import TYPE_CHECKING, Final, NamedTuple, Protocol, final
 
+from effactor.programs._exits import Interrupted
 from effactor_interpreters.durable import permits
 from effactor_interpreters.durable.run_steps import (
     CancelRun,
@@ -37,10 +38,11 @@ from effactor_interpreters.durable.run_steps import (
     succeeded,
     taken,
 )
-from effactor_interpreters.durable.sql import children, commands, inbox
+from effactor_interpreters.durable.sql import children, commands, inbox, rounds
 from effactor_interpreters.durable.sql.children import ChildStart
 from effactor_interpreters.durable.sql.inbox import NewItem
-from effactor_interpreters.durable.sql.run_ownership import DUE, LostRun, Ownership
+from effactor_interpreters.durable.sql.run_ownership import DUE, ENDED, LostRun, Ownership
+from effactor_interpreters.durable.state_machine import TERMINATED, Ending
 from effactor_interpreters.storage.transactions import execute, execute_many
 
 if TYPE_CHECKING:
@@ -50,7 +52,6 @@ if TYPE_CHECKING:
     from effactor_interpreters.durable.performer import StepOutcome
     from effactor_interpreters.durable.programs import Programs
     from effactor_interpreters.durable.sql.inbox import StoredItem
-    from effactor_interpreters.durable.state_machine import Ending
     from effactor_interpreters.durable.steps import DurableStep
     from effactor_interpreters.storage.database import Database
     from effactor_interpreters.storage.transactions import Transaction
@@ -178,6 +179,8 @@ class EngineSteps:
         self.announce(committed.arrivals)
         if any(queued.start is not None for queued in steps):
             database.hints.send(DUE)
+        if any(isinstance(queued.step.operation, CancelRun) for queued in steps):
+            database.hints.send(ENDED)  # for a child that had never begun
 
     # ------------------------------------------------------------ the transactions
 
@@ -215,7 +218,7 @@ class EngineSteps:
             if isinstance(queued.step.operation, CancelRun):
                 to_cancel.append(queued.step.operation.child)
                 outcomes[queued.step.key] = succeeded(self._values, None)
-        arrivals = yield from children.cancel(to_cancel, now)
+        arrivals = yield from children.cancel(to_cancel, _cancelled(self._values), now)
         return _CommittedSteps(outcomes, arrivals)
 
     def _take_and_return(self, steps: list[_QueuedStep]) -> Transaction[_CommittedSteps]:
@@ -240,13 +243,25 @@ class EngineSteps:
         return _CommittedSteps(outcomes, arrivals)
 
 
-def terminate(run: str, ending: Ending, values: Values, now: float) -> Transaction[bool]:
+def _cancelled(values: Values) -> Ending:
+    return Ending("cancelled", "", values.dumps_exit(Interrupted()))
+
+
+def cancel(run: str, values: Values, now: float) -> Transaction[list[StoredItem]]:
+    """Store an operator's cancellation; return the new items, which are none for an ended run."""
+    arrivals = yield from children.cancel([run], _cancelled(values), now)
+    return arrivals or (yield from inbox.send_all([NewItem(run, "cancel")], now))
+
+
+def terminate(run: str, values: Values, now: float) -> Transaction[bool]:
     """End a run, and release its permits and relatives; return False if it has ended."""
-    if not (yield from commands.terminate(run, ending, now)):
+    ending = _cancelled(values)._replace(reason=TERMINATED)
+    is_round = yield from rounds.prepare_termination(run, ending, now)
+    if not (yield from commands.terminate(run, ending, now, keeps_inbox=is_round)):
         return False
     grants = yield from permits.give_back_all(run, now)
     yield from _send_permits(grants, values, now)
-    yield from children.cancel_all(run, now)
+    yield from children.cancel_all(run, _cancelled(values), now)
     yield from children.tell_parent(run, ending.body, now)
     return True
 

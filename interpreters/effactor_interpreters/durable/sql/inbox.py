@@ -14,32 +14,40 @@ Invariant: the items of a run are numbered in the order of their commits, withou
 from __future__ import annotations
 
 from collections import deque
-from typing import TYPE_CHECKING, Final, Literal, NamedTuple, final
+from typing import TYPE_CHECKING, Final, Literal, NamedTuple, cast, final
 
-from effactor.programs._signals import is_reserved
-from effactor_interpreters.durable.damage import LARGEST_COUNT
+from effactor.programs._signals import RESERVED_PREFIX, is_reserved
+from effactor_interpreters.durable.damage import LARGEST_COUNT, readable
 from effactor_interpreters.storage.transactions import as_key, execute, execute_many
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable
+    from collections.abc import Callable, Iterable, Sequence
 
+    from effactor_interpreters.durable.events import JournalEvent
     from effactor_interpreters.storage.transactions import Transaction
 
 InboxKind = Literal["signal", "cancel"]
 
 UNREAD_LIMIT: Final = 16
 DAMAGED_ITEM: Final = "an item of its inbox is damaged; restore the row, or terminate the run"
+IS_USER_SIGNAL: Final = f"kind = 'signal' AND substr(key, 1, 1) <> '{RESERVED_PREFIX}'"
+"""The SQL condition that an item is a signal, and neither the exit of a child nor a permit."""
 _PAGE: Final = 1000  # items
 
 # Forgetting refusals and crashes lets an operator retry a run that is stuck, by any signal. The
-# exit of a child or a permit says nothing about a repair, so it keeps the crashes ($3).
+# exit of a child or a permit says nothing about a repair, so it keeps the crashes ($3). So does a
+# signal to a round, whose senders would otherwise keep a round alive that kills its workers.
+_KEEPS_CRASHES: Final = "$3 OR $4 = 'signal' AND next_round IS NOT NULL"
+# rounds.py explains `next_round`.
 # A damaged count is taken from the items, or a child could never send its exit, and so never end.
 _COUNT_ITEM: Final = f"""
     UPDATE effactor_runs SET refused_by = '',
         inbox_count = 1 + CASE WHEN inbox_count BETWEEN 0 AND {LARGEST_COUNT} THEN inbox_count
             ELSE (SELECT coalesce(max(n), 0) FROM effactor_inbox WHERE run = $1) END,
-        crashes = CASE WHEN $3 THEN crashes ELSE 0 END,
-        strikes = CASE WHEN $3 THEN strikes ELSE 0 END,
+        crashes = CASE WHEN {_KEEPS_CRASHES} THEN crashes ELSE 0 END,
+        strikes = CASE WHEN {_KEEPS_CRASHES} THEN strikes ELSE 0 END,
+        next_round = CASE WHEN $4 = 'cancel' AND next_round IS NOT NULL THEN 'no'
+            WHEN NOT $3 AND next_round = 'if_read' THEN 'yes' ELSE next_round END,
         wake = CASE WHEN owner IS NOT NULL THEN wake
             WHEN wake < {{AT_MOST_NOW $2}} THEN wake ELSE {{AT_MOST_NOW $2}} END
     WHERE id = $1 AND state IN ('running', 'stuck')
@@ -92,6 +100,10 @@ class NewItem(NamedTuple):
     body: str = ""
     link: str = ""
 
+    def numbered(self, number: int, now: float) -> InboxItem:
+        """Return the item as the inbox stores it."""
+        return InboxItem(number, now, self.kind, self.key, self.body, self.link)
+
 
 class StoredItem(NamedTuple):
     """The number of a new item of a run, of which its owner should learn after the commit."""
@@ -115,18 +127,26 @@ def send_all(items: Iterable[NewItem], now: float) -> Transaction[list[StoredIte
     counts: list[tuple[object, ...]] = []
     for item in sorted(items, key=lambda item: item.run):
         by_run.setdefault(item.run, deque()).append(item)
-        counts.append((item.run, now, is_reserved(item.key)))
+        counts.append((item.run, now, is_reserved(item.key), item.kind))
     arrivals = [StoredItem(*row) for row in (yield from execute_many(_COUNT_ITEM, counts))]
+    yield from _insert_all([(run, by_run[run].popleft().numbered(n, now)) for run, n in arrivals])
+    return arrivals
+
+
+def insert(run: str, items: Iterable[InboxItem]) -> Transaction[None]:
+    """Store items that the `inbox_count` of their run includes already."""
+    yield from _insert_all([(run, item) for item in items])
+
+
+def _insert_all(items_with_runs: Iterable[tuple[str, InboxItem]]) -> Transaction[None]:
     rows: list[tuple[object, ...]] = []
     links: list[tuple[object, ...]] = []
-    for run, number in arrivals:
-        item = by_run[run].popleft()
-        rows.append((run, number, now, item.kind, item.key, item.body))
+    for run, item in items_with_runs:
+        rows.append((run, item.number, item.at, item.kind, item.key, item.body))
         if item.link:
-            links.append((run, -number, now, "link", "", item.link))
+            links.append((run, -item.number, item.at, "link", "", item.link))
     yield from execute_many(_INSERT_ITEM, rows)
     yield from execute_many(_INSERT_LINK, links)
-    return arrivals
 
 
 def lock_run(run: str) -> Transaction[str]:
@@ -144,10 +164,12 @@ class DeliveryOutcome(NamedTuple):
     Attributes:
         is_stored: Whether the run has got the item, now or by an earlier one with the same key.
         number: That of the new item; None if there is none.
+        has_begun_round: Whether a round has begun with the item, and now needs a claim.
     """
 
     is_stored: bool
     number: int | None = None
+    has_begun_round: bool = False
 
 
 def deliver(item: NewItem, key: str | None, now: float) -> Transaction[DeliveryOutcome]:
@@ -163,8 +185,48 @@ def deliver(item: NewItem, key: str | None, now: float) -> Transaction[DeliveryO
         yield from lock_run(run)  # which raises for an unknown run
         return DeliveryOutcome(is_stored=False)
     if key is not None:
-        yield from execute("INSERT INTO effactor_signal_keys VALUES ($1, $2)", run, as_key(key))
+        yield from add_key(item, number, key, now)
     return DeliveryOutcome(is_stored=True, number=number)
+
+
+def add_key(signal: NewItem, number: int, key: str, now: float) -> Transaction[bool]:
+    """Store the key of a signal; return False if the run has had that key before."""
+    sql = """
+        INSERT INTO effactor_signal_keys (run, key, name, n, at) VALUES ($1, $2, $3, $4, $5)
+        ON CONFLICT DO NOTHING RETURNING 1
+    """
+    return bool((yield from execute(sql, signal.run, as_key(key), signal.key, number, now)))
+
+
+def delete(run: str, numbers: list[int]) -> Transaction[None]:
+    """Delete the items that have become events."""
+    if numbers:
+        # The link of an item has its negative number.
+        with_links = [*numbers, *(-number for number in numbers)]
+        sql = "DELETE FROM effactor_inbox WHERE run = $1 AND n {IN $2}"
+        yield from execute(sql, run, with_links)
+
+
+def put_back(run: str, unread: Sequence[JournalEvent]) -> Transaction[None]:
+    """Return unread signals and cancellations to the front of the inbox, for the next owner.
+
+    All items get new numbers from 1, so the run must lose its present owner in the same commit.
+    """
+    if not unread:
+        return
+    items = [
+        InboxItem(0, event.at, cast("InboxKind", event.kind), event.key, event.body, event.detail)
+        for event in unread
+    ]
+    items += map(readable, (yield from read_items(run)))
+    yield from execute("DELETE FROM effactor_inbox WHERE run = $1", run)
+    yield from insert(run, [item._replace(number=n) for n, item in enumerate(items, 1)])
+
+
+def has_items(run: str) -> Transaction[bool]:
+    """Tell whether anything waits in the inbox of a run."""
+    sql = "SELECT 1 FROM effactor_inbox WHERE run = $1 AND n > 0 LIMIT 1"
+    return bool((yield from execute(sql, run)))
 
 
 def has_cancellation(run: str) -> Transaction[bool]:
@@ -204,6 +266,12 @@ class Backlog:
         for item in items:
             self._new.append(item)
             self.read_count = item.number
+
+    def keep_only_user_signals(self) -> None:
+        """Forget the items that were meant for a round that has ended, such as its cancellation."""
+        self._new = deque(
+            item for item in self._new if item.kind == "signal" and not is_reserved(item.key)
+        )
 
     def first(self, count_unread: Callable[[str], int]) -> InboxItem | None:
         """Return the oldest item for which the program has room, or None."""

@@ -19,14 +19,15 @@ from effactor_interpreters.durable.damage import readable
 from effactor_interpreters.durable.events import (
     LISTED_UNREAD,
     ONLY_CHILDREN,
+    UNREAD_COUNT,
     JournalEvent,
     RunWait,
     to_json,
 )
 from effactor_interpreters.durable.run_steps import signal_text
-from effactor_interpreters.durable.sql import marks
+from effactor_interpreters.durable.sql import inbox, marks
 from effactor_interpreters.durable.sql.inbox import UnknownRun, read_items
-from effactor_interpreters.durable.sql.run_ownership import LostRun, fence
+from effactor_interpreters.durable.sql.run_ownership import AS_NEW_RUN, LostRun, fence
 from effactor_interpreters.storage import checkpoints
 from effactor_interpreters.storage.transactions import as_text, execute, execute_many
 
@@ -104,6 +105,10 @@ _END_RUN: Final = """
         exception = '', refused_by = '', crashes = 0, strikes = 0
     WHERE id = $1
 """
+_HAND_OVER: Final = f"""
+    UPDATE effactor_runs SET {AS_NEW_RUN}, first_generation = generation, wake = {{AT_MOST_NOW $2}}
+    WHERE id = $1
+"""  # noqa: S608 - of constants
 _LOCK_AS_OWNER: Final = """
     SELECT inbox_count FROM effactor_runs
     WHERE id = $1 AND owner = $2 AND epoch = $3 AND generation = $4 {FOR_UPDATE}
@@ -157,11 +162,17 @@ class Page(NamedTuple):
 
 
 def encode_waits(
-    waits: Sequence[RunWait], unread_signals: Sequence[str], *, are_only_children: bool = False
+    waits: Sequence[RunWait],
+    unread_signals: Sequence[str],
+    *,
+    are_only_children: bool = False,
+    unread_count: int = 0,
 ) -> str:
     """Return the JSON for the column `waits`."""
     names = list(dict.fromkeys(unread_signals))[:LISTED_UNREAD]
     entries = [*waits, *(RunWait("", UNREAD, name) for name in names)]
+    if unread_count:
+        entries.append(RunWait("", UNREAD_COUNT, str(unread_count)))
     if are_only_children:
         entries.insert(0, _ONLY_CHILDREN_ENTRY)
     return to_json(entries)
@@ -272,22 +283,47 @@ def continue_as_new(
             raise LostRun(run)
     sql = "UPDATE effactor_runs SET program = $2, generation = generation + 1 WHERE id = $1"
     yield from execute(sql, run, call.name)
-    yield from execute("DELETE FROM effactor_events WHERE run = $1", run)
-    yield from checkpoints.delete_of_runs([run])
-    yield from marks.delete_of_runs([run])
+    yield from delete([run])
     yield from _store(update._replace(events=events, marks=()))
     return events
 
 
+def delete(runs: list[str]) -> Transaction[None]:
+    """Delete the events of runs, with their checkpoints and marks."""
+    yield from execute("DELETE FROM effactor_events WHERE run {IN $1}", runs)
+    yield from checkpoints.delete_of_runs(runs)
+    yield from marks.delete_of_runs(runs)
+
+
+def hand_over(run: str, events: Sequence[JournalEvent], now: float) -> Transaction[None]:
+    """Release a run whose journal `continue_as_new` has just replaced by these *events*.
+
+    It waits for a worker of its new workflow as a new run does, so its timeouts do not begin yet.
+    """
+    yield from execute("DELETE FROM effactor_events WHERE run = $1 AND n > 0", run)
+    yield from inbox.put_back(run, events[1:])
+    yield from execute(_HAND_OVER, run, now)
+
+
 def end(
-    update: RunUpdate, ending: Ending, number: int, unread_signals: list[str], now: float
+    update: RunUpdate,
+    ending: Ending,
+    number: int,
+    unread_signals: list[str],
+    now: float,
+    *,
+    keeps_inbox: bool = False,
 ) -> Transaction[list[str]]:
-    """Store the last events, and the end with this *number*; return all unread signals' names."""
+    """Store the last events, and the end with this *number*; return all unread signals' names.
+
+    A round *keeps_inbox* for the next round.
+    """
     inbox_count = yield from _lock_as_owner(update)
     run = update.ownership.run
-    yield from _delete_items(run, update.inbox_fed)
+    yield from inbox.delete(run, update.inbox_fed)
     yield from marks.store(update.ownership, update.marks)
-    ended = RunEnd(run, ending, number, unread_signals, update.progress, inbox_count > 0)
+    empties_inbox = inbox_count > 0 and not keeps_inbox
+    ended = RunEnd(run, ending, number, unread_signals, update.progress, empties_inbox)
     return (yield from finish(ended, now, update.events))
 
 
@@ -300,7 +336,7 @@ class RunEnd(NamedTuple):
         number: That of its next event.
         unread_signals: The names of those among its events.
         progress: As in `RunUpdate`.
-        may_have_inbox: False if it has never got an item.
+        empties_inbox: Whether to move the signals of its inbox into its journal.
     """
 
     run: str
@@ -308,7 +344,7 @@ class RunEnd(NamedTuple):
     number: int
     unread_signals: list[str]
     progress: str | None
-    may_have_inbox: bool
+    empties_inbox: bool
 
 
 def finish(
@@ -317,7 +353,7 @@ def finish(
     """End a run, by its owner or by `terminate`; return the names of all its unread signals."""
     run = ended.run
     events: list[JournalEvent] = []
-    if ended.may_have_inbox:
+    if ended.empties_inbox:
         # They stay in the journal, where an operator sees them.
         items = map(readable, (yield from read_items(run)))
         signals = [item for item in items if item.kind == "signal"]
@@ -379,13 +415,5 @@ def _store(update: RunUpdate) -> Transaction[None]:
         yield from write_events(run, update.events, update.waits)
     else:
         yield from execute(_SET_WAITS, run, update.waits)
-    yield from _delete_items(run, update.inbox_fed)
+    yield from inbox.delete(run, update.inbox_fed)
     yield from marks.store(update.ownership, update.marks)
-
-
-def _delete_items(run: str, numbers: list[int]) -> Transaction[None]:
-    if numbers:
-        # The link of an item has its negative number.
-        with_links = [*numbers, *(-number for number in numbers)]
-        sql = "DELETE FROM effactor_inbox WHERE run = $1 AND n {IN $2}"
-        yield from execute(sql, run, with_links)

@@ -24,6 +24,7 @@ from typing import TYPE_CHECKING, Final, Protocol, final
 
 from effactor_interpreters.durable.sql import run_ownership
 from effactor_interpreters.durable.sql.polling import wait_for_event
+from effactor_interpreters.durable.sql.routing import ALL_WORKFLOWS, Workflows
 from effactor_interpreters.storage.errors import StoreFailed
 from effactor_interpreters.storage.postgres import PostgresDatabase
 from effactor_interpreters.storage.sqlite import SqliteDatabase, run_transaction
@@ -50,7 +51,7 @@ class Lease(Protocol):
 
     name: str
 
-    async def take(self) -> bool:
+    async def take(self, workflows: Workflows = ALL_WORKFLOWS) -> bool:
         """Join the replicas; return False if another process has the only lease of a file."""
         ...
 
@@ -90,14 +91,14 @@ class FileLease:
         self._has_lock = False
         self._has_ended = asyncio.Event()
 
-    async def take(self) -> bool:
+    async def take(self, workflows: Workflows = ALL_WORKFLOWS) -> bool:
         """Take the lock of the file, and the runs of its previous owner."""
         self._has_lock = self._database.own()
         if not self._has_lock:
             return False
         try:
             await self._database.write(
-                partial(run_ownership.join, self.name, math.inf, is_alone=True)
+                partial(run_ownership.join, self.name, math.inf, workflows, is_alone=True)
             )
         except BaseException:
             self.release()
@@ -135,9 +136,11 @@ class SimulatedLease:
         self._has_expired = False
         self._has_ended = asyncio.Event()
 
-    async def take(self) -> bool:
+    async def take(self, workflows: Workflows = ALL_WORKFLOWS) -> bool:
         """Join the replicas."""
-        await self._database.write(partial(run_ownership.join, self.name, math.inf, is_alone=False))
+        await self._database.write(
+            partial(run_ownership.join, self.name, math.inf, workflows, is_alone=False)
+        )
         return True
 
     def is_valid(self) -> bool:
@@ -184,15 +187,16 @@ class ServerLease:
         self._takeover: asyncio.Task[None] | None = None
         self._last_renewal: Renewal | None = None
 
-    async def take(self) -> bool:
+    async def take(self, workflows: Workflows = ALL_WORKFLOWS) -> bool:
         """Join the replicas."""
         extend = self._begin_extension()
-        self._last_renewal = await self._database.write(self._join, is_repeatable=True)
+        join = partial(self._join, workflows)
+        self._last_renewal = await self._database.write(join, is_repeatable=True)
         extend()
         return True
 
-    def _join(self) -> Transaction[Renewal | None]:
-        yield from run_ownership.join(self.name, self._seconds, is_alone=False)
+    def _join(self, workflows: Workflows) -> Transaction[Renewal | None]:
+        yield from run_ownership.join(self.name, self._seconds, workflows, is_alone=False)
         return (yield from run_ownership.renew(self.name, self._seconds))
 
     def _begin_extension(self) -> partial[None]:

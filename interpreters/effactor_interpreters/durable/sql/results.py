@@ -81,15 +81,11 @@ class Results:
 
     def succeed(self, run: str, exit_body: str) -> None:
         """Give the exit of a run to those who wait for it."""
-        for waiter in self._waiters.get(run, ()):
-            if not waiter.done():
-                waiter.set_result(exit_body)
+        _answer(self._waiters.get(run, []), exit_body)
 
     def fail(self, run: str, error: BaseException) -> None:
         """Raise an error in those who wait for a run."""
-        for waiter in self._waiters.get(run, ()):
-            if not waiter.done():
-                waiter.set_exception(error)
+        _answer(self._waiters.get(run, []), error)
 
     async def _poll(self) -> None:
         with Poller(self._database, ENDED, self._system.world) as poller:
@@ -102,17 +98,29 @@ class Results:
                 await poller.wait()
 
     async def _look_up(self, runs: list[str]) -> None:
+        # A caller that comes during the read may have begun a round that the read does not see.
+        askers = {run: list(self._waiters[run]) for run in runs}
         try:
             outcomes = await self._database.read(partial(statuses.outcomes, runs))
         except StoreFailed as error:
             for run in runs:
                 self.fail(run, error)
             return
-        for run in runs:
+        for run, waiters in askers.items():
             outcome = outcomes.get(run)
             if outcome is None:
-                self.fail(run, UnknownRun(run))
+                _answer(waiters, UnknownRun(run))
             elif outcome.exit_body is not None:
-                self.succeed(run, outcome.exit_body)
+                _answer(waiters, outcome.exit_body)
             elif outcome.error is not None:
-                self.fail(run, outcome.error)
+                _answer(waiters, outcome.error)
+
+
+def _answer(waiters: list[asyncio.Future[str]], answer: str | BaseException) -> None:
+    for waiter in waiters:
+        if waiter.done():
+            continue
+        if isinstance(answer, str):
+            waiter.set_result(answer)
+        else:
+            waiter.set_exception(answer)

@@ -7,7 +7,8 @@ Invariants:
 
 * A run has at most one owner, and each change of its owner raises its epoch.
 * A released run wakes at once if its inbox has an item that its owner has not seen.
-* A run becomes stuck only when each living replica has refused it. A new replica tries it again.
+* A run becomes stuck only when each living worker of its workflow has refused it; see `routing`.
+  A new worker tries it again.
   An exception makes it stuck at once, because only the process that has met it has its frames.
 * A replica whose code does not fit hides no exception from the operator, unless it is alone.
 * The process that makes a run stuck logs an error. An exception is logged once.
@@ -40,6 +41,15 @@ from effactor_interpreters.durable.engine import State
 from effactor_interpreters.durable.events import LATEST_TIME
 from effactor_interpreters.durable.held_exceptions import HeldException, Misfit, RunRaised
 from effactor_interpreters.durable.performer import LOG
+from effactor_interpreters.durable.sql.routing import (
+    ALL_WORKFLOWS,
+    WITH_QUEUES,
+    Workflows,
+    first_wake_where,
+    in_queue,
+    workers_of,
+    workers_of_run,
+)
 from effactor_interpreters.storage.transactions import as_text, execute, lock
 
 if TYPE_CHECKING:
@@ -80,17 +90,23 @@ _HAND_OVER: Final = """
         strikes = CASE WHEN state = 'running' THEN 0 ELSE strikes END
     WHERE owner = $1
 """
-ALL_HAVE_REFUSED: Final = """
-    NOT EXISTS (SELECT 1 FROM effactor_replicas WHERE refused_by NOT LIKE '%' || name || '%')
+AS_NEW_RUN: Final = "owner = NULL, epoch = epoch + 1, first_epoch = epoch + 1"
+"""The assignments that put a run into the line of the runs that have not begun."""
+ALL_HAVE_REFUSED: Final = f"""
+    NOT EXISTS ({workers_of("program")} AND refused_by NOT LIKE '%' || name || '%')
 """
 """The condition that no replica is left to try a run."""
 # The runs that waited for a replica which is gone now.
 _MARK_STUCK: Final = f"""
     UPDATE effactor_runs SET state = 'stuck', wake = NULL,
         state_changed = CASE WHEN state = 'stuck' THEN state_changed ELSE $1 END
-    WHERE owner IS NULL AND wake IS NOT NULL AND wake <= 0 AND epoch > 0 AND refused_by <> ''
-        AND {ALL_HAVE_REFUSED}
+    WHERE owner IS NULL AND wake IS NOT NULL AND wake <= 0 AND epoch > first_epoch
+        AND refused_by <> '' AND {ALL_HAVE_REFUSED}
     RETURNING id, reason, difference, exception
+"""  # noqa: S608 - of constants
+_WAKE_STUCK: Final = f"""
+    UPDATE effactor_runs SET wake = 0
+    WHERE state = 'stuck' AND owner IS NULL AND $1 IN ({workers_of("program")})
 """  # noqa: S608 - of constants
 # The replay gives the limit the size in the code of the replica that claims the run.
 _WAKE_FIRST_IN_LINES: Final = """
@@ -108,8 +124,8 @@ _WAKE_FIRST_IN_LINES: Final = """
 """
 _IS_FOR_ME: Final = "owner IS NULL AND coalesce(refused_by, '') NOT LIKE '%' || $1 || '%'"
 # Each of these two conditions has its own index.
-_HAS_BEGUN: Final = "epoch > 0"
-_IS_NEW: Final = "coalesce(epoch, 0) <= 0"  # also a damaged one, so that each run has a claim
+_HAS_BEGUN: Final = "epoch > first_epoch"
+_IS_NEW: Final = "coalesce(epoch, 0) <= first_epoch"  # a damaged run must be claimed too
 
 
 def _claim_where(condition: str) -> str:
@@ -122,32 +138,33 @@ def _claim_where(condition: str) -> str:
         WHERE id IN (SELECT id FROM due)
         RETURNING wake, started, id, epoch, generation, inbox_count, crashes, strikes, difference,
             progress, state <> 'running' OR refused_by <> '' OR reason <> '',
-            state = 'stuck' OR reason = '{REPAIRED}'
+            state = 'stuck' OR reason = '{REPAIRED}', first_generation, next_round IS NOT NULL
     """  # noqa: S608 - of constants
-
-
-def _first_wake_where(condition: str) -> str:
-    return f"""(
-        SELECT wake FROM effactor_runs WHERE {condition} AND wake IS NOT NULL ORDER BY wake LIMIT 1
-    )"""  # noqa: S608 - of constants
 
 
 _CLAIM_BEGUN: Final = _claim_where(_HAS_BEGUN)
 _CLAIM_NEW: Final = _claim_where(_IS_NEW)
-# The row without an id has the two next times to wake. Each other row has the count of an inbox,
-# or else says by a count of 0 that the run was terminated.
+_CLAIM_BEGUN_OF_PROGRAM: Final = _claim_where(in_queue("$4", is_new=False))
+_CLAIM_NEW_OF_PROGRAM: Final = _claim_where(in_queue("$4", is_new=True))
+# A row without an id is a queue: its two next times to wake, and its workflow. Each other row has
+# the count of an inbox, or else says by a count of 0 that the run was terminated.
+_NEWS_OF_OWN_RUNS: Final = """
+    SELECT id, inbox_count, NULL, NULL FROM effactor_runs
+    WHERE owner = $1 AND inbox_count > inbox_read
+    UNION ALL
+    SELECT run, 0, NULL, NULL FROM effactor_terminations WHERE owner = $1
+"""
 _NEWS: Final = f"""
-    SELECT NULL, {_first_wake_where(f"{_IS_FOR_ME} AND {_HAS_BEGUN}")},
-        {_first_wake_where(f"{_IS_FOR_ME} AND {_IS_NEW}")}
-    UNION ALL
-    SELECT id, inbox_count, NULL FROM effactor_runs WHERE owner = $1 AND inbox_count > inbox_read
-    UNION ALL
-    SELECT run, 0, NULL FROM effactor_terminations WHERE owner = $1
-"""  # noqa: S608 - of constants
-_OLDEST_DUE: Final = f"""
-    SELECT {_first_wake_where(f"owner IS NULL AND {_HAS_BEGUN} AND wake > 0")},
-        {_first_wake_where(f"owner IS NULL AND {_IS_NEW}")},
-        EXISTS (SELECT 1 FROM effactor_runs WHERE owner IS NULL AND {_HAS_BEGUN} AND wake <= 0)
+    SELECT NULL, {first_wake_where(f"{_IS_FOR_ME} AND {_HAS_BEGUN}")},
+        {first_wake_where(f"{_IS_FOR_ME} AND {_IS_NEW}")}, NULL
+    UNION ALL {_NEWS_OF_OWN_RUNS}
+"""
+_NEWS_BY_PROGRAM: Final = f"""
+    {WITH_QUEUES}
+    SELECT NULL, {first_wake_where(f"{_IS_FOR_ME} AND {in_queue('queue', is_new=False)}")},
+        {first_wake_where(f"{_IS_FOR_ME} AND {in_queue('queue', is_new=True)}")}, queue
+    FROM queues WHERE $1 IN ({workers_of("queue")})
+    UNION ALL {_NEWS_OF_OWN_RUNS}
 """  # noqa: S608 - of constants
 # It compares columns of the row. A query of the inbox would miss a sender that has the row's lock.
 _RELEASE: Final = """
@@ -220,6 +237,8 @@ class Claim(NamedTuple):
     progress: str | None = None
     was_refused: bool = False  # whether its row still says that other code has not fitted it
     was_stuck: bool = False  # and not only refused by some replicas
+    first_generation: int = 0
+    has_rounds: bool = False
     damage: str = ""  # why it is stuck if its row is damaged; the fields are placeholders
 
     @property
@@ -243,32 +262,29 @@ class _ClaimedRow(NamedTuple):
     progress: str | None
     was_refused: bool | None
     was_stuck: bool | None
+    first_generation: int
+    has_rounds: bool
 
 
-class DueRuns(NamedTuple):
-    """The runs without an owner.
+class QueueHead(NamedTuple):
+    """The earliest time at which a run of a workflow is due. A *program* of None stands for all."""
 
-    Attributes:
-        first_wake: The earliest time of one; None if none has a time.
-        has_freed: Whether a replica has left one behind. That is due at once, and has no time.
-    """
-
-    first_wake: float | None
-    has_freed: bool
+    wake: float
+    program: str | None = None
 
 
 class News(NamedTuple):
     """What a replica finds when it polls.
 
     Attributes:
-        begun_wake: The earliest time of a run that has begun, and that it may claim; or infinity.
-        new_wake: The same, of a run that has not begun.
+        begun: The queues in which it may claim runs that have begun, the earliest first.
+        new: The same, for runs that have not begun.
         inbox_counts: By id, for those of its own runs whose inboxes have new items.
         has_terminations: Whether `take_terminations` has any for it.
     """
 
-    begun_wake: float
-    new_wake: float
+    begun: list[QueueHead]
+    new: list[QueueHead]
     inbox_counts: dict[str, int]
     has_terminations: bool
 
@@ -288,15 +304,18 @@ class Refusal(NamedTuple):
 # ---------------------------------------------------------------- replicas
 
 
-def join(name: str, seconds: float, *, is_alone: bool) -> Transaction[None]:
+def join(
+    name: str, seconds: float, workflows: Workflows = ALL_WORKFLOWS, *, is_alone: bool
+) -> Transaction[None]:
     """Add a replica with a lease. One that *is_alone* knows that all others have ended."""
     yield from lock(_REPLICAS)
     if is_alone:
         yield from execute("DELETE FROM effactor_replicas")
     yield from execute(
-        "INSERT INTO effactor_replicas VALUES ($1, {NOW} + $2) ON CONFLICT DO NOTHING",
+        "INSERT INTO effactor_replicas VALUES ($1, {NOW} + $2, $3, $4) ON CONFLICT DO NOTHING",
         name,
         seconds,
+        *workflows.as_columns(),
     )
     yield from execute(_DELETE_EXPIRED)
     yield from execute(_FREE_ORPHANS)
@@ -304,7 +323,7 @@ def join(name: str, seconds: float, *, is_alone: bool) -> Transaction[None]:
     yield from execute(_MARK_UNKNOWN_STATES, damaged_row_reason(["state"]))
     yield from execute(_WAKE_WITHOUT_TIME, LATEST_TIME)
     # The new replica may have code that fits.
-    yield from execute("UPDATE effactor_runs SET wake = 0 WHERE state = 'stuck' AND owner IS NULL")
+    yield from execute(_WAKE_STUCK, name)
     yield from execute(_WAKE_FIRST_IN_LINES)
 
 
@@ -392,25 +411,32 @@ def is_living(name: str) -> Transaction[bool]:
     return bool((yield from execute(sql, name)))
 
 
-def has_replicas() -> Transaction[bool]:
-    """Tell whether any process performs runs, as far as the tables know."""
-    return bool((yield from execute("SELECT 1 FROM effactor_replicas WHERE expires > {NOW}")))
-
-
 # ---------------------------------------------------------------- claims
 
 
-def news(name: str) -> Transaction[News]:
-    """Poll for a replica. It is one statement, which uses only indexes."""
-    rows = yield from execute(_NEWS, name)
-    [[_, begun_wake, new_wake]] = [row for row in rows if row[0] is None]
-    counts = {run: count for run, count, _ in rows if run is not None}
+def news(name: str, *, by_program: bool = False) -> Transaction[News]:
+    """Poll for a replica. It is one statement, which uses only indexes.
+
+    A replica with `only=` polls *by_program*. For any other, all workflows share one queue.
+    """
+    rows = yield from execute(_NEWS_BY_PROGRAM if by_program else _NEWS, name)
+    begun: list[QueueHead] = []
+    new: list[QueueHead] = []
+    for run, begun_wake, new_wake, program in rows:
+        if run is None:
+            begun.append(QueueHead(_time_to_wake(begun_wake), program))
+            new.append(QueueHead(_time_to_wake(new_wake), program))
+    counts = {run: count for run, count, *_ in rows if run is not None}
     return News(
-        _time_to_wake(begun_wake),
-        _time_to_wake(new_wake),
+        _earliest_first(begun),
+        _earliest_first(new),
         {run: int(count) for run, count in counts.items() if _is_inbox_count(count)},
         has_terminations=0 in counts.values(),
     )
+
+
+def _earliest_first(heads: list[QueueHead]) -> list[QueueHead]:
+    return sorted(head for head in heads if head.wake < math.inf)
 
 
 def _is_inbox_count(value: object) -> bool:
@@ -424,19 +450,19 @@ def take_terminations(name: str) -> Transaction[list[Ownership]]:
     return [Ownership(*row) for row in (yield from execute(sql, name))]
 
 
-def due_runs() -> Transaction[DueRuns]:
-    """Read what waits for a claim. It is one statement, which uses only indexes."""
-    [[begun_wake, new_wake, has_freed]] = yield from execute(_OLDEST_DUE)
-    wakes = [wake for wake in (begun_wake, new_wake) if is_time(wake)]
-    return DueRuns(min(wakes, default=None), bool(has_freed))
-
-
-def claim(name: str, now: float, most: int, *, are_new: bool = False) -> Transaction[list[Claim]]:
+def claim(
+    name: str, now: float, most: int, *, are_new: bool = False, program: str | None = None
+) -> Transaction[list[Claim]]:
     """Make a replica the owner of runs whose time has come, in that order. It is one statement.
 
-    It takes only runs that have begun, or else only those that *are_new*.
+    It takes only runs that have begun, or else only those that *are_new*. With a *program*, it
+    takes only the runs of that workflow.
     """
-    rows = yield from execute(_CLAIM_NEW if are_new else _CLAIM_BEGUN, name, now, most)
+    if program is None:
+        rows = yield from execute(_CLAIM_NEW if are_new else _CLAIM_BEGUN, name, now, most)
+    else:
+        sql = _CLAIM_NEW_OF_PROGRAM if are_new else _CLAIM_BEGUN_OF_PROGRAM
+        rows = yield from execute(sql, name, now, most, program)
     claimed = sorted((_ClaimedRow(*row) for row in rows), key=_order_of)
     return [_claim_of(name, row) for row in claimed]
 
@@ -462,6 +488,8 @@ def _claim_of(name: str, row: _ClaimedRow) -> Claim:
         row.progress,
         was_refused=row.was_refused is None or bool(row.was_refused),
         was_stuck=bool(row.was_stuck),
+        first_generation=row.first_generation,
+        has_rounds=bool(row.has_rounds),
     )
 
 
@@ -491,7 +519,7 @@ def refuse(
     yield from fence(ownership)
     [row] = yield from execute(_READ_REFUSALS, ownership.run)
     state, refused_by, inbox_count, exception, earlier_difference = row
-    living = {name for [name] in (yield from execute("SELECT name FROM effactor_replicas"))}
+    living = yield from workers_of_run(ownership.run)
     # Replicas that are gone drop out of the list.
     refusers = living & {ownership.owner, *str(refused_by).split()}
     is_stuck = refusers == living

@@ -70,7 +70,7 @@ from effactor_interpreters.storage.postgres_schema import DEFAULT_SCHEMA
 if TYPE_CHECKING:
     from temporalio.client import Client, WorkflowExecution
 
-    from effactor_interpreters.durable.engine import Environment, RunFilter, State
+    from effactor_interpreters.durable.engine import Environment, PendingRound, RunFilter, State
     from effactor_interpreters.durable.held_exceptions import Repair
     from effactor_interpreters.durable.programs import ProgramCall
     from effactor_interpreters.durable.state_machine import Machine
@@ -550,8 +550,8 @@ class TemporalEngine:
                 stuck[run] = len(status.limits)  # at the end, so that others are read next
         return stuck
 
-    async def due_age(self) -> float | None:
-        """Return the age of the oldest task in the queue; None if the server does not tell it."""
+    async def due_ages(self) -> dict[str, float]:
+        """Return the age of the oldest task of any workflow, if the server tells it."""
         ages: list[float] = []
         for kind in TaskQueueType.TASK_QUEUE_TYPE_WORKFLOW, TaskQueueType.TASK_QUEUE_TYPE_ACTIVITY:
             request = service.DescribeTaskQueueRequest(
@@ -564,7 +564,15 @@ class TemporalEngine:
                 description = await client.workflow_service.describe_task_queue(request)
             if description.HasField("stats"):
                 ages.append(description.stats.approximate_backlog_age.ToNanoseconds() / SECOND)
-        return max(ages, default=None)
+        return {"": max(ages)} if ages else {}
+
+    async def runs_without_worker(self) -> dict[str, int]:
+        """Count nothing, because each worker of a task queue runs all its workflows."""
+        return {}
+
+    async def pending_rounds(self) -> list[PendingRound]:
+        """List nothing, because Temporal has no rounds."""
+        return []
 
     async def limit_waits(self) -> LimitWaits:
         """Say how many wait for the permit of a limit of the namespace, and for how long."""

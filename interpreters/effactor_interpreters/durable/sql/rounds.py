@@ -1,0 +1,283 @@
+"""Rounds: `signal(..., start=call)` uses one id for one run after the other.
+
+A round is an ordinary run that replaces the journal of the round before it. Three things outlast a
+round: its unread signals, the keys of all signals, and the row in `effactor_rounds`, which has the
+latest `start=` and counts the failures.
+
+When a round ends while signals are unread, the column `next_round` of the run decides whether the
+next round begins in the same commit. It is NULL for an id that runs only once.
+
+* `if_read`, when a round begins: only if this round has read a signal. Otherwise a round that fails
+  before it reads would be repeated without end.
+* `yes`, once a further signal has arrived.
+* `no`, once a cancellation has arrived. Only a later signal with `start=` changes that.
+
+If the next round begins at once, its owner keeps the run, as after an `Again`. If not, the unread
+signals go back into the inbox, and wait there for the next signal with `start=`.
+
+Invariants:
+
+* Senders and the owner decide under the lock of the run's row, so one round runs at a time.
+* Each signal is read once, or is still waiting. Signals of one name keep their order.
+* A cancellation never reaches a later round.
+* Each round has its own seed, and so its own step keys.
+* `prune` keeps a waiting signal, its id and its key.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from effactor._internal.quoting import quoted
+from effactor.programs._signals import is_reserved
+from effactor_interpreters.durable.damage import incremented, reaction_in, readable
+from effactor_interpreters.durable.engine import PendingRound
+from effactor_interpreters.durable.programs import ProgramCall
+from effactor_interpreters.durable.sql import commands, inbox, journal
+from effactor_interpreters.durable.sql.inbox import IS_USER_SIGNAL, DeliveryOutcome
+from effactor_interpreters.durable.sql.run_ownership import AS_NEW_RUN
+from effactor_interpreters.storage.transactions import as_text, execute
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from effactor_interpreters.durable.events import JournalEvent
+    from effactor_interpreters.durable.sql.inbox import NewItem
+    from effactor_interpreters.durable.state_machine import Ending
+    from effactor_interpreters.storage.transactions import Transaction
+
+_PRUNED_AT_ONCE: Final = 200  # ids whose keys one transaction looks at
+_EVENTS_PER_READ: Final = 500
+
+_LOCK_RUN: Final = """
+    SELECT call, state IN ('running', 'stuck'), next_round, inbox_count FROM effactor_runs
+    WHERE id = $1 {FOR_UPDATE}
+"""
+_SET_NEXT_ROUND: Final = "UPDATE effactor_runs SET next_round = $2 WHERE id = $1"
+_ROUND_BEGINS: Final = """
+    program = $2, call = $3, digest = $4, started = $5, state_changed = $5, next_round = 'if_read'
+"""
+_BEGIN_FIRST_ROUND: Final = """
+    UPDATE effactor_runs SET next_round = 'if_read', inbox_count = 1 WHERE id = $1
+"""
+_BEGIN_AFTER_PAUSE: Final = f"""
+    UPDATE effactor_runs SET {_ROUND_BEGINS}, {AS_NEW_RUN}, wake = {{AT_MOST_NOW $5}},
+        state = 'running', reason = '', inbox_count = $6,
+        generation = generation + 1, first_generation = generation + 1
+    WHERE id = $1
+"""  # noqa: S608 - of constants
+_BEGIN_AT_ONCE: Final = f"""
+    UPDATE effactor_runs SET {_ROUND_BEGINS}, first_generation = generation WHERE id = $1
+"""  # noqa: S608 - of constants
+_STORE_START: Final = """
+    INSERT INTO effactor_rounds (run, program, call, digest, body) VALUES ($1, $2, $3, $4, $5)
+    ON CONFLICT (run) DO UPDATE SET program = $2, call = $3, digest = $4, body = $5
+"""
+_COUNT_ROUND: Final = f"""
+    UPDATE effactor_rounds SET ended = {incremented("ended")},
+        items_at_end = (SELECT inbox_count FROM effactor_runs WHERE id = $1)
+    WHERE run = $1 RETURNING program, call, digest, body
+"""  # noqa: S608 - of constants
+_COUNT_FAILURE: Final = f"""
+    UPDATE effactor_rounds SET failed = {incremented("failed")}, failed_at = $2, failure = $3
+    WHERE run = $1
+"""  # noqa: S608 - of constants
+_READ_PENDING: Final = """
+    SELECT run, state IN ('running', 'stuck'), later.program, later.call, later.digest, body
+    FROM effactor_rounds AS later JOIN effactor_runs ON id = run
+    WHERE state IN ('running', 'stuck')
+        OR EXISTS (SELECT 1 FROM effactor_inbox AS item WHERE item.run = id)
+    ORDER BY run
+"""
+# Signals of one name are read in order. So those that wait, or that the current round has taken,
+# are the newest of their name. Each of them that has no key only keeps one older key for longer.
+# It is one statement, because signals move from table to table.
+_DELETE_OLD_KEYS: Final = """
+    WITH in_use AS (
+        SELECT run, key AS name, count(*) AS signals FROM (
+            SELECT run, key FROM effactor_inbox WHERE run {IN $1} AND kind = 'signal'
+            UNION ALL
+            SELECT run, key FROM effactor_events JOIN effactor_runs ON id = run
+            WHERE run {IN $1} AND kind = 'signal' AND state IN ('running', 'stuck')
+        ) AS signal GROUP BY run, key
+    ), ranked AS (
+        SELECT *, row_number() OVER (PARTITION BY run, name ORDER BY n DESC) AS from_newest
+        FROM effactor_signal_keys WHERE run {IN $1}
+    )
+    DELETE FROM effactor_signal_keys WHERE (run, key) IN (
+        SELECT run, key FROM ranked
+        JOIN effactor_rounds USING (run) LEFT JOIN in_use USING (run, name)
+        WHERE at <= $2 AND n <= items_at_end AND from_newest > coalesce(signals, 0)
+    )
+"""
+
+
+class _LockedRun(NamedTuple):
+    call: str
+    is_unfinished: bool
+    next_round: str | None
+    inbox_count: int
+
+
+def _lock(run: str) -> Transaction[_LockedRun | None]:
+    rows = yield from execute(_LOCK_RUN, run)
+    return readable(_LockedRun(*rows[0])) if rows else None
+
+
+def runs_only_once(run: str, call_text: str) -> ValueError:
+    """Make the error for a `start=` with an id that was made without it."""
+    return ValueError(
+        f"signal: the id {quoted(run)} belongs to {call_text}, which was started without start= "
+        "and runs only once; leave out start=, or use another id"
+    )
+
+
+# ---------------------------------------------------------------- senders
+
+
+def deliver(
+    item: NewItem, key: str | None, start: ProgramCall, seed: str, now: float
+) -> Transaction[DeliveryOutcome]:
+    """Send a signal, and begin a round with this *seed* unless the id has an unfinished one."""
+    run = item.run
+    call = start.with_seed(seed)
+    found = yield from _lock_or_create(run, call, now)
+    if found is not None and found.next_round is None:
+        raise runs_only_once(run, found.call)
+    number = 1 if found is None else found.inbox_count + 1
+    if key is not None and not (yield from inbox.add_key(item, number, key, now)):
+        return DeliveryOutcome(is_stored=True)
+    text = as_text(call.text)
+    yield from execute(_STORE_START, run, start.name, text, start.digest, start.body)
+    if found is None:
+        yield from execute(_BEGIN_FIRST_ROUND, run)
+    elif found.is_unfinished:
+        if found.next_round == "no":
+            yield from execute(_SET_NEXT_ROUND, run, "yes")
+        return DeliveryOutcome(is_stored=True, number=(yield from inbox.send(item, now)))
+    else:
+        yield from execute(_BEGIN_AFTER_PAUSE, run, call.name, text, call.digest, now, number)
+        yield from journal.delete([run])
+        yield from journal.write_starts({run: call}, now)
+    yield from inbox.insert(run, [item.numbered(number, now)])
+    return DeliveryOutcome(is_stored=True, number=number, has_begun_round=True)
+
+
+def _lock_or_create(run: str, call: ProgramCall, now: float) -> Transaction[_LockedRun | None]:
+    """Lock the run of an id; if there is none, create it and return None."""
+    # The loop repeats if another sender creates the run between the two statements.
+    while (found := (yield from _lock(run))) is None:
+        if (yield from commands.create_all({run: call}, now)):
+            return None
+    return found
+
+
+# ---------------------------------------------------------------- the end of a round
+
+
+class RoundEnd(NamedTuple):
+    """A round whose program has ended.
+
+    Attributes:
+        number: The number of its next event.
+        unread: The signals in its journal that the program has not received.
+        has_read: Whether the program has received a signal, or set one aside.
+        next_seed: The seed for the next round.
+    """
+
+    ending: Ending
+    number: int
+    unread: Sequence[JournalEvent]
+    has_read: bool
+    next_seed: str
+
+
+def end(update: journal.RunUpdate, ended: RoundEnd, now: float) -> Transaction[list[JournalEvent]]:
+    """Store the end of a round. Return the journal of the next round; empty if none begins now."""
+    run = update.ownership.run
+    # `journal` checks the owner below. If that fails, all of this is rolled back.
+    found = yield from _lock(run)
+    start = yield from _close_round(run, ended.ending, now)
+    yield from inbox.delete(run, update.inbox_fed)
+    update = update._replace(inbox_fed=[])
+    accepted = {"yes", "if_read"} if ended.has_read else {"yes"}
+    is_wanted = found is not None and found.next_round in accepted
+    if is_wanted and start is not None and (ended.unread or (yield from inbox.has_items(run))):
+        call = start.with_seed(ended.next_seed)
+        events = yield from journal.continue_as_new(update, call, ended.unread, now)
+        yield from execute(_BEGIN_AT_ONCE, run, call.name, call.text, call.digest, now)
+        return events
+    yield from inbox.put_back(run, ended.unread)
+    yield from journal.end(update, ended.ending, ended.number, [], now, keeps_inbox=True)
+    return []
+
+
+def _close_round(run: str, ending: Ending, now: float) -> Transaction[ProgramCall | None]:
+    """Count a round, and delete the items that were meant only for it; return the latest start."""
+    sql = f"DELETE FROM effactor_inbox WHERE run = $1 AND n > 0 AND NOT ({IS_USER_SIGNAL})"  # noqa: S608 - of constants
+    yield from execute(sql, run)
+    if ending.state == "failed":
+        yield from execute(_COUNT_FAILURE, run, now, as_text(ending.reason))
+    rows = yield from execute(_COUNT_ROUND, run)
+    return readable(ProgramCall(*rows[0])) if rows else None
+
+
+def remember_read(run: str) -> Transaction[None]:
+    """Store that the round has read a signal, because its `Again` deletes that event."""
+    yield from execute(f"{_SET_NEXT_ROUND} AND next_round = 'if_read'", run, "yes")
+
+
+def prepare_termination(run: str, ending: Ending, now: float) -> Transaction[bool]:
+    """Keep the unread signals of an unfinished round; return False for any other run."""
+    found = yield from _lock(run)
+    if found is None or found.next_round is None or not found.is_unfinished:
+        return False
+    yield from _close_round(run, ending, now)
+    yield from inbox.put_back(run, (yield from _unread_in_journal(run)))
+    return True
+
+
+def _unread_in_journal(run: str) -> Transaction[list[JournalEvent]]:
+    """Find the unread signals by the stored reactions, because `terminate` replays no code."""
+    unread: dict[str, JournalEvent] = {}
+    after = -1
+    while True:
+        page = yield from journal.read_page(run, after, _EVENTS_PER_READ)
+        for event in map(readable, page.events):
+            if event.kind == "signal" and not is_reserved(event.key):
+                unread[str(event.number)] = event
+            reaction = reaction_in(event.reaction)
+            for number in (*reaction.received.values(), *reaction.set_aside):
+                unread.pop(str(number), None)
+        if page.is_last:
+            return list(unread.values())
+        after = page.events[-1].number
+
+
+# ---------------------------------------------------------------- check and prune
+
+
+def pending() -> Transaction[list[PendingRound]]:
+    """Read what later rounds will have to decode, apart from the signals of unfinished runs."""
+    found: list[PendingRound] = []
+    for run, is_unfinished, *start in (yield from execute(_READ_PENDING)):
+        if is_unfinished:
+            found.append(PendingRound(run, readable(ProgramCall(*start)), []))
+        else:  # the signal that begins its next round brings its own call
+            items = yield from inbox.read_items(run)
+            found.append(PendingRound(run, None, [readable(item).body for item in items]))
+    return found
+
+
+def prune_keys(before: float, after: str) -> Transaction[str]:
+    """Delete the old keys whose signals an ended round has read, for some ids that follow *after*.
+
+    Returns:
+        The last of these ids; empty if none is left.
+    """
+    sql = "SELECT run FROM effactor_rounds WHERE run > $1 ORDER BY run LIMIT $2"
+    runs: list[str] = [run for [run] in (yield from execute(sql, after, _PRUNED_AT_ONCE))]
+    if not runs:
+        return ""
+    yield from execute(_DELETE_OLD_KEYS, runs, before)
+    return runs[-1]

@@ -1,0 +1,153 @@
+"""Which replica takes the runs of which workflow, when some replicas have `only=`.
+
+The name of a workflow is its queue. A replica's row lists the workflows that it knows, and those of
+`only=`. A replica takes a run in three cases:
+
+* It has no `only=`.
+* Its `only=` names the workflow.
+* No replica knows the workflow, as after a rename. Each replica then refuses the run, so that the
+  run is stuck, and does not wait for a worker that will never come.
+
+Invariant: the queries of one workflow read no run of another, so a backlog slows no other queue.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from effactor_interpreters.durable.damage import is_time
+from effactor_interpreters.storage.transactions import execute
+
+if TYPE_CHECKING:
+    from collections.abc import Collection
+
+    from effactor_interpreters.storage.transactions import Transaction
+
+
+class Workflows(NamedTuple):
+    """The names of the workflows that a replica knows, and of those that it runs; None for all."""
+
+    known: Collection[str] = ()
+    only: Collection[str] | None = None
+
+    def as_columns(self) -> tuple[str, str | None]:
+        """Return the columns `programs` and `only_programs` of the replica's row."""
+        return " ".join(self.known), None if self.only is None else " ".join(self.only)
+
+
+ALL_WORKFLOWS: Final = Workflows()
+
+
+def _lists(column: str, program: str) -> str:
+    # Not LIKE, for which `_` is a wildcard, and which ignores the case in SQLite.
+    return f"{{POSITION}}(' ' || {column} || ' ', ' ' || {program} || ' ') > 0"
+
+
+def workers_of(program: str) -> str:
+    """Return a query for the names of the replicas that take the runs of a workflow.
+
+    *program* is an SQL expression for the workflow's name. Further conditions can follow with AND.
+    """
+    return f"""
+        SELECT name FROM effactor_replicas WHERE (
+            only_programs IS NULL OR {_lists("only_programs", program)} OR NOT EXISTS (
+                SELECT 1 FROM effactor_replicas AS other WHERE {_lists("other.programs", program)}
+            )
+        )
+    """  # noqa: S608 - of constants
+
+
+def lacks_worker(program: str) -> str:
+    """Return the SQL condition that no living replica takes the runs of a workflow."""
+    return f"NOT EXISTS ({workers_of(program)} AND expires > {{NOW}})"
+
+
+def in_queue(program: str, *, is_new: bool) -> str:
+    """Return the SQL condition for the new or the begun runs of a workflow that await a claim."""
+    # The expression is that of the index `effactor_runs_queued`. With a plain comparison, Postgres
+    # could choose the index that all workflows share, and read past the backlogs of the others.
+    return f"""
+        program = {program} AND owner IS NULL AND wake IS NOT NULL
+        AND CASE WHEN epoch > first_epoch THEN 0 ELSE 1 END = {is_new:d}
+    """
+
+
+def first_wake_where(condition: str) -> str:
+    """Return an SQL expression for the earliest `wake` of the runs that meet a condition."""
+    return f"""(
+        SELECT wake FROM effactor_runs WHERE {condition} AND wake IS NOT NULL ORDER BY wake LIMIT 1
+    )"""  # noqa: S608 - of constants
+
+
+# `SELECT DISTINCT program` would read all runs. This jumps from name to name in an index.
+WITH_QUEUES: Final = """
+    WITH RECURSIVE names (queue) AS (
+        SELECT min(program) FROM effactor_runs
+        UNION ALL
+        SELECT (SELECT min(program) FROM effactor_runs WHERE program > queue) FROM names
+        WHERE queue IS NOT NULL
+    ), queues AS (SELECT queue FROM names WHERE queue IS NOT NULL)
+"""
+"""Defines the table `queues`, whose column `queue` has the name of each workflow that has runs."""
+
+_BEGUN_IN_QUEUE: Final = in_queue("queue", is_new=False)
+_READ_DUE: Final = f"""
+    {WITH_QUEUES}
+    SELECT queue, {first_wake_where(f"{_BEGUN_IN_QUEUE} AND wake > 0")},
+        {first_wake_where(in_queue("queue", is_new=True))},
+        {first_wake_where(_BEGUN_IN_QUEUE)} <= 0
+    FROM queues
+"""  # noqa: S608 - of constants
+_READ_WITHOUT_WORKER: Final = f"""
+    {WITH_QUEUES} SELECT queue FROM queues WHERE {lacks_worker("queue")}
+"""  # noqa: S608 - of constants
+
+
+class DueRuns(NamedTuple):
+    """The runs of one workflow that have no owner.
+
+    Attributes:
+        first_wake: The earliest time at which one is due; None if none has a time.
+        has_freed: Whether a replica has left one behind. That run is due at once, and has no time.
+    """
+
+    first_wake: float | None
+    has_freed: bool
+
+
+def due_runs() -> Transaction[dict[str, DueRuns]]:
+    """Read what waits for a claim, by workflow. It is one statement, which uses only indexes."""
+    due: dict[str, DueRuns] = {}
+    for program, begun_wake, new_wake, has_freed in (yield from execute(_READ_DUE)):
+        wakes = [wake for wake in (begun_wake, new_wake) if is_time(wake)]
+        due[str(program)] = DueRuns(min(wakes, default=None), bool(has_freed))
+    return due
+
+
+def runs_without_worker() -> Transaction[dict[str, int]]:
+    """Count the running runs of each workflow that has some, and has no living worker."""
+    programs = [str(program) for [program] in (yield from execute(_READ_WITHOUT_WORKER))]
+    sql = """
+        SELECT program, count(*) FROM effactor_runs WHERE program {IN $1} AND state = 'running'
+        GROUP BY program ORDER BY program
+    """
+    rows = (yield from execute(sql, programs)) if programs else ()
+    return {program: int(runs) for program, runs in rows}
+
+
+def program_without_worker(run: str) -> Transaction[str | None]:
+    """Return the workflow of a run if no worker for that is alive; otherwise None."""
+    sql = f"SELECT program FROM effactor_runs WHERE id = $1 AND {lacks_worker('program')}"  # noqa: S608 - of constants
+    rows = yield from execute(sql, run)
+    return str(rows[0][0]) if rows else None
+
+
+def workers_of_run(run: str) -> Transaction[set[str]]:
+    """Return the names of the replicas that take a run."""
+    rows = yield from execute(workers_of("(SELECT program FROM effactor_runs WHERE id = $1)"), run)
+    return {name for [name] in rows}
+
+
+def no_worker_reason(program: str) -> str:
+    """Say why a run of a workflow cannot continue."""
+    return f"no worker for {program} is alive; start one"
