@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.dry_run.interpreter import dry_run
     from effactor_interpreters.durable.checking import CheckedRuns
     from effactor_interpreters.durable.client import DurableClient
-    from effactor_interpreters.durable.engine import RunStatus
+    from effactor_interpreters.durable.engine import ProgressEntry, RunStatus
     from effactor_interpreters.durable.interpreter import Durable
     from effactor_interpreters.durable.pages.history import RunHistory
     from effactor_interpreters.durable.pages.mounting import ui
@@ -52,6 +52,7 @@ __all__ = [
     "KafkaBroker",
     "MemoryBroker",
     "ProcessHosts",
+    "ProgressEntry",
     "RayHosts",
     "RedisMailbox",
     "RedisRegistryStore",
@@ -96,6 +97,7 @@ _HOMES = {
     "Run": "effactor_interpreters.simulation.scenario.run",
     "RunHistory": "effactor_interpreters.durable.pages.history",
     "CheckedRuns": "effactor_interpreters.durable.checking",
+    "ProgressEntry": "effactor_interpreters.durable.engine",
     "RunStatus": "effactor_interpreters.durable.engine",
     "Simulation": "effactor_interpreters.simulation.scenario.simulation",
     "Stepping": "effactor_interpreters.fibers.own_interpreters",

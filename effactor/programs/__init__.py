@@ -52,7 +52,7 @@ from effactor.programs._retries import every
 from effactor.programs._runs import free_progress, free_run, free_start
 from effactor.programs._services import Needs, provide, service
 from effactor.programs._signals import Signal, free_signal
-from effactor.programs._step_keys import step_attempt, step_cancelled, step_key
+from effactor.programs._step_keys import step_attempt, step_cancelled, step_key, step_progress
 from effactor.programs._time_random_log import (
     Log,
     Now,
@@ -136,6 +136,7 @@ __all__ = [
     "step_attempt",
     "step_cancelled",
     "step_key",
+    "step_progress",
     "traverse",
     "zip_",
 ]

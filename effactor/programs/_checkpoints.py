@@ -126,6 +126,7 @@ async def _call_once(
     if outcome is None:
         await work.store_caught_errors()
         await records.confirm()
+        scope.restart_progress()
         try:
             result = await call.make()
         except Exception as error:

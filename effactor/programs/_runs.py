@@ -127,10 +127,12 @@ def free_start(call: Program[Any, Any, F], *, id: str | None = None) -> Program[
 
 
 def free_progress(value: object) -> Program[None]:
-    """Say how far a run is: set `progress` in the status of a durable run.
+    """Say how far a run is: append a value to the progress log of a durable run.
 
-    It is stored with the run's next step or wait. It is no step itself, so a deployment may add or
+    `Durable.read_progress` yields the value, and the run's status has the latest one. It is stored
+    exactly once, with the run's next step or wait. It is no step itself, so a deployment may add or
     remove it. All other interpreters write it to the log `effactor.program`, at the level "info".
+    Inside of a step, use `step_progress`.
 
     Args:
         value: Any value that a durable run can store, such as `{"sent": 12, "of": 40}`.

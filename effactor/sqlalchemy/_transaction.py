@@ -159,6 +159,8 @@ class _OnLoop(TransactionStep):
                     with attempt.explaining_misuse():
                         returned = await self._function(session, *args, **kwargs)
                     result = await _blocking(session, partial(attempt.finish, returned))
+                    if call is not None:
+                        await call.step.flush_progress()
                     if task.cancelling() > cancellations:  # the function has caught it
                         raise asyncio.CancelledError
                     await _blocking(session, attempt.commit)

@@ -66,7 +66,7 @@ def raise_epoch() -> Transaction[object]:
 
 def update_with(*events: JournalEvent) -> journal.RunUpdate:
     return journal.RunUpdate(
-        OWNED, generation=0, events=events, waits="[]", inbox_fed=[], inbox_read=0, progress=None
+        OWNED, generation=0, events=events, waits="[]", inbox_fed=[], inbox_read=0
     )
 
 

@@ -15,6 +15,7 @@ from effactor_interpreters.durable.sql import commands, inbox, journal
 from effactor_interpreters.durable.sql.inbox import NewItem, UnknownRun
 from effactor_interpreters.durable.sql.journal import Page, RunUpdate
 from effactor_interpreters.durable.sql.marks import Mark
+from effactor_interpreters.durable.sql.progress_log import Batch
 from effactor_interpreters.durable.sql.run_ownership import LostRun, Ownership
 from effactor_interpreters.durable.state_machine import Ending
 
@@ -38,7 +39,6 @@ UPDATE = RunUpdate(
     waits="waits",
     inbox_fed=[],
     inbox_read=0,
-    progress=None,
 )
 
 
@@ -230,8 +230,9 @@ def test_an_update_makes_a_stuck_run_running_and_stores_its_progress(
     tables: DirectTables, write: Write
 ) -> None:
     tables.update("runs", state="stuck")
-    tables.write(write(UPDATE._replace(inbox_read=3, progress="half")))
-    expected = {"state": "running", "state_changed": NOW, "inbox_read": 3, "progress": "half"}
+    tables.write(write(UPDATE._replace(inbox_read=3, progress=[Batch(1, ["\t0\thalf"])])))
+    assert tables.value("progress", "latest") == "half"
+    expected = {"state": "running", "state_changed": NOW, "inbox_read": 3}
     assert tables.row_like("runs", expected) == expected
 
 
@@ -317,9 +318,10 @@ def test_again_begins_a_generation_without_crashes_marks_or_checkpoints(
 
 
 def test_an_end_is_stored_in_the_journal_and_in_the_row_of_the_run(tables: DirectTables) -> None:
-    tables.write(end(UPDATE._replace(progress="all")))
+    tables.write(end(UPDATE._replace(progress=[Batch(1, ["\t0\tall"])])))
+    assert tables.value("progress", "latest") == "all"
     assert events_of(tables) == [START, STEP, FAILURE.as_event(2, NOW)]
-    expected = {"state": "failed", "state_changed": NOW, "reason": "no money", "progress": "all"}
+    expected = {"state": "failed", "state_changed": NOW, "reason": "no money"}
     assert tables.row_like("runs", expected) == expected
 
 

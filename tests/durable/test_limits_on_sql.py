@@ -255,7 +255,7 @@ async def test_a_commit_that_arrives_after_an_again_is_not_stored() -> None:
     async with process(waiting) as durable:
         ownership = await ownership_of_waiting_run(durable)
         [start] = await events_of(durable)
-        late = journal.RunUpdate(ownership, 0, [start._replace(number=1)], "[]", [], 0, None)
+        late = journal.RunUpdate(ownership, 0, [start._replace(number=1)], "[]", [], 0)
         database = engine_of(durable).database
         await database.write(partial(execute, "UPDATE effactor_runs SET generation = 1"))
         with pytest.raises(LostRun):

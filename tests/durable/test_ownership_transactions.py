@@ -301,7 +301,7 @@ def test_runs_are_claimed_by_their_time_and_then_by_their_start(tables: DirectTa
 
 CLAIM = Claim(Ownership("r", "ada", 2))
 COUNTS: Columns = {"generation": 3, "inbox_count": 4, "crashes": 5, "strikes": 6}
-TEXTS: Columns = {"difference": DIFFERENCE, "progress": "half"}
+TEXTS: Columns = {"difference": DIFFERENCE}
 
 
 def damaged_in(columns: str) -> Claim:
@@ -312,7 +312,7 @@ def damaged_in(columns: str) -> Claim:
 @pytest.mark.parametrize(
     ("row", "claim"),
     [
-        (COUNTS | TEXTS, CLAIM._replace(**COUNTS, progress="half")),
+        (COUNTS | TEXTS, CLAIM._replace(**COUNTS)),
         ({"state": "stuck"}, CLAIM._replace(was_refused=True, was_stuck=True)),
         ({"reason": run_ownership.REPAIRED}, CLAIM._replace(was_refused=True, was_stuck=True)),
         ({"refused_by": "bob"}, CLAIM._replace(was_refused=True)),

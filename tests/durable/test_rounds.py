@@ -464,7 +464,7 @@ async def test_the_lock_of_the_row_decides_between_senders_and_the_end_of_a_roun
         second = await tables.write_during(delivery("a"), delivery("b"))
         assert second == inbox.DeliveryOutcome(is_stored=True, number=2)
         [claim] = await tables.write(run_ownership.claim("ada", 2.0, 1, are_new=True))
-        update = journal.RunUpdate(claim.ownership, 0, [], "[]", [1, 2], 2, None)
+        update = journal.RunUpdate(claim.ownership, 0, [], "[]", [1, 2], 2)
         both = [rounds.end(update, ENDED, 3.0), delivery("c")]
         await tables.write_during(*(both if is_end_first else both[::-1]))
         with pytest.raises(run_ownership.LostRun):  # as after a commit whose answer was lost

@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple, TypeVar
 
 import replica_launcher
 from faulty_network import FaultyNetwork
+from progress_writers import write_stages
 from replica_launcher import Settings
 from replica_programs import NEW_RELEASE, PACKERS, PARCELS, Note, Receipt, Tally, add, order
 from tenant_jobs import JOBS
@@ -129,7 +130,9 @@ class Cluster:
     ) -> None:
         self.url: Final = url
         self.notes: Final = notes
-        self.client: Final = Durable(system, url, [*NEW_RELEASE, *JOBS], actors=[Tally])
+        self.client: Final = Durable(
+            system, url, [*NEW_RELEASE, *JOBS, write_stages], actors=[Tally]
+        )
         self._launcher = launcher
         self._exits = exits
 

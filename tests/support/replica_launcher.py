@@ -17,6 +17,7 @@ import traceback
 from importlib import import_module
 from typing import NamedTuple, NoReturn
 
+from progress_writers import Scribe, write_stages
 from replica_programs import CLOCKS, FOLDER_VARIABLE, NEW_RELEASE, OLD_RELEASE, Tally, note
 from tenant_jobs import JOBS, jobs_named
 from typing_extensions import override
@@ -70,9 +71,9 @@ async def serve(settings: Settings) -> None:
     durable = Durable(
         system,
         settings.url,
-        [*programs, *JOBS],
+        [*programs, *JOBS, write_stages],
         only=jobs_named(settings.only),
-        actors=[Tally],
+        actors=[Tally, Scribe],
         store=settings.store,
         lease=settings.lease,
         grace_period=100,  # the test says when a step ends

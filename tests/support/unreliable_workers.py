@@ -6,6 +6,7 @@ import asyncio
 from signal import SIGCONT, SIGKILL, SIGSTOP
 from typing import TYPE_CHECKING, Final
 
+from lives import engine_of
 from real_replicas import SHORT_LEASE
 from waiting import until
 
@@ -35,7 +36,10 @@ async def with_simulated_workers(
 
     async def keep_running(make: Callable[[ActorSystem], Durable]) -> None:
         for _ in range(_MOST_SIMULATED_FAULTS // len(workers)):
-            async with ActorSystem() as system, make(system):
+            async with ActorSystem() as system, make(system) as worker:
+                # A fault of an idle worker would test nothing.
+                while not testing.done() and not engine_of(worker).has_runs:
+                    await asyncio.wait([testing], timeout=min(pace, 1))
                 await asyncio.wait([testing], timeout=random.uniform(0, 2 * pace))
                 fault = random.choice(["kill", "kill", "pause", "deploy"])
                 if testing.done():

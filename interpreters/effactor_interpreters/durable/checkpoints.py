@@ -24,7 +24,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final, NoReturn, Protocol, TypeVar, final
 
 from effactor._internal.quoting import quoted
-from effactor.programs._step_keys import CheckpointId
+from effactor.programs._step_keys import CheckpointId, ProgressAttempt
 from effactor.topics._errors import Undecodable, Unencodable
 from effactor_interpreters.durable.step_errors import OutcomeUnstorable, StepStuck
 from effactor_interpreters.storage.checkpoints import CheckpointRow, ListedCheckpoint
@@ -73,6 +73,16 @@ class CheckpointTable(Protocol):
         """Raise unless this process still has the step."""
 
 
+class ProgressWriter(Protocol):
+    """The progress log of one run, as an engine gives it to the owner of a step."""
+
+    def add(self, body: str, attempt: ProgressAttempt) -> None:
+        """Queue an encoded value; from any thread."""
+
+    async def flush(self) -> None:
+        """Wait until all entries so far are stored; raise if the step has gone to another owner."""
+
+
 @final
 class StepCheckpoints:
     """The `CheckpointRecords` of a step.
@@ -92,6 +102,7 @@ class StepCheckpoints:
         values: Values,
         system: System,
         journal: JournalName,
+        progress: ProgressWriter | None = None,
     ) -> None:
         self.has_ended: bool = False
         self.error: Exception | None = None
@@ -99,6 +110,8 @@ class StepCheckpoints:
         self.values: Values = values
         self.journal: JournalName = journal
         self._table = table
+        self._progress = progress
+        self._has_progress = False
         self._system = system
         self._loop = asyncio.get_running_loop()
         self._task = asyncio.current_task()  # only the engine cancels it
@@ -115,6 +128,22 @@ class StepCheckpoints:
     def digest(self, value: object) -> str:
         """Return a text that equal values share in all processes."""
         return self.values.digest(value)
+
+    def add_progress(self, value: object, attempt: ProgressAttempt) -> None:
+        """Append an entry to the progress log, unless the step has ended; from any thread."""
+        if self._progress is not None and not self.has_ended:
+            self._has_progress = True
+            self._progress.add(self.values.dumps(value), attempt)
+
+    async def flush_progress(self) -> None:
+        """Wait until the entries that the step has written are stored."""
+        if self._progress is not None and self._has_progress:
+            await self._retrying(self._progress.flush)
+
+    def flush_progress_in_thread(self) -> None:
+        """Block the thread of a step until its entries are stored."""
+        if self._has_progress:
+            asyncio.run_coroutine_threadsafe(self.flush_progress(), self._loop).result()
 
     async def load(self, checkpoint: CheckpointId) -> Exit[Any, Any] | None:
         """Return the stored outcome, or None."""
@@ -143,6 +172,7 @@ class StepCheckpoints:
             body = self.values.dumps_exit(outcome, max_bytes=_MAX_BYTES)
         except Unencodable as refusal:
             self._stop(OutcomeUnstorable.of(self._described(checkpoint), refusal))
+        await self.flush_progress()
         stored = self._stored[work]
         now = self._system.world.now().timestamp()
         step = self.step.position

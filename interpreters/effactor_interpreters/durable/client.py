@@ -13,7 +13,7 @@ Invariants:
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncGenerator, Awaitable, Callable, Iterable, Mapping
+from collections.abc import AsyncGenerator, Awaitable, Callable, Generator, Iterable, Mapping
 from contextlib import asynccontextmanager
 from datetime import datetime
 from os import PathLike
@@ -25,8 +25,13 @@ from effactor._internal.quoting import quoted
 from effactor.programs._again import Again
 from effactor.programs._program import Program
 from effactor.topics._codecs import Codec
-from effactor_interpreters.durable.engine import RunStatus, State
-from effactor_interpreters.durable.interpreter import Durable, engine_in
+from effactor_interpreters.durable.engine import ProgressEntry, RunStatus, State
+from effactor_interpreters.durable.interpreter import (
+    Durable,
+    check_progress_position,
+    engine_in,
+    next_progress,
+)
 from effactor_interpreters.durable.pages.history import RunHistory
 from effactor_interpreters.durable.programs import AnyFunction, Programs
 from effactor_interpreters.durable.sql.engine import SqlEngine
@@ -254,6 +259,37 @@ class DurableClient:
         """Return the state of a run, and what it waits for; `LookupError` for an unknown id."""
         return self._call_about("status", id, lambda each: each.status(id))
 
+    def read_progress(
+        self,
+        id: str,  # noqa: A002
+        *,
+        after: int = 0,
+        timeout: Duration | None = None,
+    ) -> Generator[ProgressEntry]:
+        """Yield the entries of a run's progress log, as `Durable.read_progress` does.
+
+        Args:
+            id: The run.
+            after: The `number` of the last entry that you have; 0 to begin at the oldest entry.
+            timeout: The most seconds to wait for the next entry; None for no limit.
+
+        Raises:
+            TimeoutError: In the loop, if no entry has come for so long. The run continues.
+        """
+        check_progress_position(id, after)
+        return self._follow_progress(id, after, seconds("read_progress", "timeout", timeout))
+
+    def _follow_progress(
+        self, run: str, after: int, limit: float | None
+    ) -> Generator[ProgressEntry]:
+        def read(durable: Durable) -> Awaitable[list[ProgressEntry]]:
+            reading = next_progress(durable, run, after)
+            return _within(reading, limit, f"the run {quoted(run)} has written no entry")
+
+        while entries := self._call_about("read_progress", run, read):
+            after = entries[-1].number
+            yield from entries
+
     def history(self, id: str) -> RunHistory:  # noqa: A002
         """Return the timeline of a run, as `Durable.history` does."""
         return self._call_about("history", id, lambda each: each.history(id))
@@ -408,10 +444,14 @@ def _with_small_pool(where: A) -> A | str:
 
 
 async def _result_within(durable: Durable, run: str, limit: float | None) -> object:
+    return await _within(durable.result(run), limit, f"the run {quoted(run)} has not ended")
+
+
+async def _within(waiting: Awaitable[A], limit: float | None, complaint: str) -> A:
     try:
         async with asyncio.timeout(limit) as deadline:
-            return await durable.result(run)
+            return await waiting
     except TimeoutError:
         if not deadline.expired():  # pyright: ignore[reportPossiblyUnboundVariable]
             raise  # the run has failed with it
-    raise TimeoutError(f"the run {quoted(run)} has not ended in {limit:g} s, and continues")
+    raise TimeoutError(f"{complaint} in {limit:g} s, and continues")

@@ -7,7 +7,7 @@ import re
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime
-from typing import TYPE_CHECKING, Final, Literal, NamedTuple, Protocol, final
+from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, Protocol, final
 
 from effactor._internal.quoting import quoted
 from effactor.actors._errors import AskFailed
@@ -60,7 +60,7 @@ class RunStatus:
         waits: What it waits for, as texts; at most 20.
         reason: Why it is stuck, has failed or was terminated. For a running run, it says if no
             worker for its workflow is alive. Otherwise it is empty.
-        progress: The value of its latest `free_progress`, or None. If this process lacks a class
+        progress: The last value of its progress log, or None. If this process lacks a class
             of that value, it is a text. So is a value of over 64 KiB that has a part which can be
             slow to decode: a set, a fraction, a range, or a mapping that is no plain JSON object.
         unread_signals: The names of the signals that it has got and not read; at most 20. A name
@@ -98,6 +98,25 @@ class RunStatus:
     failed_rounds: int = 0
     last_failure: str = ""
     last_failure_at: datetime | None = None
+
+
+@final
+class ProgressEntry(NamedTuple):
+    """An entry of a run's progress log, as `Durable.read_progress` yields it.
+
+    Attributes:
+        number: It counts from 1, without gaps. Pass it as `after=` to continue reading.
+        value: What was written. As in `RunStatus.progress`, it is a text if it cannot be decoded.
+        key: Names the code that is repeated as a whole after a crash or a failure: the innermost
+            checkpoint, or else the step or the agent's task. It is empty for `free_progress`.
+        is_first: Whether an attempt of that code begins with this entry. Discard the earlier
+            entries with this key then. It is False for `free_progress`, which is never repeated.
+    """
+
+    number: int
+    value: Any
+    key: str
+    is_first: bool
 
 
 def with_exception(status: RunStatus, held: HeldException) -> RunStatus:
@@ -163,6 +182,7 @@ class Environment(NamedTuple):
 
     Attributes:
         only: The names of the workflows that this process runs; None for all.
+        is_on_temporal: Whether the runs are on Temporal, or on SQL that simulates Temporal.
     """
 
     system: System
@@ -170,6 +190,7 @@ class Environment(NamedTuple):
     performer: Performer
     observers: Sequence[RunObserver] = ()
     only: tuple[str, ...] | None = None
+    is_on_temporal: bool = False
 
     def runs(self, program: str) -> bool:
         """Tell whether this process runs the workflow of this name."""

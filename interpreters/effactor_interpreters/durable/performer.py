@@ -45,7 +45,7 @@ if TYPE_CHECKING:
     from effactor.actors._ref import ActorRef
     from effactor.programs._exits import Exit
     from effactor.programs._program import Program
-    from effactor_interpreters.durable.checkpoints import CheckpointTable
+    from effactor_interpreters.durable.checkpoints import CheckpointTable, ProgressWriter
     from effactor_interpreters.durable.steps import DurableStep, JournalName
     from effactor_interpreters.runtime.system.actor_system import ActorSystem
     from effactor_interpreters.storage.values import Values
@@ -97,7 +97,9 @@ class Performer:
         # The reason for each key. This code would only have the effect again, and fail again.
         self._unstorable: dict[str, str] = {}
 
-    async def perform(self, step: DurableStep, table: CheckpointTable) -> StepOutcome:
+    async def perform(
+        self, step: DurableStep, table: CheckpointTable, progress: ProgressWriter | None = None
+    ) -> StepOutcome:
         """Perform a step. It is cancelled if the system closes, or suspends a run that it awaits.
 
         A step that is cancelled ends only when its function has.
@@ -109,7 +111,9 @@ class Performer:
         """
         if step.key in self._unstorable:
             raise OutcomeUnstorable(self._unstorable[step.key])
-        checkpoints = StepCheckpoints(step, table, self._values, self._system, self.journal)
+        checkpoints = StepCheckpoints(
+            step, table, self._values, self._system, self.journal, progress
+        )
         try:
             with self._values.naming_shared():
                 with run_metrics_of(self._system).measuring(step.operation) as measured:

@@ -25,7 +25,7 @@ from effactor_interpreters.storage.values import Values
 
 if TYPE_CHECKING:
     from effactor.programs._exits import Exit
-    from effactor.programs._step_keys import CheckpointId
+    from effactor.programs._step_keys import CheckpointId, ProgressAttempt
     from effactor_interpreters.hosts.calls import Answer, CallLink
     from effactor_interpreters.runtime.state.envelope import MessageEnvelope
     from effactor_interpreters.runtime.state.hosts import LinkPacket
@@ -129,6 +129,12 @@ class RefusedCheckpoints:
     async def unreached(self, work: str) -> list[CheckpointId]:
         """List nothing, as nothing is stored."""
         return []
+
+    def add_progress(self, value: object, attempt: ProgressAttempt) -> None:
+        """Drop the entry, because the progress log is written by another process."""
+
+    async def flush_progress(self) -> None:
+        """Return at once, because no entry waits."""
 
     def refuse_step(self, reason: str) -> NoReturn:
         """Fail the message: the step is in another process."""

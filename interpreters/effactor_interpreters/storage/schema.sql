@@ -29,7 +29,6 @@ CREATE TABLE IF NOT EXISTS effactor_runs (
     reason text DEFAULT '',  -- why it is stuck or has failed
     difference text DEFAULT '',  -- JSON: how the code differs from the journal, and on which replicas
     exception text DEFAULT '',  -- JSON: the HeldException at which it is stuck
-    progress text,  -- the encoded value of its last free_progress
     owner text,  -- the replica that has it in memory
     epoch bigint DEFAULT 0,  -- grows with each change of its owner
     wake float8,  -- from when a replica may claim it, if it has no owner; NULL is never
@@ -129,6 +128,18 @@ CREATE TABLE IF NOT EXISTS effactor_rounds (
     failed bigint DEFAULT 0,  -- how many of them have failed
     failed_at float8,  -- the time of the last failure
     failure text DEFAULT ''  -- its error
+);
+
+-- What free_progress and step_progress have written, in batches. See durable/sql/progress_log.py.
+CREATE TABLE IF NOT EXISTS effactor_progress (
+    run text {BYTEWISE},
+    n bigint,  -- the number of its last entry
+    size bigint,  -- of all batches of the run, up to and including this one
+    epoch bigint,  -- of the owner that has stored it
+    batch bigint,  -- its number among the batches of that owner
+    head text,  -- a line for each entry, but without the value of the last line
+    latest text,  -- that value, which a status reads by itself
+    PRIMARY KEY (run, n)
 );
 
 -- The outcomes of calls inside steps. checkpoints.py explains the columns.

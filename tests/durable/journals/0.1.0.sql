@@ -281,6 +281,16 @@ CREATE TABLE outbox (
     state text DEFAULT 'waiting',  -- or 'set_aside'
     PRIMARY KEY (sender, receiver, version, n)
 );
+CREATE TABLE progress (
+    run text ,
+    n bigint,  -- the number of its last entry
+    size bigint,  -- of all batches of the run, up to and including this one
+    epoch bigint,  -- of the owner that has stored it
+    batch bigint,  -- its number among the batches of that owner
+    head text,  -- a line for each entry, but without the value of the last line
+    latest text,  -- that value, which a status reads by itself
+    PRIMARY KEY (run, n)
+);
 CREATE TABLE replicas (
     name text PRIMARY KEY,
     expires float8 NOT NULL,  -- the end of its lease, by the clock of the database
@@ -336,7 +346,6 @@ CREATE TABLE runs (
     reason text DEFAULT '',  -- why it is stuck or has failed
     difference text DEFAULT '',  -- JSON: how the code differs from the journal, and on which replicas
     exception text DEFAULT '',  -- JSON: the HeldException at which it is stuck
-    progress text,  -- the encoded value of its last free_progress
     owner text,  -- the replica that has it in memory
     epoch bigint DEFAULT 0,  -- grows with each change of its owner
     wake float8,  -- from when a replica may claim it, if it has no owner; NULL is never
@@ -349,25 +358,25 @@ CREATE TABLE runs (
     first_generation bigint DEFAULT 0,  -- its generation when it last counted as a new run
     next_round text  -- NULL if its id runs only once. See durable/sql/rounds.py.
 );
-INSERT INTO "runs" VALUES('messages, ended','messages','messages(''eve'')','a36227e6ce5bb0a3','succeeded',946684880.0,946684886.0,0,'','','',NULL,NULL,1,NULL,'',0,0,0,0,0,0,NULL);
-INSERT INTO "runs" VALUES('timers, later','timers','timers()','7a288b532727e98d','running',946684891.0,946684891.0,0,'','','',NULL,NULL,3,949276895.7,'',0,0,0,0,0,0,NULL);
-INSERT INTO "runs" VALUES('coordination, in the finaliser','coordination','coordination()','49e12911aa54baa4','running',946684892.5,946684892.5,0,'','','',NULL,NULL,1,0.0,'',0,0,0,0,0,0,NULL);
-INSERT INTO "runs" VALUES('other steps','other_steps','other_steps(''till'')','2e20c6b342116a87','running',946684895.0,946684895.0,0,'','','',NULL,NULL,1,0.0,'',0,0,0,0,0,0,NULL);
-INSERT INTO "runs" VALUES('stuck, and cancelled','stuck','stuck()','e307fbbdb4880188','running',946684895.0,946684895.0,0,'','','',NULL,NULL,5,0.0,'',0,0,1,1,0,0,NULL);
-INSERT INTO "runs" VALUES('repaired','repaired','repaired()','ac5a86aee6baf177','running',946684895.0,946684895.0,0,'','','',NULL,NULL,10,0.0,'',0,0,0,0,0,0,NULL);
-INSERT INTO "runs" VALUES('stuck','stuck','stuck()','e307fbbdb4880188','stuck',946684895.0,946684895.0,0,'its step `raise_at_first` has raised DeclinedError: code 1; fix the cause and resume the run, or fail the run','','{"event":1,"cause":"its step `raise_at_first` has raised DeclinedError: code 1","way_out":"fix the cause and resume the run, or fail the run","body":"{\"$died\":{\"$released_runs:DeclinedError\":{\"!args\":[\"code 1\"],\".code\":1,\"!notes\":[\"in /shop/call#10: call raise_at_first(1)\",\"Raised at (most recent call last):\\n  File \\\"tests/support/released_runs.py\\\", line 333, in raise_at_first\",\"in step(program): call raise_at_first(1)\",\"Raised at (most recent call last):\\n  File \\\"tests/support/released_runs.py\\\", line 333, in raise_at_first\"]}}}","traceback":"Traceback (most recent call last):\n  File \"tests/support/released_runs.py\", line 333, in raise_at_first\n    raise DeclinedError(1)\nreleased_runs.DeclinedError: code 1\nin /shop/call#10: call raise_at_first(1)\nin step(program): call raise_at_first(1)","position":"0","step":"call raise_at_first(1)","key":"stuck/fa056b25/0","retry_position":"","is_interruptible":true,"is_resumable":true,"limits":[],"children":[],"is_in_cleanup":false}',NULL,NULL,1,NULL,'fc1ea7eea4c4',0,0,0,0,0,0,NULL);
-INSERT INTO "runs" VALUES('values','values','values([None, True, -7, 1180591620717411303424, 0.1, inf, (1+2j), ''größe'', ''\ud800'', b''\x00\xff'', bytearray(b''a''), [1, [2]], (1, ''a''), {1, 2}, frozenset({3}), {''b'': 1, ''a'': 2}, {1: ''a''}, {''$a'': 1}, Ordere..., again=[None, True, -7, 1180591620717411303424, 0.1, inf, (1+2j), ''größe'', ''\ud800'', b''\x00\xff'', bytearray(b''a''), [1, [2]], (1, ''a''), {1, 2}, frozenset({3}), {''b'': 1, ''a'': 2}, {1: ''a''}, {''$a'': 1}, Ordere...)','f5419d9b364b683b','running',946684895.0,946684895.0,0,'','','',NULL,NULL,1,0.0,'',0,0,0,0,0,0,NULL);
-INSERT INTO "runs" VALUES('branches, later','branches','branches()','40097c04ea6a81c1','running',946684895.05,946684895.05,0,'','','',NULL,NULL,1,0.0,'',0,0,0,0,0,0,NULL);
-INSERT INTO "runs" VALUES('cancelled, in the finaliser','cancelled','cancelled()','05c39e54cbb7c2f3','running',946684896.0,946684896.0,0,'','','',NULL,NULL,1,0.0,'',0,0,1,1,0,0,NULL);
-INSERT INTO "runs" VALUES('schedules, later','schedules','schedules()','2e059b3c00c775b0','running',946684896.45,946684896.45,0,'','','',NULL,NULL,3,0.0,'',0,0,0,0,0,0,NULL);
-INSERT INTO "runs" VALUES('messages','messages','messages(''ada'')','b6ac7596f2aa976c','running',946684896.5,946684896.5,0,'','','',NULL,NULL,1,0.0,'',0,0,0,0,0,0,NULL);
-INSERT INTO "runs" VALUES('unrecorded','messages','messages(''bob'')','4e91af858c5e1891','running',946684896.5,946684896.5,0,'','','',NULL,NULL,1,0.0,'',0,0,0,0,0,0,NULL);
-INSERT INTO "runs" VALUES('timers','timers','timers()','7a288b532727e98d','running',946684896.95,946684896.95,0,'','','',NULL,NULL,1,946684900.05000007,'',0,0,0,0,0,0,NULL);
-INSERT INTO "runs" VALUES('signals','signals','signals([], rounds=1)','afd7cc6ad5659e6b','running',946684897.0,946684897.0,1,'','','',NULL,NULL,1,0.0,'',0,0,4,3,0,0,NULL);
-INSERT INTO "runs" VALUES('coordination','coordination','coordination()','49e12911aa54baa4','running',946684897.75,946684897.75,0,'','','',NULL,NULL,1,0.0,'',0,0,0,0,0,0,NULL);
-INSERT INTO "runs" VALUES('branches','branches','branches()','40097c04ea6a81c1','running',946684898.45,946684898.45,0,'','','',NULL,NULL,1,0.0,'',0,0,0,0,0,0,NULL);
-INSERT INTO "runs" VALUES('cancelled, in the inbox','cancelled','cancelled()','05c39e54cbb7c2f3','running',946684899.0,946684899.0,0,'','','',NULL,NULL,1,0.0,'',0,0,1,0,0,0,NULL);
-INSERT INTO "runs" VALUES('schedules','schedules','schedules()','2e059b3c00c775b0','running',946684899.45,946684899.45,0,'','','',NULL,NULL,1,0.0,'',0,0,0,0,0,0,NULL);
+INSERT INTO "runs" VALUES('messages, ended','messages','messages(''eve'')','a36227e6ce5bb0a3','succeeded',946684880.0,946684886.0,0,'','','',NULL,1,NULL,'',0,0,0,0,0,0,NULL);
+INSERT INTO "runs" VALUES('timers, later','timers','timers()','7a288b532727e98d','running',946684891.0,946684891.0,0,'','','',NULL,3,949276895.7,'',0,0,0,0,0,0,NULL);
+INSERT INTO "runs" VALUES('coordination, in the finaliser','coordination','coordination()','49e12911aa54baa4','running',946684892.5,946684892.5,0,'','','',NULL,1,0.0,'',0,0,0,0,0,0,NULL);
+INSERT INTO "runs" VALUES('other steps','other_steps','other_steps(''till'')','2e20c6b342116a87','running',946684895.0,946684895.0,0,'','','',NULL,1,0.0,'',0,0,0,0,0,0,NULL);
+INSERT INTO "runs" VALUES('stuck, and cancelled','stuck','stuck()','e307fbbdb4880188','running',946684895.0,946684895.0,0,'','','',NULL,5,0.0,'',0,0,1,1,0,0,NULL);
+INSERT INTO "runs" VALUES('repaired','repaired','repaired()','ac5a86aee6baf177','running',946684895.0,946684895.0,0,'','','',NULL,10,0.0,'',0,0,0,0,0,0,NULL);
+INSERT INTO "runs" VALUES('stuck','stuck','stuck()','e307fbbdb4880188','stuck',946684895.0,946684895.0,0,'its step `raise_at_first` has raised DeclinedError: code 1; fix the cause and resume the run, or fail the run','','{"event":1,"cause":"its step `raise_at_first` has raised DeclinedError: code 1","way_out":"fix the cause and resume the run, or fail the run","body":"{\"$died\":{\"$released_runs:DeclinedError\":{\"!args\":[\"code 1\"],\".code\":1,\"!notes\":[\"in /shop/call#10: call raise_at_first(1)\",\"Raised at (most recent call last):\\n  File \\\"tests/support/released_runs.py\\\", line 333, in raise_at_first\",\"in step(program): call raise_at_first(1)\",\"Raised at (most recent call last):\\n  File \\\"tests/support/released_runs.py\\\", line 333, in raise_at_first\"]}}}","traceback":"Traceback (most recent call last):\n  File \"tests/support/released_runs.py\", line 333, in raise_at_first\n    raise DeclinedError(1)\nreleased_runs.DeclinedError: code 1\nin /shop/call#10: call raise_at_first(1)\nin step(program): call raise_at_first(1)","position":"0","step":"call raise_at_first(1)","key":"stuck/fa056b25/0","retry_position":"","is_interruptible":true,"is_resumable":true,"limits":[],"children":[],"is_in_cleanup":false}',NULL,1,NULL,'fc1ea7eea4c4',0,0,0,0,0,0,NULL);
+INSERT INTO "runs" VALUES('values','values','values([None, True, -7, 1180591620717411303424, 0.1, inf, (1+2j), ''größe'', ''\ud800'', b''\x00\xff'', bytearray(b''a''), [1, [2]], (1, ''a''), {1, 2}, frozenset({3}), {''b'': 1, ''a'': 2}, {1: ''a''}, {''$a'': 1}, Ordere..., again=[None, True, -7, 1180591620717411303424, 0.1, inf, (1+2j), ''größe'', ''\ud800'', b''\x00\xff'', bytearray(b''a''), [1, [2]], (1, ''a''), {1, 2}, frozenset({3}), {''b'': 1, ''a'': 2}, {1: ''a''}, {''$a'': 1}, Ordere...)','f5419d9b364b683b','running',946684895.0,946684895.0,0,'','','',NULL,1,0.0,'',0,0,0,0,0,0,NULL);
+INSERT INTO "runs" VALUES('branches, later','branches','branches()','40097c04ea6a81c1','running',946684895.05,946684895.05,0,'','','',NULL,1,0.0,'',0,0,0,0,0,0,NULL);
+INSERT INTO "runs" VALUES('cancelled, in the finaliser','cancelled','cancelled()','05c39e54cbb7c2f3','running',946684896.0,946684896.0,0,'','','',NULL,1,0.0,'',0,0,1,1,0,0,NULL);
+INSERT INTO "runs" VALUES('schedules, later','schedules','schedules()','2e059b3c00c775b0','running',946684896.45,946684896.45,0,'','','',NULL,3,0.0,'',0,0,0,0,0,0,NULL);
+INSERT INTO "runs" VALUES('messages','messages','messages(''ada'')','b6ac7596f2aa976c','running',946684896.5,946684896.5,0,'','','',NULL,1,0.0,'',0,0,0,0,0,0,NULL);
+INSERT INTO "runs" VALUES('unrecorded','messages','messages(''bob'')','4e91af858c5e1891','running',946684896.5,946684896.5,0,'','','',NULL,1,0.0,'',0,0,0,0,0,0,NULL);
+INSERT INTO "runs" VALUES('timers','timers','timers()','7a288b532727e98d','running',946684896.95,946684896.95,0,'','','',NULL,1,946684900.05000007,'',0,0,0,0,0,0,NULL);
+INSERT INTO "runs" VALUES('signals','signals','signals([], rounds=1)','afd7cc6ad5659e6b','running',946684897.0,946684897.0,1,'','','',NULL,1,0.0,'',0,0,4,3,0,0,NULL);
+INSERT INTO "runs" VALUES('coordination','coordination','coordination()','49e12911aa54baa4','running',946684897.75,946684897.75,0,'','','',NULL,1,0.0,'',0,0,0,0,0,0,NULL);
+INSERT INTO "runs" VALUES('branches','branches','branches()','40097c04ea6a81c1','running',946684898.45,946684898.45,0,'','','',NULL,1,0.0,'',0,0,0,0,0,0,NULL);
+INSERT INTO "runs" VALUES('cancelled, in the inbox','cancelled','cancelled()','05c39e54cbb7c2f3','running',946684899.0,946684899.0,0,'','','',NULL,1,0.0,'',0,0,1,0,0,0,NULL);
+INSERT INTO "runs" VALUES('schedules','schedules','schedules()','2e059b3c00c775b0','running',946684899.45,946684899.45,0,'','','',NULL,1,0.0,'',0,0,0,0,0,0,NULL);
 CREATE TABLE service (
     id bigint PRIMARY KEY,  -- always 0
     name text NOT NULL

@@ -25,6 +25,7 @@ from effactor_interpreters.durable.positions import PAUSE
 from effactor_interpreters.durable.run_steps import signal_text
 from effactor_interpreters.durable.sql import marks, statuses
 from effactor_interpreters.durable.sql.journal import UNREAD
+from effactor_interpreters.durable.sql.progress_log import LATEST_VALUE
 from effactor_interpreters.storage import checkpoints
 from effactor_interpreters.storage.transactions import as_text
 
@@ -39,13 +40,13 @@ _FIRST_EVENTS: Final = 20  # these, too: a wide `gather` begins early, and ends 
 _COMPARED_WORDS: Final = 500  # of each side of a difference
 _LISTED: Final = 20  # items of the inbox, and permits
 
-_READ_RUN: Final = """
+_READ_RUN: Final = f"""
     SELECT id, program, state, started, state_changed, generation, reason, difference, exception,
-        progress, owner, inbox_count, coalesce(n, 0), coalesce(waits, '[]')
+        {LATEST_VALUE}, owner, inbox_count, coalesce(n, 0), coalesce(waits, '[]')
     FROM effactor_runs LEFT JOIN effactor_events ON run = id
         AND n = (SELECT max(n) FROM effactor_events WHERE run = $1)
     WHERE id = $1
-"""
+"""  # noqa: S608 - of constants
 # Only its body tells a rejected result from an exception that was set aside, so that body is read.
 _READ_EVENTS: Final = """
     SELECT n, at, kind, key, what,
@@ -204,7 +205,7 @@ class RunView:
 
     @property
     def progress(self) -> ValueTree | None:
-        """The value of its latest `free_progress`."""
+        """The last value of its progress log."""
         return None if self.record.progress is None else stored_tree(self.record.progress)
 
     @property

@@ -16,6 +16,7 @@ The modules with SQL have transactions, and do no I/O:
 * `rounds`: a signal with `start=` begins a run under a used id; when the next round begins
 * `routing`: which replica takes which workflow, with `only=`; workflows that have no worker
 * `children`: runs start and cancel runs, and get their exits
+* `progress_log`: the owner appends batches of progress, and any process reads them; the size limit
 * `marks`: the owner notes takeovers and repeated steps for readers
 * `service_name`: refuses a second service in the same tables; the default name of a service
 * `statuses`: any process reads statuses, results, relatives and counts
@@ -34,5 +35,7 @@ The others run them:
 * `thread_turns`: lets a backlog wait for threads without using up its timeouts
 * `probation`: finds the run that kills its process; after how many crashes it is set aside
 * `results`: callers wait for the end of a run, also in another process
+* `progress_buffer`: the entries of steps until the driver stores them; when it does; what waits
+* `progress_readers`: callers follow progress logs, with one poll for all
 * `polling`: waits between two polls, unless a hint comes
 """

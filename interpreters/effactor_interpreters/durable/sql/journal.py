@@ -25,7 +25,7 @@ from effactor_interpreters.durable.events import (
     to_json,
 )
 from effactor_interpreters.durable.run_steps import signal_text
-from effactor_interpreters.durable.sql import inbox, marks
+from effactor_interpreters.durable.sql import inbox, marks, progress_log
 from effactor_interpreters.durable.sql.inbox import UnknownRun, read_items
 from effactor_interpreters.durable.sql.run_ownership import AS_NEW_RUN, LostRun, fence
 from effactor_interpreters.storage import checkpoints
@@ -91,17 +91,17 @@ _SET_WAITS: Final = """
     WHERE run = $1 AND n = (SELECT max(n) FROM effactor_events WHERE run = $1)
 """
 _UPDATE_RUN: Final = """
-    UPDATE effactor_runs SET inbox_read = $5, progress = coalesce($6, progress),
-        state_changed = CASE WHEN state = 'running' THEN state_changed ELSE $7 END,
+    UPDATE effactor_runs SET inbox_read = $5,
+        state_changed = CASE WHEN state = 'running' THEN state_changed ELSE $6 END,
         state = 'running', reason = '', difference = '', exception = '', refused_by = '',
-        crashes = CASE WHEN $8 THEN 0 ELSE crashes END,
-        strikes = CASE WHEN $8 THEN 0 ELSE strikes END
+        crashes = CASE WHEN $7 THEN 0 ELSE crashes END,
+        strikes = CASE WHEN $7 THEN 0 ELSE strikes END
     WHERE id = $1 AND owner = $2 AND epoch = $3 AND generation = $4
     RETURNING inbox_count
 """
 _END_RUN: Final = """
     UPDATE effactor_runs SET state = $2, state_changed = $3, reason = $4, difference = '',
-        progress = coalesce($5, progress), owner = NULL, epoch = epoch + 1, wake = NULL,
+        owner = NULL, epoch = epoch + 1, wake = NULL,
         exception = '', refused_by = '', crashes = 0, strikes = 0
     WHERE id = $1
 """
@@ -133,7 +133,7 @@ class RunUpdate(NamedTuple):
         waits: What the run waits for after them, as JSON.
         inbox_fed: The numbers of the items of the inbox that have become events.
         inbox_read: The number of the latest item that the owner has read.
-        progress: The encoded value of `free_progress`; None if it has not changed.
+        progress: The new entries of the progress log.
         marks: Those that are new.
     """
 
@@ -143,7 +143,7 @@ class RunUpdate(NamedTuple):
     waits: str
     inbox_fed: list[int]
     inbox_read: int
-    progress: str | None
+    progress: Sequence[progress_log.Batch] = ()
     marks: Sequence[Mark] = ()
 
 
@@ -250,6 +250,7 @@ def store_last_events(update: RunUpdate) -> Transaction[None]:
         yield from _store(update)
     else:
         yield from fence(update.ownership)  # it reads no count, which may be what is damaged
+        yield from progress_log.append(update.ownership, update.progress)
 
 
 def answer(run: str, held: HeldException, answer: Repair | Literal["cancel"]) -> Transaction[None]:
@@ -322,8 +323,9 @@ def end(
     run = update.ownership.run
     yield from inbox.delete(run, update.inbox_fed)
     yield from marks.store(update.ownership, update.marks)
+    yield from progress_log.append(update.ownership, update.progress)
     empties_inbox = inbox_count > 0 and not keeps_inbox
-    ended = RunEnd(run, ending, number, unread_signals, update.progress, empties_inbox)
+    ended = RunEnd(run, ending, number, unread_signals, empties_inbox)
     return (yield from finish(ended, now, update.events))
 
 
@@ -335,7 +337,6 @@ class RunEnd(NamedTuple):
         ending: How it ends.
         number: That of its next event.
         unread_signals: The names of those among its events.
-        progress: As in `RunUpdate`.
         empties_inbox: Whether to move the signals of its inbox into its journal.
     """
 
@@ -343,7 +344,6 @@ class RunEnd(NamedTuple):
     ending: Ending
     number: int
     unread_signals: list[str]
-    progress: str | None
     empties_inbox: bool
 
 
@@ -365,7 +365,7 @@ def finish(
     events.append(ended.ending.as_event(ended.number + len(events), now))
     yield from write_events(run, [*unstored, *events], encode_waits([], unread_signals))
     reason = as_text(ended.ending.reason)
-    yield from execute(_END_RUN, run, ended.ending.state, now, reason, ended.progress)
+    yield from execute(_END_RUN, run, ended.ending.state, now, reason)
     return unread_signals
 
 
@@ -400,7 +400,6 @@ def _update_run(update: RunUpdate, now: float, *, is_harmless: bool) -> Transact
         *update.ownership,
         update.generation,
         update.inbox_read,
-        update.progress,
         now,
         is_harmless,
     )
@@ -417,3 +416,4 @@ def _store(update: RunUpdate) -> Transaction[None]:
         yield from execute(_SET_WAITS, run, update.waits)
     yield from inbox.delete(run, update.inbox_fed)
     yield from marks.store(update.ownership, update.marks)
+    yield from progress_log.append(update.ownership, update.progress)

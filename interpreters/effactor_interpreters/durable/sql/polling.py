@@ -13,20 +13,22 @@ if TYPE_CHECKING:
 
 @final
 class Poller:
-    """It hears the hints of one topic inside of its `with` block."""
+    """It hears the hints of some topics inside of its `with` block."""
 
-    def __init__(self, database: Database, topic: str, world: World) -> None:
+    def __init__(self, database: Database, topics: list[str], world: World) -> None:
         self._database = database
-        self._topic = topic
+        self._topics = topics
         self._world = world
         self._is_due = asyncio.Event()
 
     def __enter__(self) -> Self:
-        self._database.hints.listen(self._topic, self.poll_now)
+        for topic in self._topics:
+            self._database.hints.listen(topic, self.poll_now)
         return self
 
     def __exit__(self, *_error: object) -> None:
-        self._database.hints.stop_listening(self._topic, self.poll_now)
+        for topic in self._topics:
+            self._database.hints.stop_listening(topic, self.poll_now)
 
     def poll_now(self) -> None:
         """End the present wait, or else the next one."""

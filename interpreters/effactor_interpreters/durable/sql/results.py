@@ -88,7 +88,7 @@ class Results:
         _answer(self._waiters.get(run, []), error)
 
     async def _poll(self) -> None:
-        with Poller(self._database, ENDED, self._system.world) as poller:
+        with Poller(self._database, [ENDED], self._system.world) as poller:
             while True:
                 runs = [run for run in self._waiters if not self._is_reported(run)]
                 if runs:

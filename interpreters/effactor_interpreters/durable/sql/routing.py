@@ -136,8 +136,11 @@ def runs_without_worker() -> Transaction[dict[str, int]]:
 
 
 def program_without_worker(run: str) -> Transaction[str | None]:
-    """Return the workflow of a run if no worker for that is alive; otherwise None."""
-    sql = f"SELECT program FROM effactor_runs WHERE id = $1 AND {lacks_worker('program')}"  # noqa: S608 - of constants
+    """Return the workflow of a running run if no worker for that is alive; otherwise None."""
+    sql = f"""
+        SELECT program FROM effactor_runs
+        WHERE id = $1 AND state = 'running' AND {lacks_worker("program")}
+    """  # noqa: S608 - of constants
     rows = yield from execute(sql, run)
     return str(rows[0][0]) if rows else None
 

@@ -137,7 +137,7 @@ def _claim_where(condition: str) -> str:
         UPDATE effactor_runs SET owner = $1, epoch = {incremented("epoch")}
         WHERE id IN (SELECT id FROM due)
         RETURNING wake, started, id, epoch, generation, inbox_count, crashes, strikes, difference,
-            progress, state <> 'running' OR refused_by <> '' OR reason <> '',
+            state <> 'running' OR refused_by <> '' OR reason <> '',
             state = 'stuck' OR reason = '{REPAIRED}', first_generation, next_round IS NOT NULL
     """  # noqa: S608 - of constants
 
@@ -234,7 +234,6 @@ class Claim(NamedTuple):
     inbox_count: int = 0
     crashes: int = 0
     strikes: int = 0
-    progress: str | None = None
     was_refused: bool = False  # whether its row still says that other code has not fitted it
     was_stuck: bool = False  # and not only refused by some replicas
     first_generation: int = 0
@@ -259,7 +258,6 @@ class _ClaimedRow(NamedTuple):
     crashes: int
     strikes: int
     difference: str
-    progress: str | None
     was_refused: bool | None
     was_stuck: bool | None
     first_generation: int
@@ -485,7 +483,6 @@ def _claim_of(name: str, row: _ClaimedRow) -> Claim:
         row.inbox_count,
         row.crashes,
         row.strikes,
-        row.progress,
         was_refused=row.was_refused is None or bool(row.was_refused),
         was_stuck=bool(row.was_stuck),
         first_generation=row.first_generation,

@@ -31,6 +31,7 @@ from effactor_interpreters.storage.values.writing import is_mapped, why_not_mapp
 if TYPE_CHECKING:
     from collections.abc import Generator, Iterable
 
+    from effactor.programs._step_keys import KeyScope
     from effactor_interpreters.durable.checkpoints import StepCheckpoints
     from effactor_interpreters.durable.steps import JournalName
     from effactor_interpreters.durable.transactions.records import RecordKey, Records
@@ -62,6 +63,7 @@ class DurableCall(NamedTuple):
 
     key: RecordKey
     step: StepCheckpoints
+    scope: KeyScope
 
 
 class Misuses(NamedTuple):
@@ -208,6 +210,8 @@ class Attempt(ABC):
         self._records = self._open(None if call is None else call.step.journal)
         if call is not None and self._records is not None and not self._records.claim(call.key):
             return self._earlier_result(call, self._records, takes_over=takes_over)
+        if call is not None:
+            call.scope.restart_progress()
         self._guard()
         self._is_guarding = True
         return None

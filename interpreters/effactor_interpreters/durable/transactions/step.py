@@ -27,7 +27,7 @@ import pkgutil
 import threading
 import time
 from contextlib import closing, contextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any, TypeAlias, final
 
 from typing_extensions import override
@@ -147,9 +147,12 @@ class TransactionStep:
             # A handler, or a `run_free` inside of a step, may run several in that step.
             with self._counting:
                 key = step.record_name(self._inner_key(scope, use))
+            # A repeated step skips it, as it does a checkpoint, so its progress has its own key.
+            scope = replace(scope, within=scope.work.digest(key))
         origin = origin_of(step.key)
         try:
-            yield DurableCall(RecordKey(as_key(key), origin.run, origin.seed), records)
+            with scope.entered():
+                yield DurableCall(RecordKey(as_key(key), origin.run, origin.seed), records, scope)
         except BaseException:
             use.has_raised = True
             raise
@@ -211,7 +214,7 @@ class BlockingStep(TransactionStep):
                         earlier = attempt.begin(takes_over=retries.may_take_over)
                         if earlier is not None:
                             return earlier.value
-                        return self._commit(attempt, args, kwargs)
+                        return self._commit(attempt, call, args, kwargs)
                 except Exception as error:
                     pause = retries.pause_after(error, attempt)
                     if pause is None:
@@ -220,11 +223,17 @@ class BlockingStep(TransactionStep):
                 _stop_if_cancelled()
 
     def _commit(
-        self, attempt: Attempt, args: tuple[object, ...], kwargs: dict[str, object]
+        self,
+        attempt: Attempt,
+        call: DurableCall | None,
+        args: tuple[object, ...],
+        kwargs: dict[str, object],
     ) -> object:
         with attempt.explaining_misuse():
             returned = self._function(*attempt.arguments, *args, **kwargs)
         result = attempt.finish(returned)
+        if call is not None:
+            call.step.flush_progress_in_thread()
         _stop_if_cancelled()
         attempt.commit()
         return result

@@ -35,6 +35,7 @@ from effactor.actors._message import is_declared
 from effactor.actors._virtual import ROOT, VirtualId
 from effactor.programs._errors import Failed
 from effactor.programs._exits import Exit, FailedWith, Succeeded
+from effactor.programs._step_keys import current_scope
 from effactor_interpreters.fibers.synchronous import answer_of
 from effactor_interpreters.runtime.persistence.actor_record import ActorRecord, Handled
 from effactor_interpreters.runtime.persistence.encoding import encoding_of
@@ -211,8 +212,14 @@ class Persistence(Middleware):
         """Run the handler, and return what is to be stored; None if the message is stashed."""
         _check_sender(envelope)
         sends = self._deliverer.collect(self._cell)
+        scope = current_scope.get()
+        if scope is not None:
+            scope.restart_progress()  # another writer may have won against an earlier attempt
         with holding(sends):
             outcome = await _outcome(envelope, message, next_fn)
+        if envelope.checkpoints is not None:
+            # A repeated message gets the stored reply, and writes no progress again.
+            await envelope.checkpoints.flush_progress()
         if envelope.stashed:
             sends.discard_for_stash()
             return None

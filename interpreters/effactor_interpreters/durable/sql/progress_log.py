@@ -1,0 +1,176 @@
+"""The progress log of a run: the transactions that append to it and read it.
+
+A row is a batch of entries, with one line for each. `progress_buffer` collects the batches, and
+`progress_readers` serves those who follow a log.
+
+Invariants:
+
+* Only the owner of a run appends. The inserting statement checks the owner and assigns the numbers,
+  so they count from 1 without gaps, and no reader sees a number that a crash can take back.
+* A batch that is sent twice, because the answer was lost, is stored once.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias
+
+from effactor._internal.quoting import quoted
+from effactor.programs._errors import RunStuck
+from effactor_interpreters.durable.damage import LARGEST_COUNT
+from effactor_interpreters.durable.engine import ProgressEntry, decode_progress
+from effactor_interpreters.durable.sql.run_ownership import fence
+from effactor_interpreters.storage.transactions import execute, execute_many
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from effactor_interpreters.durable.sql.run_ownership import Ownership
+    from effactor_interpreters.storage.transactions import Transaction
+    from effactor_interpreters.storage.values import Values
+
+PROGRESS: Final = "progress"
+"""The topic of the hint that a run has new entries."""
+
+KEPT_BYTES: Final = 16 << 20
+"""How much of its log a run keeps."""
+
+LATEST_VALUE: Final = """(
+    SELECT latest FROM effactor_progress AS batch WHERE batch.run = id ORDER BY batch.n DESC LIMIT 1
+)"""
+"""An SQL expression for the encoded value of the last entry of the run `id`."""
+
+_TRIM_INTERVAL: Final = 1 << 20  # bytes between two deletions, each of which reads the whole log
+_PAGE_BATCHES: Final = 200
+_PAGE_BYTES: Final = 128 << 10  # a page is decoded on the event loop
+
+_APPEND: Final = """
+    INSERT INTO effactor_progress (run, n, size, epoch, batch, head, latest)
+    SELECT $1, coalesce(last.n, 0) + $5, coalesce(last.size, 0) + $6, $3, $4, $7, $8
+    FROM (SELECT 1) AS one LEFT JOIN (
+        SELECT n, size, epoch, batch FROM effactor_progress WHERE run = $1 ORDER BY n DESC LIMIT 1
+    ) AS last ON true
+    WHERE NOT coalesce(last.epoch = $3 AND last.batch >= $4, false) AND EXISTS (
+        SELECT 1 FROM effactor_runs WHERE id = $1 AND owner = $2 AND epoch = $3 {FOR_SHARE}
+    )
+    ON CONFLICT DO NOTHING
+    RETURNING size
+"""
+_TRIM: Final = "DELETE FROM effactor_progress WHERE run = $1 AND size <= $2"
+_READ_LAST_NUMBERS: Final = """
+    SELECT id, (SELECT coalesce(max(n), 0) FROM effactor_progress WHERE run = id AND n <= $2)
+    FROM effactor_runs WHERE id {IN $1}
+"""
+_READ_PAGE: Final = f"""
+    WITH page AS (
+        SELECT * FROM effactor_progress WHERE run = $1 AND n > $2 ORDER BY n LIMIT {_PAGE_BATCHES}
+    )
+    SELECT run, CAST($2 AS bigint), n, head || latest FROM page
+    WHERE coalesce(size - (SELECT min(size) FROM page), 0) <= {_PAGE_BYTES} ORDER BY n
+"""  # noqa: S608 - of constants
+
+
+# ---------------------------------------------------------------- writing
+
+
+class Batch(NamedTuple):
+    """Entries that are stored as one row.
+
+    Attributes:
+        number: It grows with each batch of one owner.
+        lines: The entries, as `line_of` writes them.
+    """
+
+    number: int
+    lines: list[str]
+
+
+def line_of(body: str, key: str, *, is_first: bool) -> str:
+    """Write an entry as a line. Neither a key nor an encoded value has a tab or a line break."""
+    return f"{key}\t{is_first:d}\t{body}"
+
+
+def append(ownership: Ownership, batches: Sequence[Batch]) -> Transaction[None]:
+    """Store batches, or raise `LostRun`. Each statement may commit by itself."""
+    for batch in batches:
+        text = "\n".join(batch.lines)
+        head, tab, latest = text.rpartition("\t")
+        rows = yield from execute(
+            _APPEND, *ownership, batch.number, len(batch.lines), len(text), head + tab, latest
+        )
+        if not rows:
+            yield from fence(ownership)  # if this passes, an earlier attempt has stored the batch
+            continue
+        excess = rows[0][0] - KEPT_BYTES
+        if excess > 0 and excess % _TRIM_INTERVAL < len(text):
+            yield from execute(_TRIM, ownership.run, excess)
+
+
+# ---------------------------------------------------------------- reading
+
+
+class LogPosition(NamedTuple):
+    """Where a reader is: the number of the last entry that it has."""
+
+    run: str
+    after: int
+
+
+class StoredBatch(NamedTuple):
+    """The lines of a row, and the number of its last entry."""
+
+    last_number: int
+    text: str
+
+
+Pages: TypeAlias = dict[LogPosition, list[StoredBatch]]
+
+
+def last_numbers(runs: list[str]) -> Transaction[dict[str, int]]:
+    """Read the number of each run's last entry; 0 if it has none. Unknown ids are left out."""
+    rows = yield from execute(_READ_LAST_NUMBERS, runs, LARGEST_COUNT)
+    return {run: int(number) for run, number in rows}
+
+
+def read_pages(positions: Sequence[LogPosition]) -> Transaction[Pages]:
+    """Read some of the batches that follow each position, with one round trip."""
+    pages: Pages = {}
+    for run, after, last_number, text in (yield from execute_many(_READ_PAGE, positions)):
+        pages.setdefault(LogPosition(run, after), []).append(StoredBatch(last_number, text))
+    return pages
+
+
+def entries_in(
+    page: list[StoredBatch], position: LogPosition, values: Values
+) -> list[ProgressEntry]:
+    """Decode the entries of a page that follow a position.
+
+    Raises:
+        LookupError: If the first of them were deleted. From 0, a reader begins at the oldest.
+        RunStuck: If a row is damaged.
+    """
+    try:
+        entries = [
+            entry for batch in page for entry in _entries_after(position.after, batch, values)
+        ]
+    except (AttributeError, TypeError, ValueError):
+        raise RunStuck(position.run, "its progress log is damaged; restore the database") from None
+    first = entries[0].number
+    if 0 < position.after < first - 1:
+        raise LookupError(
+            f"read_progress: the entries {position.after + 1} to {first - 1} of the run "
+            f"{quoted(position.run)} were deleted, because a run keeps only its latest "
+            f"{KEPT_BYTES >> 20} MiB; pass after=0 to begin at the oldest entry that is kept"
+        )
+    return entries
+
+
+def _entries_after(after: int, batch: StoredBatch, values: Values) -> list[ProgressEntry]:
+    lines = batch.text.split("\n")
+    entries: list[ProgressEntry] = []
+    for number, line in enumerate(lines, batch.last_number - len(lines) + 1):
+        if number > after:
+            key, is_first, body = line.split("\t")
+            entries.append(
+                ProgressEntry(number, decode_progress(body, values), key, is_first == "1")
+            )
+    return entries

@@ -1,0 +1,140 @@
+"""`ProgressReaders`: the callers of one process that follow the progress logs of runs.
+
+A reader asks for one page at a time, and one task polls the database for all who are asking. So a
+slow or vanished reader holds neither a connection nor any memory here.
+
+Invariants:
+
+* A reader gets the outcome of a run only after all its entries.
+* Once the database has answered, readers wait through its outages.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import math
+from functools import partial
+from typing import TYPE_CHECKING, Final, TypeAlias, final
+
+from effactor._internal.quoting import quoted
+from effactor.programs._errors import RunSuspended
+from effactor_interpreters.durable.performer import LOG
+from effactor_interpreters.durable.sql import progress_log, statuses
+from effactor_interpreters.durable.sql.inbox import UnknownRun
+from effactor_interpreters.durable.sql.polling import Poller
+from effactor_interpreters.durable.sql.progress_log import PROGRESS, LogPosition, StoredBatch
+from effactor_interpreters.durable.sql.run_ownership import ENDED
+from effactor_interpreters.storage.errors import StoreFailed
+
+if TYPE_CHECKING:
+    from effactor_interpreters.runtime.state.system import System
+    from effactor_interpreters.storage.database import Database
+    from effactor_interpreters.storage.transactions import Transaction
+
+# Seconds after a poll. Each batch of any run gives a hint, so a busy service would never pause.
+_SHORTEST_PAUSE: Final = 0.02
+_PAUSE_PER_RUN: Final = 2e-4
+_LONGEST_PAUSE: Final = 1.0
+
+_Answer: TypeAlias = list[StoredBatch] | str | Exception
+"""A page, the encoded exit of the run, or what the reader raises."""
+
+
+def _look_up(positions: list[LogPosition]) -> Transaction[dict[LogPosition, _Answer]]:
+    """Return an answer for each position at which a reader need not wait."""
+    runs = list(dict.fromkeys(position.run for position in positions))
+    # The outcomes first: all entries of an ended run are then among those that are counted next.
+    outcomes = yield from statuses.outcomes(runs)
+    last_numbers = yield from progress_log.last_numbers(runs)
+    answers: dict[LogPosition, _Answer] = {}
+    behind: list[LogPosition] = []
+    for position in positions:
+        run, after = position
+        if run not in outcomes or run not in last_numbers:
+            answers[position] = UnknownRun(run)
+        elif after > last_numbers[run]:
+            answers[position] = LookupError(
+                f"read_progress: after is {after}, but the log of the run {quoted(run)} ends at "
+                f"{last_numbers[run]}; pass after=0 to read it from its beginning"
+            )
+        elif after < last_numbers[run]:
+            behind.append(position)
+        elif outcome := outcomes[run].exit_body or outcomes[run].error:
+            answers[position] = outcome
+    answers.update((yield from progress_log.read_pages(behind)))
+    return answers
+
+
+@final
+class ProgressReaders:
+    """The readers that wait for a page."""
+
+    def __init__(self, database: Database, system: System) -> None:
+        self._database = database
+        self._system = system
+        self._waiters: dict[asyncio.Future[_Answer], LogPosition] = {}
+        self._poller = Poller(database, [PROGRESS, ENDED], system.world)
+        self._polling: asyncio.Task[None] | None = None
+        self._has_answered = False
+        self._is_failing = False
+
+    async def read(self, position: LogPosition) -> list[StoredBatch] | str:
+        """Wait for the next page. If none will come, return the encoded exit, or raise."""
+        waiter: asyncio.Future[_Answer] = asyncio.get_running_loop().create_future()
+        self._waiters[waiter] = position
+        self._poller.poll_now()
+        if self._polling is None:
+            self._polling = asyncio.create_task(self._poll(), context=self._system.new_context())
+            # It also serves the readers that outlive the kill of a simulated replica.
+            self._system.world.record_owner(self._polling, None)
+        try:
+            answer = await waiter
+        finally:
+            self._forget(waiter)
+        if isinstance(answer, Exception):
+            raise answer
+        return answer
+
+    def _forget(self, waiter: asyncio.Future[_Answer]) -> None:
+        del self._waiters[waiter]
+        if not self._waiters and self._polling is not None:
+            self._polling.cancel()
+            self._polling = None
+
+    def suspend(self) -> None:
+        """Raise `RunSuspended` in all who wait, because the `Durable` is left."""
+        for waiter, position in self._waiters.items():
+            if not waiter.done():
+                waiter.set_result(RunSuspended(position.run))
+
+    async def _poll(self) -> None:
+        with self._poller:
+            while True:
+                await self._poller.wait()
+                # A copy, because a reader that comes during the read may have begun a new round.
+                waiters = dict(self._waiters)
+                positions = list(dict.fromkeys(waiters.values()))
+                answers = await self._answers_at(positions)
+                for waiter, position in waiters.items():
+                    if position in answers and not waiter.done():
+                        waiter.set_result(answers[position])
+                if self._database.poll_interval < math.inf:
+                    pause = _SHORTEST_PAUSE + len(positions) * _PAUSE_PER_RUN
+                    await asyncio.sleep(min(pause, _LONGEST_PAUSE))
+
+    async def _answers_at(self, positions: list[LogPosition]) -> dict[LogPosition, _Answer]:
+        try:
+            answers = await self._database.read(partial(_look_up, positions))
+        except Exception as error:
+            # A database that has never answered is more likely a wrong address than an outage.
+            if not (isinstance(error, StoreFailed) and self._has_answered):
+                return dict.fromkeys(positions, error)
+            if not self._is_failing:
+                LOG.error("read_progress waits for the database, and tries again: %s", error)
+            self._is_failing = True
+            await asyncio.sleep(_LONGEST_PAUSE)
+            self._poller.poll_now()
+            return {}
+        self._has_answered = True
+        self._is_failing = False
+        return answers
