@@ -20,7 +20,7 @@ from effactor.actors._actor import Actor
 from effactor.actors._handler import handler
 from effactor.actors._task import Assignment, Out, Task, TaskResult
 from effactor.actors._task_events import StreamResult, TaskEventType
-from effactor.agents._events import CURRENT, Followed, TaskSpan, outlet_of
+from effactor.agents._events import CURRENT, Followed, TaskSpan, add_to_progress_log, outlet_of
 from effactor.programs._call import free_call
 from effactor.programs._errors import Failed
 from effactor.programs._program import Program
@@ -158,23 +158,25 @@ class AgentActor(Actor[Assignment[In, Out]], Generic[In, Out]):
     async def emit_progress(self, data: Any) -> None:
         """Send a progress event to the subscribers of the task.
 
-        It waits if a subscriber is slow. Outside of `execute` it does nothing.
+        It waits if a subscriber is slow. Outside of `execute` it does nothing. In a durable run
+        it also appends `{"type": "task_progress", "agent": class name, "data": data}` to the run's
+        progress log.
 
         Args:
-            data: Any value.
+            data: Any value. The progress log skips a value that it cannot store, with a warning.
         """
-        await _tell("task_progress", data)
+        await _tell(self, "task_progress", data)
 
     async def emit_chunk(self, chunk: Any) -> None:
         """Send a part of the output to the subscribers of the task, before `execute` returns.
 
-        It works like `emit_progress`. An async generator does not need it, because it yields
-        chunks.
+        It works like `emit_progress`, with the type `"task_chunk"`. An async generator does not
+        need it, because it yields chunks.
 
         Args:
             chunk: The part.
         """
-        await _tell("task_chunk", chunk)
+        await _tell(self, "task_chunk", chunk)
 
     @handler(Task)
     async def _perform(self, task: Task[In]) -> TaskResult[Out]:
@@ -257,7 +259,7 @@ class AgentActor(Actor[Assignment[In, Out]], Generic[In, Out]):
     async def _output(self, work: Any) -> Any:
         """Return the output of a task, of whatever kind `execute` returned."""
         if isinstance(work, AsyncGeneratorType):
-            return await _chunks(cast("AsyncGeneratorType[Any, None]", work))
+            return await _chunks(self, cast("AsyncGeneratorType[Any, None]", work))
         if is_program(work):
             return await self.context.run_free(work)
         if isinstance(work, GeneratorType):
@@ -310,19 +312,21 @@ def check_agent(where: str, agent: Any) -> None:
         )
 
 
-async def _tell(kind: TaskEventType, data: Any) -> None:
+async def _tell(agent: object, kind: TaskEventType, data: Any) -> None:
+    add_to_progress_log(agent, kind, data)
     span = CURRENT.get()
     if span is not None and not span.tell(kind, data):
         await span.room()
 
 
-async def _chunks(work: AsyncGeneratorType[Any, None]) -> list[Any]:
+async def _chunks(agent: object, work: AsyncGeneratorType[Any, None]) -> list[Any]:
     """Collect the chunks of a task, and tell of each at once."""
     span = CURRENT.get()
     chunks: list[Any] = []
     try:
         async for chunk in work:
             chunks.append(chunk)
+            add_to_progress_log(agent, "task_chunk", chunk)
             if span is not None and not span.tell("task_chunk", chunk):
                 await span.room()
     finally:

@@ -3,10 +3,13 @@
 An ask for a stream of a task's events also subscribes to all subtasks. The envelope of a subtask
 contains the *span* of the task that started it, also if other actors are in between. Without a
 subscriber there are no spans and no events.
+
+In a durable run, chunks and progress also go to the run's progress log, which needs no subscriber.
 """
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Callable, Coroutine
 from contextvars import ContextVar
 from functools import partial
@@ -14,7 +17,11 @@ from itertools import count
 from typing import Any, Final, TypeAlias, final
 
 from effactor.actors._task_events import StreamEvent, TaskEvent, TaskEventType
+from effactor.programs._step_keys import current_scope
+from effactor.topics._errors import Unencodable
 from effactor_interpreters.runtime.interface.handler_support import MessageInHandler, Outlet
+
+_LOG: Final = logging.getLogger("effactor.durable")
 
 _make: Final = tuple[Any, ...].__new__
 """Makes a named tuple of its fields, in half the time that its class needs to sort them out."""
@@ -28,6 +35,18 @@ def outlet_of(envelope: Followed) -> Outlet | None:
     """Return where the events of a task go, if its own sender wants any."""
     outlet = envelope.stream
     return outlet if outlet is not None and outlet.follows else None
+
+
+def add_to_progress_log(agent: object, kind: TaskEventType, data: object) -> None:
+    """In a durable run, append an event of an agent to the progress log, if it can be stored."""
+    scope = current_scope.get()
+    if scope is None:
+        return
+    name = type(agent).__name__
+    try:
+        scope.add_progress({"type": kind, "agent": name, "data": data})
+    except Unencodable as error:
+        _LOG.warning("the progress log skips a %s of the agent %s: %s", kind, name, error)
 
 
 class _Follower:

@@ -17,7 +17,7 @@ from effactor.actors._task import Task, TaskResult
 from effactor.agents._agent import AgentActor
 from effactor.agents._begun_calls import BegunCalls
 from effactor.agents._errors import ModelFailed
-from effactor.agents._events import CURRENT
+from effactor.agents._events import CURRENT, add_to_progress_log
 from effactor.agents._models import INCOMPLETE
 from effactor.programs._step_keys import current_scope
 
@@ -56,7 +56,8 @@ class PydanticAgent(AgentActor[In, Out]):
 
     streams: bool | None = None
     """Whether it asks the model for a stream; None for only if its task has a subscriber. Without
-    a stream, subscribers get no chunks."""
+    a stream, subscribers get no chunks. With True, a durable run has the chunks and the tool calls
+    in its progress log."""
 
     @override
     def __init_subclass__(cls, **kwargs: Any) -> None:
@@ -179,7 +180,8 @@ class PydanticAgent(AgentActor[In, Out]):
 
         has_subscriber = CURRENT.get() is not None
         streams = has_subscriber if self.streams is None else self.streams
-        report = self.emit_progress if has_subscriber else None
+        is_logged = streams and begun_calls is not None
+        report = self.emit_progress if has_subscriber or is_logged else None
         capabilities: list[object] = [ToolCallKeys(report, begun_calls)]
         if begun_calls is not None:
             from effactor.agents._pydantic_durability import CheckpointDurability
@@ -204,6 +206,9 @@ class PydanticAgent(AgentActor[In, Out]):
                     await self.emit_chunk(text)
                 case messages.TextPartDelta(text) if text:
                     await self.emit_chunk(text)
+                case messages.PartStartEvent(index=0):
+                    # A response without text must replace the text of an attempt that was cut off.
+                    add_to_progress_log(self, "task_chunk", "")
                 case _:
                     pass
             yield event
