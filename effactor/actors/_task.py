@@ -27,7 +27,8 @@ class Task(TaskMessage, Generic[In_co]):
 
     Attributes:
         input: The argument of `execute`.
-        id: The id in events and in the result; None for a number from the agent's system.
+        id: The id in events and in the result; None for a number from the agent's system, or in a
+            durable run for the task's `step_key()`.
     """
 
     input: In_co

@@ -10,6 +10,7 @@
 # * `_pydantic_ai`: `PydanticAgent`; which errors of pydantic-ai are permanent, and so not retried
 # * `_pydantic_durability`: which calls of models and tools are checkpoints, and under which names
 # * `_pydantic_tool_calls`: the idempotency key of a tool call, also across a request for approval
+# * `_pydantic_usage`: how a counter of usage counts each response once, also in a repetition
 # * `_begun_calls`: makes a durable run stuck if new code passes by a tool call that had begun
 # * `_pydantic_names`: the check that the installed pydantic-ai has what durable agents need
 # * `_errors`: `ModelFailed`

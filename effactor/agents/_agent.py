@@ -24,7 +24,7 @@ from effactor.agents._events import CURRENT, Followed, TaskSpan, add_to_progress
 from effactor.programs._call import free_call
 from effactor.programs._errors import Failed
 from effactor.programs._program import Program
-from effactor.programs._step_keys import new_attempt
+from effactor.programs._step_keys import current_scope, new_attempt
 from effactor.programs._structure import is_program
 from effactor.schedules._kinds import checked_schedule
 from effactor.schedules._schedule import Schedule
@@ -182,7 +182,13 @@ class AgentActor(Actor[Assignment[In, Out]], Generic[In, Out]):
     async def _perform(self, task: Task[In]) -> TaskResult[Out]:
         support = support_of(self)
         envelope: Followed | None = support.current_envelope()
-        task_id = task.id or support.next_task_id()
+        task_id = task.id
+        scope = current_scope.get()
+        if scope is not None and scope.work.step is not None:
+            # The result may become the input of a subtask, whose id must be the same each time.
+            task_id = task_id or scope.key
+            await scope.store_errors_of_senders()
+        task_id = task_id or support.next_task_id()
         if envelope is not None and (envelope.trail is not None or outlet_of(envelope) is not None):
             span = TaskSpan(envelope, task_id, support.ref.path)
             return await self._followed(task, span, envelope)

@@ -48,13 +48,21 @@ class BegunCalls:
         if await self._records.load(mark) is None:
             await self._records.store(mark, Succeeded(None))
 
-    async def require_all_reached(self) -> None:
-        """Make the durable run stuck if the code has not come to a call that was begun."""
-        names = [
-            checkpoint.name.removeprefix(_MARK)
+    async def excuse_unreached(self) -> None:
+        """Count all calls as reached: the run's deadline has ended it, and not new code."""
+        for mark in await self._unreached():
+            await self._records.load(mark)
+
+    async def _unreached(self) -> list[CheckpointId]:
+        return [
+            checkpoint
             for checkpoint in await self._records.unreached(self._scope.work.id)
             if _SEPARATOR in checkpoint.path and checkpoint.path.startswith(self._scope.path)
         ]
+
+    async def require_all_reached(self) -> None:
+        """Make the durable run stuck if the code has not come to a call that was begun."""
+        names = [mark.name.removeprefix(_MARK) for mark in await self._unreached()]
         if names:
             self._records.refuse_step(
                 f"its agent has not come to {len(names)} of the tool calls that it has begun "

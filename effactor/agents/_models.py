@@ -13,6 +13,7 @@ from effactor._internal.lazy import lazy_module
 from effactor._internal.quoting import quoted
 from effactor.agents._agent import AgentActor
 from effactor.agents._errors import ModelFailed
+from effactor.agents._events import add_to_progress_log
 
 if TYPE_CHECKING:
     from langchain_core import runnables
@@ -122,6 +123,8 @@ class ModelAgent(AgentActor[str, str]):
             close: Any = getattr(chunks, "aclose", None)
             if close is not None:
                 await close()
+        if not answer:  # an empty reply must replace the text of an attempt that was cut off
+            add_to_progress_log(self, "task_chunk", "")
         return "".join(answer)
 
 

@@ -5,7 +5,8 @@ from __future__ import annotations
 from asyncio import CancelledError
 from collections.abc import AsyncIterable, AsyncIterator, Generator, Sequence
 from contextlib import contextmanager
-from typing import TYPE_CHECKING, Any, Final
+from functools import partial
+from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 from typing_extensions import TypeVar, override
 
@@ -30,6 +31,8 @@ else:
 
 In = TypeVar("In", default=str)
 Out = TypeVar("Out", default=str)
+
+_Prompt: TypeAlias = "str | Sequence[pydantic_ai.UserContent] | None"
 
 _CLIENT_ERRORS: Final = range(400, 500)
 _TEMPORARY_CLIENT_ERRORS: Final = (408, 409, 425, 429)  # timeout, conflict, too early, rate limit
@@ -145,9 +148,10 @@ class PydanticAgent(AgentActor[In, Out]):
         try:
             with _scope_of_run(prompt, given):
                 begun_calls = _begun_calls()
-                theirs = given.get("capabilities") or ()
-                options = {**given, "capabilities": [*theirs, *self._capabilities(begun_calls)]}
-                result: pydantic_ai.AgentRunResult[Out] = await self.agent.run(prompt, **options)
+                if begun_calls is None:
+                    result = await self._run_unstored(prompt, given)
+                else:
+                    result = await self._run_durably(prompt, given, begun_calls)
         except _recent_exceptions("RunCancelled") as error:
             if isinstance(error, TimeoutError):
                 raise
@@ -173,27 +177,60 @@ class PydanticAgent(AgentActor[In, Out]):
         await begun_calls.require_all_reached()
         return result
 
-    def _capabilities(self, begun_calls: BegunCalls | None) -> list[object]:
+    async def _run_unstored(
+        self, prompt: _Prompt, options: dict[str, Any]
+    ) -> pydantic_ai.AgentRunResult[Out]:
         from pydantic_ai.capabilities import ProcessEventStream
 
+        capabilities = self._capabilities(options, None)
+        if self._wants_chunks():
+            capabilities.append(ProcessEventStream[Any](self._forward))
+        options = {**options, "capabilities": capabilities}
+        result: pydantic_ai.AgentRunResult[Out] = await self.agent.run(prompt, **options)
+        return result
+
+    async def _run_durably(
+        self, prompt: _Prompt, options: dict[str, Any], begun_calls: BegunCalls
+    ) -> pydantic_ai.AgentRunResult[Out]:
+        from effactor.agents._pydantic_durability import CheckpointDurability, DurableAgentRun
+
+        # As an argument of the run, the handler would get a response only after its checkpoint.
+        on_events = options.get("event_stream_handler")
+        if self._wants_chunks():
+            on_events = partial(self._consume, on_events)
+        run = DurableAgentRun(begun_calls)
+        capabilities = self._capabilities(options, begun_calls)
+        capabilities.append(CheckpointDurability(run, on_events))
+        options = {**options, "capabilities": capabilities, "event_stream_handler": None}
+        try:
+            result: pydantic_ai.AgentRunResult[Out] = await self.agent.run(prompt, **options)
+        except Exception as error:
+            await run.on_error(error)
+            raise
+        return result
+
+    def _wants_chunks(self) -> bool:
+        return CURRENT.get() is not None if self.streams is None else self.streams
+
+    def _capabilities(
+        self, options: dict[str, Any], begun_calls: BegunCalls | None
+    ) -> list[object]:
         from effactor.agents._pydantic_tool_calls import ToolCallKeys
 
-        has_subscriber = CURRENT.get() is not None
-        streams = has_subscriber if self.streams is None else self.streams
-        is_logged = streams and begun_calls is not None
-        report = self.emit_progress if has_subscriber or is_logged else None
-        capabilities: list[object] = [ToolCallKeys(report, begun_calls)]
-        if begun_calls is not None:
-            from effactor.agents._pydantic_durability import CheckpointDurability
+        report = self.emit_progress if self.streams or CURRENT.get() is not None else None
+        theirs: Sequence[object] = options.get("capabilities") or ()
+        return [*theirs, ToolCallKeys(report, begun_calls)]
 
-            consume = self._consume if streams else None
-            capabilities.append(CheckpointDurability(begun_calls, consume))
-        elif streams:
-            capabilities.append(ProcessEventStream[Any](self._forward))
-        return capabilities
-
-    async def _consume(self, context: object, events: AsyncIterable[Any]) -> None:
-        async for _ in self._forward(context, events):
+    async def _consume(
+        self,
+        users_handler: pydantic_agent.EventStreamHandler[Any] | None,
+        context: pydantic_ai.RunContext[Any],
+        events: AsyncIterable[Any],
+    ) -> None:
+        forwarded = self._forward(context, events)
+        if users_handler is not None:
+            await users_handler(context, forwarded)
+        async for _ in forwarded:
             pass
 
     async def _forward(self, _context: object, events: AsyncIterable[Any]) -> AsyncIterator[Any]:

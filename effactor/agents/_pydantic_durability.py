@@ -11,6 +11,8 @@ Here each operation is a checkpoint. Their names are a file format, and a part o
 * An output function is not stored, as its result may be of any type. It has a key by its number.
 * A response that was cut off is stored only when another call begins. So `retries` and `resume`
   ask again, perhaps with more tokens, and do not fail at the same response for good.
+* The start of a run with a `timeout` is stored, so its deadline outlasts a crash. It is deleted if
+  the run's exception ends an attempt, or else `retries` and `resume` would have no time left.
 
 This module uses recent names of pydantic-ai, and `_AnyModelOrToolset` private ones, which may
 change in any release. `_pydantic_names.py` lists them, and checks them before this is imported.
@@ -18,9 +20,12 @@ change in any release. `_pydantic_names.py` lists them, and checks them before t
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Awaitable, Callable
 from copy import copy
 from dataclasses import replace
+from datetime import UTC, datetime
+from functools import partial
 from itertools import count
 from typing import TYPE_CHECKING, Any, Final, cast, final
 
@@ -28,7 +33,10 @@ from pydantic_ai import durable_exec
 from typing_extensions import override
 
 from effactor.agents._models import INCOMPLETE
+from effactor.agents._pydantic_usage import SHARES_AS_JSON, book_of
 from effactor.programs._checkpoints import checkpoint
+from effactor.programs._exits import Succeeded
+from effactor.programs._step_keys import CheckpointId, current_scope, step_attempt
 
 if TYPE_CHECKING:
     from pydantic_ai import AbstractToolset, AgentRunResult, RunContext
@@ -37,10 +45,63 @@ if TYPE_CHECKING:
     from pydantic_ai.models import Model
 
     from effactor.agents._begun_calls import BegunCalls
+    from effactor.agents._pydantic_usage import UsageBook
+    from effactor.programs._step_keys import KeyScope
 
+_USAGE: Final = "effactor_usage"  # in the stored result of a tool in which an agent has run
 _NO_CONFIG: Final = durable_exec.RoleBasedOperationConfig[None](
     model=None, event=None, capability=None, tool=None
 )
+
+
+def _scope() -> KeyScope:
+    scope = current_scope.get()
+    assert scope is not None  # this module is used only in durable steps
+    return scope
+
+
+@final
+class DurableAgentRun:
+    """The state of one run, which the copies that pydantic-ai makes of a capability share."""
+
+    def __init__(self, begun_calls: BegunCalls) -> None:
+        self.begun_calls: Final = begun_calls
+        self.scope: Final = _scope()
+        self.usage: UsageBook  # from `wrap_run` on
+        self._start: CheckpointId | None = None
+
+    async def start_time(self) -> datetime:
+        """Return when the run has first begun, also after a crash."""
+        work = self.scope.work
+        assert work.records is not None
+        start = CheckpointId(work.id, self.scope.inner("start").path, self.scope.within, "start")
+        outcome = await work.records.load(start)
+        if outcome is None:
+            outcome = await work.records.store(start, Succeeded(datetime.now(UTC)))
+        self._start = start
+        assert isinstance(outcome, Succeeded)
+        return cast("datetime", outcome.value)
+
+    async def on_error(self, error: Exception) -> None:
+        """Give the next attempt a new deadline, if this exception ends the present attempt."""
+        if self._start is not None:
+            self.scope.work.note_error(self._start, error, is_new=False)
+            if isinstance(error, TimeoutError):
+                await self.begun_calls.excuse_unreached()
+
+    async def call_tool(self, body: Callable[[], Awaitable[object]]) -> object:
+        """Call a tool, and add the usage of the agents inside it to its encoded result."""
+        with self.usage.counting_call(_scope()) as shares:
+            result = cast("dict[str, object]", await body())  # JSON
+        if shares:
+            result[_USAGE] = SHARES_AS_JSON.dump_python(shares, mode="json")
+        return result
+
+    def take_usage_from(self, result: object) -> None:
+        """Remove what `call_tool` has added to a result, and count it if the call was skipped."""
+        stored = cast("dict[str, object]", result).pop(_USAGE, None)  # JSON
+        if stored is not None:
+            self.usage.add_stored(self.scope, SHARES_AS_JSON.validate_python(stored))
 
 
 class _ResponseCutOff(Exception):
@@ -94,9 +155,13 @@ class _CheckpointNamer(durable_exec.JournalOperationNamer):
 
 @final
 class _CheckpointBackend(durable_exec.CallableOperationBackend[None]):
-    def __init__(self, toolset: str, begun_calls: BegunCalls) -> None:
+    def __init__(self, toolset: str, run: DurableAgentRun) -> None:
         super().__init__(namer=_CheckpointNamer(toolset), config=_NO_CONFIG)
-        self._begun_calls = begun_calls
+        self._run = run
+
+    @override
+    def execution_attempt(self) -> int:
+        return step_attempt()
 
     @override
     async def execute(
@@ -109,16 +174,17 @@ class _CheckpointBackend(durable_exec.CallableOperationBackend[None]):
         config: None,
     ) -> object:
         if isinstance(operation_id, durable_exec.EventStreamHandlerId):
-            return await body()  # our handler takes only text, which comes inside of a request
+            return await body()  # events of concurrent tools have no order by which to skip them
         if isinstance(operation_id, durable_exec.ToolsetCallToolId):
-            await self._begun_calls.mark(name)
+            await self._run.begun_calls.mark(name)
+            body = partial(self._run.call_tool, body)
         is_request = isinstance(operation_id, durable_exec.ModelRequestId)
         is_executed = False
 
         async def call() -> object:
             nonlocal is_executed
             if is_request:
-                await self._begun_calls.require_all_reached()
+                await self._run.begun_calls.require_all_reached()
             is_executed = True
             result = await body()
             if is_request and _response_in(result).get("finish_reason") in INCOMPLETE:
@@ -131,6 +197,8 @@ class _CheckpointBackend(durable_exec.CallableOperationBackend[None]):
             [result] = cut_off.args
         finally:
             durable_exec.record_durable_unit(executed=is_executed)
+        if isinstance(operation_id, durable_exec.ToolsetCallToolId):
+            self._run.take_usage_from(result)
         if isinstance(operation_id, durable_exec.ModelRequestId) and not operation_id.streaming:
             return _response_in(result)  # it may have been streamed before
         return result
@@ -189,10 +257,10 @@ class CheckpointDurability(_AnyModelOrToolset):
     )
 
     def __init__(
-        self, begun_calls: BegunCalls, event_stream_handler: EventStreamHandler[Any] | None
+        self, run: DurableAgentRun, event_stream_handler: EventStreamHandler[Any] | None
     ) -> None:
         super().__init__(name="agent", event_stream_handler=event_stream_handler)
-        self._begun_calls = begun_calls
+        self._run = run
 
     @property
     @override
@@ -201,12 +269,34 @@ class CheckpointDurability(_AnyModelOrToolset):
 
     @override
     def get_durable_operation_backend(self) -> _CheckpointBackend:
-        return _CheckpointBackend(self.toolset_name, self._begun_calls)
+        return _CheckpointBackend(self.toolset_name, self._run)
+
+    @override
+    def get_default_run_id(self) -> str:
+        return self._run.scope.key
+
+    @override
+    def get_default_conversation_id(self, run_id: str) -> str:
+        return durable_exec.conversation_id_from_run_id(run_id)
+
+    @override
+    async def get_run_start_time(self, run_id: str) -> datetime:
+        return await self._run.start_time()
+
+    @override
+    async def durable_sleep(self, seconds: float) -> None:
+        # The seconds may be random, so they must be no argument of the checkpoint.
+        await checkpoint("sleep", partial(asyncio.sleep, seconds))
+
+    @override
+    async def _replay_stable_token(self, ctx: RunContext[Any]) -> str:
+        return _scope().inner("workspace").path
 
     @override
     async def wrap_run(
         self, ctx: RunContext[Any], *, handler: WrapRunHandler
     ) -> AgentRunResult[Any]:
-        # So that telemetry does not count the tokens of a skipped request again.
-        with durable_exec.replay_scope():
+        self._run.usage = book_of(ctx.usage)
+        # `replay_scope`, so that telemetry does not count the tokens of a skipped request again.
+        with durable_exec.replay_scope(), self._run.usage.counting_run(self._run.scope):
             return await super().wrap_run(ctx, handler=handler)

@@ -27,7 +27,7 @@ import effactor.programs._parallel as parallel
 from effactor._internal.quoting import quoted
 from effactor.actors._sending import AskEphemeral
 from effactor.actors._task import Task, a_result
-from effactor.actors._undeclared import unwrapped
+from effactor.actors._undeclared import is_undeclared_failure, undeclared, unwrapped
 from effactor.coordination._queue import Queue
 from effactor.coordination._semaphore import Semaphore
 from effactor.flow._errors import FilterFailed, GuardFailed, LoopExhausted, NoBranch
@@ -116,7 +116,8 @@ def _may_use_background(flow: AnyFlow) -> bool:
 
 def _check_durable_retry(source: AnyFlow) -> None:
     """Refuse several agents before the first begins. The run would notice only the second."""
-    if current_scope.get() is not PROGRAM_BODY:
+    scope = current_scope.get()
+    if scope is None or not (scope is PROGRAM_BODY or scope.is_stored):
         return
     if sum(isinstance(part, nodes.AgentStep) for part in _nodes_in(source)) > 1:
         raise TypeError(
@@ -188,7 +189,8 @@ class FlowContext(NamedTuple):
             case nodes.ZipAllStep():
                 return self._zip_all(flow.flows, given)
             case nodes.FirstSuccessStep():
-                return parallel.FirstSuccess(tuple(self.run(part, given) for part in flow.flows))
+                branches = tuple(self.run(part, given) for part in flow.flows)
+                return Lash(parallel.FirstSuccess(branches), FailWith(_undeclared_if_all_are))
             case nodes.AtLeastStep():
                 return _at_least(flow.needed, [self.run(part, given) for part in flow.flows])
             case nodes.RecoverStep():
@@ -403,6 +405,14 @@ def _gather(programs: tuple[FlowProgram, ...]) -> FlowProgram:
     return parallel.Gather(programs, None, "fail_fast")
 
 
+def _undeclared_if_all_are(failed: BranchesFailed[object]) -> Exception:
+    """Let a durable run be stuck if all alternatives have raised, as it is at a lone agent."""
+    if not all(map(is_undeclared_failure, failed.failures)):
+        return failed
+    # A new exception, because to fail with one that was caught declares it.
+    return undeclared(BranchesFailed(failed.needed, failed.of, failed.failures))
+
+
 def _at_least(needed: int, branches: list[FlowProgram]) -> FlowProgram:
     """Wait for all branches, but fail as soon as too many have failed."""
     # Runs do not share this dict, because each run expands the node anew.
@@ -413,7 +423,9 @@ def _at_least(needed: int, branches: list[FlowProgram]) -> FlowProgram:
             raise error  # the whole process has failed, and not this flow alone
         failures[index] = error
         if len(branches) - len(failures) < needed:
-            return Fail(BranchesFailed(needed, len(branches), failures_in_order()))
+            too_many = BranchesFailed(needed, len(branches), failures_in_order())
+            # A durable run is then stuck at this branch, whose success would still be enough.
+            return Fail(undeclared(too_many) if is_undeclared_failure(error) else too_many)
         return Pure(None)
 
     def failures_in_order() -> tuple[Exception, ...]:

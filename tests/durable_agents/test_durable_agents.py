@@ -59,7 +59,7 @@ from effactor import ActorSystem, SendOptions, free_ask, free_call, free_signal,
 from effactor.agents import AgentSystem, PydanticAgent, StreamEvent, Task
 from effactor.errors import RunStuck
 from effactor.flow import agent
-from effactor.interpreters import Durable, crash_sweep
+from effactor.interpreters import Durable, crash_sweep, explore
 from effactor.programs import checkpoint, step_key
 
 if TYPE_CHECKING:
@@ -922,6 +922,23 @@ async def test_in_the_example_of_the_guide_a_double_click_approves_one_call(
         await durable.signal("r", signals[1], False)
         assert await durable.result("r") == "Done."
     assert list(example.bank.values()) == [200]
+
+
+@pytest.mark.usefixtures("_example_of_the_guide")
+def test_the_example_of_the_guide_can_be_explored(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.delenv("MODEL", raising=False)
+    example = import_module("clerk")
+    approval = example.approval_name(1, ToolCallPart("pay", {"euros": 900}))
+
+    async def scenario() -> None:
+        example.bank.clear()
+        async with process(example.settle) as durable:
+            await durable.start(example.PAY_ALL, id="r")
+            await durable.signal("r", approval, True)
+            await durable.result("r")
+        assert list(example.bank.values()) == [30, 40, 900]
+
+    assert explore(scenario, schedules=3).ok
 
 
 @pytest.mark.usefixtures("_example_of_the_guide")

@@ -27,6 +27,7 @@ from effactor._internal.quoting import quoted
 from effactor.programs._step_keys import CheckpointId, ProgressAttempt
 from effactor.topics._errors import Undecodable, Unencodable
 from effactor_interpreters.durable.step_errors import OutcomeUnstorable, StepStuck
+from effactor_interpreters.runtime.turns.current_task import running_loop
 from effactor_interpreters.storage.checkpoints import CheckpointRow, ListedCheckpoint
 from effactor_interpreters.storage.errors import StoreFailed
 from effactor_interpreters.storage.transactions import as_text
@@ -128,6 +129,14 @@ class StepCheckpoints:
     def digest(self, value: object) -> str:
         """Return a text that equal values share in all processes."""
         return self.values.digest(value)
+
+    def record_name(self, name: str) -> str:
+        """Return a name that changes when the step's result is rejected, and its calls run anew."""
+        return self.step.record_name(name)
+
+    def for_subtask(self) -> StepCheckpoints | None:
+        """Return these records, unless the sender has outlived the step or has its own loop."""
+        return None if self.has_ended or running_loop() is not self._loop else self
 
     def add_progress(self, value: object, attempt: ProgressAttempt) -> None:
         """Append an entry to the progress log, unless the step has ended; from any thread."""

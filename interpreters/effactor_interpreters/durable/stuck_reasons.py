@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from effactor._internal.quoting import error_text
 from effactor.actors._errors import HandlerFailed
-from effactor.programs._errors import Failed
+from effactor.programs._errors import BranchesFailed, Failed
 from effactor.programs._exits import FailedWith, Succeeded
 from effactor_interpreters.durable.held_exceptions import FORK_BOUNDARY
 from effactor_interpreters.durable.logged_errors import traceback_of
@@ -89,6 +89,8 @@ class EndedStep(NamedTuple):
             return False
         if self._is_declared:  # then any other error is a bug of the code that handles the failure
             return self._raised is (error.error if type(error) is Failed else error)
+        if isinstance(error, BranchesFailed) and any(map(self.has_caused, error.exceptions)):
+            return True
         return any(link is self._raised for link in causes_of(error))
 
     def has_raised(self, error: object) -> bool:

@@ -5,6 +5,7 @@ Invariants:
 * A placed handler has the keys that it would have at home, on any host and in any worker of a pool.
 * In a durable step, a checkpoint on a host raises before its call. So does one of an actor that a
   host asks with an id: none is made without its record.
+* A subtask on a host, or from one, has its keys and stores nothing. So any agent can be placed.
 
 Rejected: calling the step's records over the link. Each outcome is then both pickled and encoded,
 and each of the two can fail after the call has had its effect.
@@ -18,7 +19,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple, NoReturn, final
 from typing_extensions import override
 
 from effactor._internal.quoting import quoted
-from effactor.programs._step_keys import KeyedWork, KeyScope, current_scope
+from effactor.programs._step_keys import KeyedWork, KeyScope, SubtaskId, current_scope
 from effactor_interpreters.runtime.handling.message_keys import digest_for, receiver_in_keys
 from effactor_interpreters.runtime.persistence.encoding import Encoding, encoding_of
 from effactor_interpreters.storage.values import Values
@@ -41,10 +42,11 @@ class ForwardedScope(NamedTuple):
     path: str
     within: str
     counts: dict[str, int]
+    subtask: str  # the `subject` of its id, if the message is a subtask
 
     def continued(self, envelope: MessageEnvelope) -> KeyScope:
         """Make the scope of the message on its host."""
-        subject = [self.receiver, envelope.message]
+        subject = self.subtask or [self.receiver, envelope.message]
         digest = partial(digest_for, envelope.cell)
         work = KeyedWork(envelope.id, digest, envelope.checkpoints, lambda: subject)
         return KeyScope(work, self.path, self.within, counts=self.counts)
@@ -61,6 +63,7 @@ class ScopeOfProxy:
             path=scope.path,
             within=scope.within,
             counts=scope.counts,
+            subtask=envelope.key.subject if isinstance(envelope.key, SubtaskId) else "",
         )
 
     @classmethod
@@ -125,6 +128,13 @@ class RefusedCheckpoints:
     def digest(self, value: object) -> str:
         """Return a text that equal values share in all processes."""
         return encoding_of(self._answer.via.system).values.digest(value)
+
+    def record_name(self, name: str) -> str:
+        """Return the name unchanged, as nothing is stored."""
+        return name
+
+    def for_subtask(self) -> None:
+        """Let a subtask make its calls with their keys, and store nothing."""
 
     async def unreached(self, work: str) -> list[CheckpointId]:
         """List nothing, as nothing is stored."""

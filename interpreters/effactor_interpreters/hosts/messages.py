@@ -16,6 +16,7 @@ from typing_extensions import override
 from effactor.actors._envelope import CancellationToken, SendOptions
 from effactor.actors._errors import AskLost
 from effactor.actors._ref import ActorRef, binding_of
+from effactor.programs._step_keys import SubtaskId
 from effactor_interpreters.fibers.spans import Tracer
 from effactor_interpreters.hosts.calls import CallCancellation, CallLink, PendingCall
 from effactor_interpreters.hosts.checkpoints import RefusedCheckpoints
@@ -100,6 +101,7 @@ def _forwarded(
     sender = envelope.sender_cell
     stream = envelope.stream
     options = envelope.options or SendOptions()
+    records = None if isinstance(envelope.key, SubtaskId) else envelope.checkpoints
     return ForwardedEnvelope(
         kind=envelope.kind,
         chosen_id=None if envelope.key is None else str(envelope.key),
@@ -118,7 +120,7 @@ def _forwarded(
         make_trail=make_trail,
         has_span=envelope.is_handled,
         is_traced=system.carrier.tracer is not None,
-        step_attempt=0 if envelope.checkpoints is None else envelope.checkpoints.attempt,
+        step_attempt=0 if records is None else records.attempt,
         scope=None if scope is None else scope.forwarded,
     )
 

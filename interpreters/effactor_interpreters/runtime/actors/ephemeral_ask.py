@@ -21,6 +21,7 @@ from effactor.actors._errors import AskFailed, AskTimeout, Deadlock, HandlerFail
 from effactor.actors._ref import ActorRef, Ask
 from effactor.actors._sending import AskEphemeral
 from effactor.programs._exits import Died, FailedWith, Interrupted, Succeeded
+from effactor.programs._step_keys import current_scope
 from effactor_interpreters.fibers.at_once import LATER, NEEDS_FIBER, NoReplyYet
 from effactor_interpreters.fibers.fiber import Fiber
 from effactor_interpreters.fibers.outcomes import (
@@ -40,6 +41,7 @@ from effactor_interpreters.runtime.asking.ask import (
     expire,
     pending_reply,
 )
+from effactor_interpreters.runtime.asking.subtasks import needs_envelope, with_subtask_id
 from effactor_interpreters.runtime.handling.driver import UNFINISHED, Raised
 from effactor_interpreters.runtime.lifecycle.join import when_stopped
 from effactor_interpreters.runtime.lifecycle.start_and_stop import stop_cell, stop_idle
@@ -56,6 +58,7 @@ if TYPE_CHECKING:
 
     from effactor.actors._ref import HowToStop
     from effactor.programs._exits import Exit
+    from effactor_interpreters.fibers.attempts import Attempts
     from effactor_interpreters.fibers.fiber import FiberDeadline
     from effactor_interpreters.runtime.state.replies import Link
     from effactor_interpreters.runtime.state.runs import Sender
@@ -200,7 +203,7 @@ class EphemeralAsk(Fiber):
             self._cell = cell
             self._next_step = self.replied
 
-    def create_and_ask(self) -> Exit[Any, Any] | None:
+    def create_and_ask(self, retry: Attempts | None) -> Exit[Any, Any] | None:
         """Make the actor and ask it, on the stack of the fiber that performs the operation.
 
         Returns how it ended, or None if it waits.
@@ -215,6 +218,10 @@ class EphemeralAsk(Fiber):
         else:
             cell = create_ephemeral(self.owner, node.actor, node.name, message)
         self._cell = cell
+        # Before the start, whose duration must not decide which of two subtasks is the first.
+        options = with_subtask_id(node.options, cell, message, retry)
+        if options is not node.options:
+            self.node = AskEphemeral(node.actor, message, limit, options, node.name)
         if not cell.starting:
             return self.send(limit)
         if limit is not None and limit != math.inf:
@@ -340,7 +347,7 @@ def ask_ephemeral(node: AskEphemeral[Any, Any], fiber: Fiber) -> object:
     ask = cast("EphemeralAsk | None", answer.fiber)
     if ask is None:  # also for `LATER`: without time left, the ask waits in the mailbox
         ask = EphemeralAsk(node, fiber.owner, fiber, fiber.parent)
-        ask.create_and_ask()
+        ask.create_and_ask(fiber.retry)
     outcome = ask.outcome
     if outcome is None:
         ask.performer = fiber
@@ -383,6 +390,8 @@ def ask_at_once(
         return NEEDS_FIBER  # no handler may run on this stack
     message = node.message
     if type(message) not in behavior.every:
+        return NEEDS_FIBER
+    if current_scope.get() is not None and needs_envelope(message):
         return NEEDS_FIBER
     if not system.time_slice.has_time():
         return LATER

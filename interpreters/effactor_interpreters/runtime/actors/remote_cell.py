@@ -13,6 +13,7 @@ from effactor.actors._errors import ActorStopped, AskLost
 from effactor.actors._ref import ActorRef
 from effactor_interpreters.runtime.actors.actor_cell import ActorCell
 from effactor_interpreters.runtime.asking.ask import tell_in_envelope
+from effactor_interpreters.runtime.asking.subtasks import new_envelope
 from effactor_interpreters.runtime.state import replies
 from effactor_interpreters.runtime.state.cell import Cell
 from effactor_interpreters.runtime.state.dead_letters import (
@@ -105,7 +106,7 @@ class RemoteCell(ActorCell):
             check_options("tell_nowait", options)
         if is_held(self, message, options):
             return
-        envelope = MessageEnvelope(self, message, "tell", self.system.actor_or_run(), options, None)
+        envelope = new_envelope(self, message, "tell", self.system.actor_or_run(), options, None)
         envelope.may_wait = False
         self.system.world.deliver(self, envelope)
 

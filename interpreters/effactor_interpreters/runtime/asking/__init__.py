@@ -1,6 +1,7 @@
 """How an ask is sent, and how long it waits.
 
 * `ask`: sends an ask, on the sender's stack or by the mailbox; its timer and cancellation token
+* `subtasks`: the id of a `Task` that a step or its agent sends, which a repetition has too
 * `asker`: which timeout an ask gets: its own, the system's default, or the sender's deadline
 * `deadlocks`: finds asks and tells that wait in a circle, and fails one with `Deadlock`
 * `from_threads`: `tell_threadsafe` and `ask_threadsafe`

@@ -16,7 +16,7 @@ from effactor.streams._running import unacknowledged
 from effactor_interpreters.runtime.asking.asker import Asker, ask_seconds, limit_of
 from effactor_interpreters.runtime.asking.deadlocks import Party, outsider
 from effactor_interpreters.runtime.asking.streamed_reply import StreamedReply
-from effactor_interpreters.runtime.state.envelope import MessageEnvelope
+from effactor_interpreters.runtime.asking.subtasks import new_envelope
 from effactor_interpreters.runtime.state.loop_checks import check_here
 from effactor_interpreters.runtime.state.replies import (
     FiberWait,
@@ -267,5 +267,5 @@ def stream_to(
     check_here(system, "ask_stream")
     asker = system.actor_or_run()
     seconds = ask_seconds(system, timeout, "ask_stream")
-    envelope = MessageEnvelope(cell, message, "ask", asker, options, limit_of(asker))
+    envelope = new_envelope(cell, message, "ask", asker, options, limit_of(asker))
     return StreamedReply(envelope, seconds, ahead)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING
 
-from effactor.programs._step_keys import KeyedWork, KeyScope
+from effactor.programs._step_keys import KeyedWork, KeyScope, SubtaskId
 from effactor_interpreters.runtime.persistence.encoding import encoding_of
 from effactor_interpreters.runtime.persistence.persistent_classes import is_stable
 
@@ -27,9 +27,15 @@ def scope_of(envelope: MessageEnvelope, cell: Cell) -> KeyScope | None:
 def new_scope(envelope: MessageEnvelope, key: StepKey, cell: Cell) -> KeyScope:
     """Make the scope in which *cell* handles a message that has this key."""
     records = envelope.checkpoints
+    if isinstance(key, SubtaskId):
+        sender = key.sender.work
+        # Only texts of the id are kept, so that an endless chain of tells frees its senders.
+        work = KeyedWork(str(key), sender.digest, records, partial(str, key.subject))
+        work.step = sender.step
+        return KeyScope(work, outer=envelope.sender_scope)
     digest = partial(digest_for, cell) if records is None else records.digest
     subject = partial(_receiver_and_message, envelope.cell, type(cell.actor), envelope.message)
-    return KeyScope(KeyedWork(key, digest, records, subject))
+    return KeyScope(KeyedWork(key, digest, records, subject), outer=envelope.sender_scope)
 
 
 def digest_for(cell: Cell, value: object) -> str:
@@ -42,7 +48,12 @@ def receiver_in_keys(receiver: Cell, actor_class: type) -> object:
     path = receiver.ref.path
     if is_stable(path, receiver.parent):
         return path
-    return getattr(actor_class, "__effactor_placed__", actor_class)  # not that of a proxy
+    return class_in_keys(actor_class)
+
+
+def class_in_keys(actor_class: type) -> object:
+    """Return the user's class, also for the proxy of an actor on a host."""
+    return getattr(actor_class, "__effactor_placed__", actor_class)
 
 
 def _receiver_and_message(receiver: Cell, actor_class: type, message: object) -> object:

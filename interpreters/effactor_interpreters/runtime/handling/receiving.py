@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any
 
 from effactor.actors._message import PLAIN, is_declared
 from effactor.events import Delivered, HandlerRaised, Replied
+from effactor.programs._step_keys import keyless_work
 from effactor_interpreters.fibers.context_variables import PrivateContext, PrivateSteps, using
 from effactor_interpreters.fibers.outcomes import DEFECT, FAILURE, INTERRUPT, SUCCESS
 from effactor_interpreters.fibers.spans import CurrentSpan
@@ -243,13 +244,15 @@ def _receive_within_limits(envelope: MessageEnvelope, cell: Cell) -> Steps[Any]:
     unlink_token = None if token is None else token.on_cancel(cell.cancel)
     # What the handler asks others meanwhile inherits its token, and its stream or trail.
     is_followed = stream is not None or envelope.trail is not None
-    passes_on = token is not None or is_followed
+    passes_on = token is not None or is_followed or envelope.keyless_work is not None
     if passes_on:
         system.limits += 1
     acted_for = ACTS_FOR.get()
     if is_followed:
         ACTS_FOR.set(envelope)
     try:
+        if envelope.keyless_work is not None:
+            keyless_work.set(envelope.keyless_work)
         scope = scope_of(envelope, cell)
         if scope is None:
             return (yield from receive(envelope, cell, is_prepared=True))
@@ -257,6 +260,8 @@ def _receive_within_limits(envelope: MessageEnvelope, cell: Cell) -> Steps[Any]:
     finally:
         if passes_on:
             system.limits -= 1
+            if keyless_work.get() is envelope.keyless_work:  # a driver may be closed in any context
+                keyless_work.set(None)
         if is_followed:
             ACTS_FOR.set(acted_for)  # the actor's next message does not follow from this one
         if unlink_token is not None:

@@ -25,7 +25,7 @@ from effactor._internal.fields import brief
 from effactor.actors._envelope import SendOptions
 from effactor.actors._errors import AskCancelled, AskFailed, MessageDropped, Unhandled
 from effactor.events import Sent
-from effactor.programs._step_keys import current_scope
+from effactor.programs._step_keys import SubtaskId, current_scope
 
 if TYPE_CHECKING:
     from asyncio import Future
@@ -35,7 +35,7 @@ if TYPE_CHECKING:
     from effactor.actors._envelope import CancellationToken, MessageKind
     from effactor.actors._mailbox_order_and_overflow import Full
     from effactor.actors._ref import ActorRef
-    from effactor.programs._step_keys import CheckpointRecords, KeyScope, StepKey
+    from effactor.programs._step_keys import CheckpointRecords, KeylessWork, KeyScope, StepKey
     from effactor_interpreters.fibers.context_variables import Carried
     from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.runtime.state.configuration import Routing
@@ -133,6 +133,8 @@ class MessageEnvelope:
     inherited_token: CancellationToken | None = None
     trail: MessageTrail | None = None
     checkpoints: CheckpointRecords | None = None  # of the durable step that asks it with an id
+    sender_scope: KeyScope | None = None  # set with `checkpoints`
+    keyless_work: KeylessWork | None = None  # set if a durable step has caused it without an id
     _conversation_start: MessageEnvelope | None = None  # the one that has the `correlation_id`
 
     # For other processes.
@@ -201,11 +203,22 @@ class MessageEnvelope:
                 self._inherit_from(cause)
         if options is not None and options.id:
             self.key = options.id
-            scope = current_scope.get()
-            if kind == "ask" and scope is not None:
-                self.checkpoints = scope.work.records_for(options.id)
+            if kind == "ask":
+                self._join_step(options.id)
         if system.traced:
             self._trace_sending()
+
+    def _join_step(self, message_id: str) -> None:
+        """Let the handler store its checkpoints with those of the durable step that asks."""
+        scope = current_scope.get()
+        if isinstance(message_id, SubtaskId):
+            scope = message_id.sender
+            if scope.work.records is not None:
+                self.checkpoints = scope.work.records.for_subtask()
+        elif scope is not None:
+            self.checkpoints = scope.work.records_for(message_id)
+        if self.checkpoints is not None:
+            self.sender_scope = scope
 
     def _inherit_from(self, cause: MessageEnvelope) -> None:
         if cause.trail is not None:

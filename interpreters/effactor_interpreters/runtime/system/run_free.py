@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from effactor.actors._errors import ActorStopped
 from effactor.programs._again import Again, in_rounds
 from effactor.programs._exits import FailedWith
+from effactor.programs._step_keys import current_call, current_scope
 from effactor.programs._structure import a_program
+from effactor_interpreters.fibers.context_variables import using
 from effactor_interpreters.fibers.synchronous import answer_of
 from effactor_interpreters.runtime.lifecycle.join import call_when_stopped
 from effactor_interpreters.runtime.lifecycle.shutdown_gate import check_outside
@@ -17,7 +20,10 @@ from effactor_interpreters.runtime.state.runs import ProgramRun, end_of
 from effactor_interpreters.runtime.turns.turn import STOPPED
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
     from effactor.programs._program import Program
+    from effactor_interpreters.fibers.context_variables import Carried
     from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.runtime.state.system import System
 
@@ -43,6 +49,11 @@ async def run_free(system: System, program: Program[Any, Any]) -> Any:
     return result
 
 
+def _perform_with(keys: Carried, perform: Callable[..., object], *arguments: object) -> object:
+    with using(keys):
+        return perform(*arguments)
+
+
 async def run_as_actor(cell: Cell, program: Program[Any, Any]) -> Any:
     """Run a program as an actor: in its handler, or in a task that the handler has created.
 
@@ -59,6 +70,15 @@ async def run_as_actor(cell: Cell, program: Program[Any, Any]) -> Any:
     # The actor itself does not wait for this task. So the program runs as a branch, whose asks are
     # never taken for a part of a deadlock.
     fiber = cell.system.new_fiber(cell.system.table, cell).child(program)
+    scope = current_scope.get()
+    if scope is not None:
+        # The fiber runs in the actor's context, but its keys are those of the calling task, which
+        # may be an attempt or a tool call.
+        keys: Carried = {current_scope: scope, current_call: current_call.get()}
+        fiber.table = {
+            operation: partial(_perform_with, keys, perform)
+            for operation, perform in fiber.table.items()
+        }
 
     def stopped(_result: object) -> None:
         fiber.abandon()  # the actor's programs are not executed any more

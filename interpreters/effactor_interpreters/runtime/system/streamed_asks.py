@@ -15,7 +15,7 @@ from effactor_interpreters.runtime.asking.asker import Asker, ask_seconds, limit
 from effactor_interpreters.runtime.asking.deadlocks import Party, outsider
 from effactor_interpreters.runtime.asking.reply_consumers import wait_for_item
 from effactor_interpreters.runtime.asking.streamed_reply import StreamedReply
-from effactor_interpreters.runtime.state.envelope import MessageEnvelope
+from effactor_interpreters.runtime.asking.subtasks import new_envelope
 from effactor_interpreters.runtime.state.handler_outcomes import as_failure
 from effactor_interpreters.runtime.state.replies import FiberWait, Link
 from effactor_interpreters.runtime.state.runs import ProgramRun
@@ -40,7 +40,7 @@ def _ask(operation: AskStream[Any, Any], fiber: Fiber) -> Replies[Any, Any]:
     timeout = ask_seconds(system, operation.time_limit, "free_ask_stream")
     limits = [limit for limit in (fiber.time_limit, limit_of(owner)) if limit is not None]
     limit = min(limits, default=None)
-    envelope = MessageEnvelope(cell, message, "ask", owner, operation.options, limit)
+    envelope = new_envelope(cell, message, "ask", owner, operation.options, limit)
     stream = StreamedReply(envelope, timeout, operation.credits)
     replies: Replies[Any, Any] = Replies(ref, message, stream)
     # A program that never ends may open any number of streams, so each removes its finalizer.
