@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import time
 from collections.abc import AsyncGenerator, Awaitable, Callable, Generator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import asynccontextmanager, contextmanager
@@ -11,6 +12,7 @@ from pathlib import Path
 from typing import Any
 
 from benchmarks.on_postgres import QUEUE_WIDTH, Workflows
+from benchmarks.progress import MAY_WRITE, PAUSE, Read, Start
 
 # By name: it is in the group `bench` only, and type checkers need not find it.
 DBOS: Any = import_module("dbos").DBOS
@@ -156,3 +158,58 @@ def enqueuer(url: str) -> Callable[[str], object]:
     client = import_module("dbos").DBOSClient(system_database_url=url)
     options = {"queue_name": "queue", "workflow_name": "_count"}
     return lambda run: client.enqueue({**options, "workflow_id": run}, 1)
+
+
+@contextmanager
+def deduplicated_queue(url: str) -> Generator[Callable[[str], Awaitable[object]]]:
+    """Give a client's function that enqueues a job unless its tenant has one."""
+    DBOS(config={"name": "bench", "system_database_url": url, "log_level": "CRITICAL"})
+    DBOS.launch()  # which creates the tables
+    DBOS.destroy()
+    client = import_module("dbos").DBOSClient(system_database_url=url)
+
+    async def enqueue(tenant: str) -> object:
+        # It blocks the loop, because the async form only adds a thread.
+        options = {"workflow_name": "sync", "queue_name": "jobs", "deduplication_id": tenant}
+        return client.enqueue(options)
+
+    try:
+        yield enqueue
+    finally:
+        client.destroy()
+
+
+async def _tokens(entries: int) -> None:
+    await DBOS.write_stream_async("tokens", 0.0)
+    await MAY_WRITE.wait()
+    for _ in range(entries):
+        await asyncio.sleep(PAUSE)
+        await DBOS.write_stream_async("tokens", time.monotonic())
+
+
+async def _answer(entries: int) -> None:
+    await _tokens_step(entries)
+    await DBOS.close_stream_async("tokens")
+
+
+_tokens_step = DBOS.step()(_tokens)
+_answer_workflow = DBOS.workflow()(_answer)
+
+
+@asynccontextmanager
+async def stream_writer(url: str) -> AsyncGenerator[Start]:
+    async def start(run: str, entries: int) -> None:
+        with import_module("dbos").SetWorkflowID(run):
+            await DBOS.start_workflow_async(_answer_workflow, entries)
+
+    async with on_postgres(url, "async def"):
+        yield start
+
+
+@asynccontextmanager
+async def stream_reader(url: str) -> AsyncGenerator[Read]:
+    client = import_module("dbos").DBOSClient(system_database_url=url, use_listen_notify=True)
+    try:
+        yield lambda run: client.read_stream_async(run, "tokens")
+    finally:
+        client.destroy()

@@ -16,7 +16,7 @@ from effactor import ActorSystem
 from effactor.errors import RunStuck
 from effactor_interpreters.durable.events import JournalEvent
 from effactor_interpreters.durable.programs import ProgramCall
-from effactor_interpreters.durable.sql import commands, inbox, journal, run_ownership
+from effactor_interpreters.durable.sql import commands, inbox, journal, progress_log, run_ownership
 from effactor_interpreters.durable.sql.checkpoints import SqlCheckpoints
 from effactor_interpreters.durable.sql.inbox import NewItem
 from effactor_interpreters.durable.sql.replica_leases import ServerLease
@@ -151,6 +151,7 @@ WRITES_OF_THE_OWNER: dict[str, Callable[[], Transaction[object]]] = {
     "again": lambda: journal.continue_as_new(update_with(), CALL, [], NOW),
     "end": end,
     "refusal": refuse,
+    "progress": lambda: progress_log.append(OWNED, [progress_log.Batch(1, ["\t0\t1"])]),
 }
 
 

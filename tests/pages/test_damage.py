@@ -71,6 +71,7 @@ ROWS = {
     "limits": "true",
     "tickets": "true",
     "actors": "true",
+    "progress": "true",
 }
 VIEWS = (
     "./",
@@ -253,7 +254,7 @@ ON_BOTH = {
 }
 ON_SQLITE = {
     Damage("runs", "wake", "'x'"): "succeeded",
-    Damage("runs", "progress", "CAST(x'ff' AS text)"): "stuck",
+    Damage("progress", "latest", "CAST(x'ff' AS text)"): "",
     Damage("runs", "crashes", "NULL"): "stuck",
     Damage("runs", "inbox_count", "NULL"): "stuck",
     Damage("events", "reaction", f"'{_FORGED_JSON[2]}'"): "stuck",
@@ -344,7 +345,7 @@ EXTREME: dict[str, Any] = {
 @pytest.mark.parametrize("name", EXTREME)
 def test_no_stored_value_makes_a_view_fail_or_take_seconds(name: str, tmp_path: Path) -> None:
     async def slowest_view() -> float:
-        await fill(file, Damage("runs", "progress", f"'{json.dumps(EXTREME[name]())}'"))
+        await fill(file, Damage("progress", "latest", f"'{json.dumps(EXTREME[name]())}'"))
         seconds: list[float] = []
         async with outsider(path=file) as durable, mounted(durable) as web:
             await web.get("run?id=child")  # loads the templates

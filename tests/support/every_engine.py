@@ -23,6 +23,11 @@ ENGINES: dict[str, Callable[[pytest.FixtureRequest], Engine]] = {
         {"store": request.getfixturevalue("tmp_path") / "shop.db"},
     ),
 }
+_MORE_ENGINES: dict[str, Callable[[pytest.FixtureRequest], Engine]] = {
+    "run_free": lambda _: Engine(None, {}),
+    "pgbouncer": lambda request: Engine(request.getfixturevalue("pgbouncer_url"), {}),
+}
+"""Those that a test must ask for by name."""
 _WITHOUT_DURABLE = "run_free"  # its `Engine` is nowhere
 _QUICK = {"simulated", _WITHOUT_DURABLE}
 
@@ -32,7 +37,7 @@ def on_engines(*kinds: str) -> Callable[[EngineTest], CollectedTest]:
 
     def decorate(test: EngineTest) -> CollectedTest:
         def run(kind: str, request: pytest.FixtureRequest) -> None:
-            engine = Engine(None, {}) if kind == _WITHOUT_DURABLE else ENGINES[kind](request)
+            engine = (ENGINES | _MORE_ENGINES)[kind](request)
             if kind == "simulated":
                 simulated(test)(engine)
             else:

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+from pathlib import Path
 from typing import TYPE_CHECKING
 
 import pytest
+from pgbouncer_node import behind_pgbouncer
 from postgres_node import PostgresNode, new_postgres
 
 if TYPE_CHECKING:
@@ -22,3 +24,12 @@ def postgres_server() -> Iterator[PostgresNode]:
 def postgres_url(postgres_server: PostgresNode) -> str:
     """The URL of an empty database."""
     return postgres_server.new_database()
+
+
+@pytest.fixture
+def pgbouncer_url(
+    postgres_server: PostgresNode, postgres_url: str, tmp_path: Path
+) -> Iterator[str]:
+    """The URL of a new database behind a PgBouncer of its own."""
+    with behind_pgbouncer(postgres_server, postgres_url, tmp_path) as url:
+        yield url

@@ -1,0 +1,123 @@
+"""Jobs for each tenant on Postgres: a signal that starts its run, and a worker behind a backlog.
+
+The cost of a call is the processor time of the sender and of the server together. No worker runs
+meanwhile. DBOS gets the same job into a queue that deduplicates by the tenant.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from collections.abc import Awaitable, Callable
+from contextlib import ExitStack
+from functools import partial
+from importlib import import_module
+from importlib.util import find_spec
+from itertools import count
+from statistics import median
+from typing import Any, Final
+
+from benchmarks.durable import in_a_loop, in_a_process
+from benchmarks.measuring import Case, Effort, Row, compare, overhead, speedup
+from benchmarks.on_postgres import SETTINGS, Server, support
+from effactor import ActorSystem, Do, free_call, free_signal, program
+from effactor.interpreters import Durable
+
+TOPIC = "jobs"
+
+CALLS: Final = 50
+BACKLOG: Final = 100_000
+
+_FILL_BACKLOG: Final = """
+    INSERT INTO effactor.effactor_runs (id, program, state, started, state_changed, wake)
+    SELECT 'due ' || n, 'sync', 'running', n, n, n FROM generate_series(1, $1) AS n
+"""
+
+
+@program
+def sync() -> Do[Any]:
+    return (yield from free_signal("wanted"))
+
+
+@program
+def render() -> Do[float]:
+    return (yield from free_call(time.monotonic))
+
+
+async def rows(effort: Effort) -> list[Row]:
+    made: list[Row] = []
+    with support("postgres_node").new_postgres(settings=SETTINGS) as node:
+        for measure in _costs, _behind_backlog:
+            server = Server(node.new_database(), node.process.pid)
+            made += in_a_process(in_a_loop, measure, effort, server)
+    return made
+
+
+async def _costs(effort: Effort, server: Server) -> list[Row]:
+    async def start_and_signal(run: str) -> None:
+        await durable.start(sync(), id=run)
+        await durable.signal(run, "wanted", key="event")
+
+    async def signal_with_start(run: str) -> None:
+        await durable.signal(run, "wanted", key="event", start=sync())
+
+    def case(name: str, call: Callable[[str], Awaitable[object]]) -> Case:
+        numbers = count()
+
+        async def run() -> None:
+            for _ in range(CALLS):
+                await call(f"{name} {next(numbers)}")
+
+        return Case(name, CALLS, run)
+
+    async with ActorSystem() as system:
+        durable = Durable(system, server.url, [sync])
+        async with durable:  # each of these ids has had a round
+            ended = [f"later {number}" for number in range(CALLS * (effort.repetitions + 1))]
+            for run in ended:
+                await durable.signal(run, "wanted", start=sync())
+            await asyncio.gather(*map(durable.result, ended))
+        cases = [case("both", start_and_signal)]
+        cases += [case(name, signal_with_start) for name in ("first", "later")]
+        with ExitStack() as exits:
+            if find_spec("dbos") is not None:
+                queue = import_module("benchmarks.with_dbos").deduplicated_queue(server.url)
+                cases.append(case("DBOS", exits.enter_context(queue)))
+            comparison = await compare(effort, *cases, clock=server.processor_time)
+    made = [
+        overhead(TOPIC, f"a {name} round, against start and signal", comparison, name, "both", 1.2)
+        for name in ("first", "later")
+    ]
+    if "DBOS" in comparison.samples:
+        what = "DBOS: a later round, against its deduplicated queue"
+        made.append(speedup(TOPIC, what, comparison, "later", "DBOS"))
+    return made
+
+
+async def _behind_backlog(effort: Effort, server: Server) -> list[Row]:
+    """Measure from the start of a run by another system until its first step."""
+    backlog = effort.times(BACKLOG)
+    ids = map(str, count())
+    durable_of = partial(Durable, where=server.url, programs=[sync, render])
+
+    async def delays() -> list[float]:
+        seconds: list[float] = []
+        for _ in range(10):
+            began = time.monotonic()
+            seconds.append(await client.run(render(), id=next(ids)) - began)
+        return seconds
+
+    made: list[Row] = []
+    connection = await import_module("asyncpg").connect(server.url)
+    async with ActorSystem() as web, ActorSystem() as system, durable_of(system, only=[render]):
+        client = durable_of(web)
+        await delays()  # Postgres keeps a plan from the sixth use of a statement on
+        await connection.execute(_FILL_BACKLOG, backlog)
+        for when, statement in ("stale statistics", "CHECKPOINT"), ("after ANALYZE", "ANALYZE"):
+            await connection.execute(statement)
+            seconds = await delays()
+            what = f"a run beside {backlog:,} due runs, {when}"
+            detail = f"until its first step; at most {max(seconds):.3f} s"
+            made.append(Row(TOPIC, what, median(seconds), "s", detail, 0.2, at_least=False))
+    await connection.close()
+    return made
