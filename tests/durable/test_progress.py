@@ -36,14 +36,14 @@ from effactor.interpreters import Durable, DurableClient, ProgressEntry
 from effactor.programs import Again, checkpoint, free_progress, step_attempt, step_progress
 from effactor.programs._step_keys import ProgressAttempt, new_attempt
 from effactor.sqlalchemy import transaction
-from effactor_interpreters.durable.sql import progress_log
+from effactor_interpreters.durable.sql import progress_log, statuses
 from effactor_interpreters.durable.sql.progress_buffer import ProgressBuffer
 from effactor_interpreters.durable.sql.progress_log import Batch
 from effactor_interpreters.durable.sql.run_ownership import LostRun, Ownership
 from effactor_interpreters.runtime.persistence.actor_record import ActorRecord
 from effactor_interpreters.runtime.system.actor_system import system_of
 from effactor_interpreters.storage import postgres
-from effactor_interpreters.storage.transactions import execute
+from effactor_interpreters.storage.transactions import Transaction, execute
 
 if TYPE_CHECKING:
     pass
@@ -490,3 +490,35 @@ async def test_step_progress_does_nothing_under_run_free_and_raises_outside_of_s
             await durable.run(wrong(), id="r")
     with pytest.raises(RuntimeError, match="no step and no handler"):
         write(1)
+
+
+# ---------------------------------------------------------------- the end of a log
+
+
+@on_sql
+async def test_a_reader_learns_that_the_run_waits_only_for_a_stuck_child(engine: Engine) -> None:
+    @program
+    def child() -> Do[int]:
+        return (yield from free_call(int, "x"))
+
+    main = as_main(free_progress(1).then(free_run(child())))
+    async with engine.process(main, child) as durable:
+        await durable.start(main(), id="r")
+        assert await values_of(durable) == [1, RunStuck]
+
+
+@simulated
+async def test_a_reader_gets_the_entries_that_are_stored_while_it_reads_the_outcome() -> None:
+    outcomes = statuses.outcomes
+
+    def after_one_more_entry(runs: list[str]) -> Transaction[object]:
+        late = "INSERT OR IGNORE INTO effactor_progress VALUES ('r', 2, 9, 0, 2, '\t0\t', '2')"
+        yield from execute(late)
+        return (yield from outcomes(runs))
+
+    main = as_main(free_progress(1))
+    async with process(main) as durable:
+        await durable.run(main(), id="r")
+        with pytest.MonkeyPatch.context() as patch:
+            patch.setattr(statuses, "outcomes", after_one_more_entry)
+            assert await values_of(durable, after=1) == [2]

@@ -16,7 +16,6 @@ from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias
 
 from effactor._internal.quoting import quoted
 from effactor.programs._errors import RunStuck
-from effactor_interpreters.durable.damage import LARGEST_COUNT
 from effactor_interpreters.durable.engine import ProgressEntry, decode_progress
 from effactor_interpreters.durable.sql.run_ownership import fence
 from effactor_interpreters.storage.transactions import execute, execute_many
@@ -56,10 +55,6 @@ _APPEND: Final = """
     RETURNING size
 """
 _TRIM: Final = "DELETE FROM effactor_progress WHERE run = $1 AND size <= $2"
-_READ_LAST_NUMBERS: Final = """
-    SELECT id, (SELECT coalesce(max(n), 0) FROM effactor_progress WHERE run = id AND n <= $2)
-    FROM effactor_runs WHERE id {IN $1}
-"""
 _READ_PAGE: Final = f"""
     WITH page AS (
         SELECT * FROM effactor_progress WHERE run = $1 AND n > $2 ORDER BY n LIMIT {_PAGE_BATCHES}
@@ -123,12 +118,6 @@ class StoredBatch(NamedTuple):
 
 
 Pages: TypeAlias = dict[LogPosition, list[StoredBatch]]
-
-
-def last_numbers(runs: list[str]) -> Transaction[dict[str, int]]:
-    """Read the number of each run's last entry; 0 if it has none. Unknown ids are left out."""
-    rows = yield from execute(_READ_LAST_NUMBERS, runs, LARGEST_COUNT)
-    return {run: int(number) for run, number in rows}
 
 
 def read_pages(positions: Sequence[LogPosition]) -> Transaction[Pages]:

@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING, Final, TypeAlias, final
 
 from effactor._internal.quoting import quoted
 from effactor.programs._errors import RunSuspended
+from effactor_interpreters.durable.damage import LARGEST_COUNT
 from effactor_interpreters.durable.performer import LOG
 from effactor_interpreters.durable.sql import progress_log, statuses
 from effactor_interpreters.durable.sql.inbox import UnknownRun
@@ -25,6 +26,7 @@ from effactor_interpreters.durable.sql.polling import Poller
 from effactor_interpreters.durable.sql.progress_log import PROGRESS, LogPosition, StoredBatch
 from effactor_interpreters.durable.sql.run_ownership import ENDED
 from effactor_interpreters.storage.errors import StoreFailed
+from effactor_interpreters.storage.transactions import execute
 
 if TYPE_CHECKING:
     from effactor_interpreters.runtime.state.system import System
@@ -36,6 +38,13 @@ _SHORTEST_PAUSE: Final = 0.02
 _PAUSE_PER_RUN: Final = 2e-4
 _LONGEST_PAUSE: Final = 1.0
 
+_READ_LOG_ENDS: Final = f"""
+    SELECT id,
+        (SELECT coalesce(max(n), 0) FROM effactor_progress WHERE run = id AND n <= {LARGEST_COUNT}),
+        {statuses.MAY_HAVE_OUTCOME}
+    FROM effactor_runs WHERE id {{IN $1}}
+"""  # noqa: S608 - of constants
+
 _Answer: TypeAlias = list[StoredBatch] | str | Exception
 """A page, the encoded exit of the run, or what the reader raises."""
 
@@ -43,14 +52,18 @@ _Answer: TypeAlias = list[StoredBatch] | str | Exception
 def _look_up(positions: list[LogPosition]) -> Transaction[dict[LogPosition, _Answer]]:
     """Return an answer for each position at which a reader need not wait."""
     runs = list(dict.fromkeys(position.run for position in positions))
-    # The outcomes first: all entries of an ended run are then among those that are counted next.
-    outcomes = yield from statuses.outcomes(runs)
-    last_numbers = yield from progress_log.last_numbers(runs)
+    rows = yield from execute(_READ_LOG_ENDS, runs)
+    outcomes: dict[str, statuses.RunOutcome] = {}
+    if stopped := [run for run, _, may_have_outcome in rows if may_have_outcome]:
+        outcomes = yield from statuses.outcomes(stopped)
+        # Again, because a run may have continued, and written more, before it got that outcome.
+        rows = yield from execute(_READ_LOG_ENDS, runs)
+    last_numbers = {run: last_number for run, last_number, _ in rows}
     answers: dict[LogPosition, _Answer] = {}
     behind: list[LogPosition] = []
     for position in positions:
         run, after = position
-        if run not in outcomes or run not in last_numbers:
+        if run not in last_numbers:
             answers[position] = UnknownRun(run)
         elif after > last_numbers[run]:
             answers[position] = LookupError(
@@ -59,7 +72,7 @@ def _look_up(positions: list[LogPosition]) -> Transaction[dict[LogPosition, _Ans
             )
         elif after < last_numbers[run]:
             behind.append(position)
-        elif outcome := outcomes[run].exit_body or outcomes[run].error:
+        elif run in outcomes and (outcome := outcomes[run].exit_body or outcomes[run].error):
             answers[position] = outcome
     answers.update((yield from progress_log.read_pages(behind)))
     return answers
