@@ -42,8 +42,12 @@ def free_signal(name: str, type: TypeForm[T]) -> Program[T]: ...
 def free_signal(name: str, type: Any = Any) -> Program[Any]:  # noqa: A002 - as of `topic`
     """Wait for the next signal of a name, such as the approval of a person.
 
-    A signal that comes earlier waits. Each signal is received once, in the order of sending. If the
-    wait is interrupted, for example by a timeout, the signal is left for the next `free_signal`.
+    A signal that comes earlier waits. Each signal is received once. If the wait is interrupted, for
+    example by a timeout, the signal is left for the next `free_signal`.
+
+    Only signals of one name keep their order. If signals wait for both branches of a `race`, a
+    durable run takes the first branch. So use one name for one decision, as in
+    `free_signal("decision", Literal["approve", "reject"])`.
 
     With a *type*, JSON data is converted to it: `"paid"` to the member of an enum, a dict to a
     dataclass. Any other value must have the type already. A signal that does not fit is logged and

@@ -365,6 +365,19 @@ async def test_signals_wait_and_are_received_once_in_order() -> None:
         assert await durable.run(main(), id="r") == [1, (2,), 3, None]
 
 
+@pytest.mark.parametrize("names", ["abab", "baba", "bbaa"])
+@simulated
+async def test_signals_keep_their_order_only_within_one_name(names: str) -> None:
+    either = race(free_signal("a"), free_signal("b"))
+    main = as_main(free_sleep(10).then(gather([either] * 4, concurrency=1)))
+    sent = [(name, number) for number, name in enumerate(names)]
+    async with process(main) as durable:
+        await durable.start(main(), id="r")
+        for name, number in sent:
+            await durable.signal("r", name, (name, number))
+        assert await durable.result("r") == sorted(sent)
+
+
 @pytest.mark.parametrize(("after", "result"), [(58, "Ada"), (60, "late")])
 @simulated
 async def test_a_signal_wins_if_it_was_stored_before_the_timeout(after: int, result: str) -> None:
