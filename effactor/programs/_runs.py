@@ -84,7 +84,7 @@ def free_run(call: Program[Any, Any, Any], *, id: str | None = None) -> Program[
 
     An interrupt cancels the child, and waits for its finalizers. So `gather`, `race`, `timeout` and
     `fork` work as with any program. If the child returns `Again`, the parent waits for its last
-    round.
+    call.
 
     A durable child is stuck at an exception that it does not catch, whatever its parent would
     catch. A child that a finalizer starts is stuck at any error, and cannot be cancelled.

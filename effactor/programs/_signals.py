@@ -45,8 +45,8 @@ def free_signal(name: str, type: Any = Any) -> Program[Any]:  # noqa: A002 - as 
     A signal that comes earlier waits. Each signal is received once. If the wait is interrupted, for
     example by a timeout, the signal is left for the next `free_signal`.
 
-    Only signals of one name keep their order. If signals wait for both branches of a `race`, a
-    durable run takes the first branch. So use one name for one decision, as in
+    Only signals of one name keep their order. A `race` of two names can take its first branch
+    although the other signal came earlier. So use one name for one decision, as in
     `free_signal("decision", Literal["approve", "reject"])`.
 
     With a *type*, JSON data is converted to it: `"paid"` to the member of an enum, a dict to a
