@@ -264,10 +264,16 @@ async def test_the_handler_of_a_run_gets_each_event_once_and_at_once(streams: bo
 @simulated
 async def test_the_deadline_of_a_run_outlasts_a_restart_but_not_a_resume() -> None:
     OUTSIDE.reset()
-    deploy(calling("outer", pay), timeout=60)
+
+    class SlowStart(AbstractCapability[Any]):
+        @override
+        async def before_run(self, ctx: RunContext[Any]) -> None:
+            await asyncio.sleep(20)
+
+    deploy(calling("outer", pay), timeout=60, capabilities=[SlowStart()])
     Outer.retries = None
-    await life(TASK, 15)
-    await asyncio.sleep(100)
+    await life(TASK, 35)
+    await asyncio.sleep(15)  # the deadline comes before the repetition has reached its tool calls
     async with process(main) as durable:
         with pytest.raises(RunStuck) as stuck:
             await durable.result("r")

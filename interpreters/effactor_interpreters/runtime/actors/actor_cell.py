@@ -30,7 +30,7 @@ from effactor._internal.quoting import quoted
 from effactor.actors._checks import check_stop_mode
 from effactor.actors._ref import ActorRef, HowToStop
 from effactor.programs._program import Program
-from effactor.programs._step_keys import current_scope
+from effactor.programs._step_keys import get_current_scope
 from effactor_interpreters.fibers.fiber import Fiber, FiberDeadline
 from effactor_interpreters.fibers.synchronous import answer_of
 from effactor_interpreters.runtime.asking.ask import (
@@ -153,7 +153,7 @@ class ActorCell(Cell):
             and self.is_plain
             and self.state == IDLE
             and type(message) in self.behavior.every
-            and current_scope.get() is None
+            and get_current_scope() is None
             and system.pool
             and system.time_slice.has_time()
         ):

@@ -21,7 +21,7 @@ from effactor.actors._errors import AskFailed, AskTimeout, Deadlock, HandlerFail
 from effactor.actors._ref import ActorRef, Ask
 from effactor.actors._sending import AskEphemeral
 from effactor.programs._exits import Died, FailedWith, Interrupted, Succeeded
-from effactor.programs._step_keys import current_scope
+from effactor.programs._step_keys import get_current_scope
 from effactor_interpreters.fibers.at_once import LATER, NEEDS_FIBER, NoReplyYet
 from effactor_interpreters.fibers.fiber import Fiber
 from effactor_interpreters.fibers.outcomes import (
@@ -391,7 +391,7 @@ def ask_at_once(
     message = node.message
     if type(message) not in behavior.every:
         return NEEDS_FIBER
-    if current_scope.get() is not None and needs_envelope(message):
+    if get_current_scope() is not None and needs_envelope(message):
         return NEEDS_FIBER
     if not system.time_slice.has_time():
         return LATER
