@@ -106,9 +106,21 @@ def check_output() -> None:
     """Raise `WrongInput` unless all that was printed so far has been written."""
     error: OSError | None = getattr(sys.stdout, "error", None)
     if error is not None:
-        # At its exit, Python would flush stdout again and print a traceback. So discard the rest.
-        os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
+        _redirect_to_null()
         raise WrongInput(f"cannot write to stdout: {error.strerror}")
+
+
+def discard_output() -> None:
+    """Accept that stdout cannot be written, so that `check_output` does not report it."""
+    _redirect_to_null()
+    stdout = cast("object", sys.stdout)  # `checked_stdout` may have replaced it
+    if isinstance(stdout, _WatchedStdout):
+        stdout.error = None
+
+
+def _redirect_to_null() -> None:
+    # At its exit, Python would flush stdout again and print a traceback. So discard the rest.
+    os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
 
 
 def text(lines: str) -> None:

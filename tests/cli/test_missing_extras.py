@@ -110,6 +110,7 @@ STORES = [
     "runs list {}",
     "runs show {} a",
     "runs result {} a",
+    "runs progress {} a",
     "runs resume {} a",
     "runs fail {} a",
     "runs terminate {} a",

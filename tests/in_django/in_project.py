@@ -24,7 +24,7 @@ from effactor import ActorSystem, Succeeded, free_call, free_thread, gather, pro
 from effactor.django import atomic, durable, worker
 from effactor.errors import RunStuck, Unencodable
 from effactor.interpreters import crash_sweep
-from effactor.programs import free_cron
+from effactor.programs import free_cron, step_progress
 from shop import workflows
 
 if TYPE_CHECKING:
@@ -519,3 +519,60 @@ def test_the_sweep_of_a_view_shows_that_only_postgres_is_atomic() -> None:
         max_downtime=0,
     )
     assert verdict.ok == IS_ON_POSTGRES, str(verdict)
+
+
+# ---------------------------------------------------------------- the progress log
+
+
+@commits
+def test_a_view_streams_the_progress_of_an_atomic_step_before_its_commit() -> None:
+    was_read = threading.Event()
+
+    @atomic
+    def order() -> None:
+        Order.objects.create(id=1)
+        step_progress("created")
+        assert was_read.wait(WAIT)
+        step_progress("checked")
+
+    workflows.STEPS[:] = [order]
+    durable.start(of_test(), id="r")
+    with worker():
+        events = iter(Client().get("/runs/r/progress"))
+        assert next(events) == b"1: created"
+        was_read.set()
+        assert list(events) == [b"2: checked"]
+    assert paid() == [0]
+    assert list(Client().get("/runs/r/progress", HTTP_LAST_EVENT_ID="1")) == [b"2: checked"]
+
+
+@commits
+def test_the_progress_of_an_atomic_step_outlasts_its_rollback() -> None:
+    @atomic
+    def order() -> None:
+        Order.objects.create(id=1)
+        step_progress("created")
+        raise ZeroDivisionError
+
+    with pytest.raises(ZeroDivisionError):
+        durably(order)
+    entries = durable.read_progress("r")
+    assert next(entries).value == "created"
+    with pytest.raises(ZeroDivisionError):
+        next(entries)
+    assert paid() == []
+
+
+@commits
+def test_a_reader_of_progress_does_not_wait_for_its_own_transaction() -> None:
+    with transaction.atomic():
+        durable.start(fulfil(1), id="r")
+        with pytest.raises(RuntimeError, match="read_progress: the open transaction has started"):
+            next(durable.read_progress("r", timeout=WAIT))
+
+
+@commits
+def test_the_command_prints_the_progress_log(capsys: pytest.CaptureFixture[str]) -> None:
+    durably(partial(free_thread, step_progress, "half"))
+    call_command("effactor", "runs", "progress", "r")
+    assert capsys.readouterr().out.endswith(" (new attempt)  'half'\n")

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import re
 import shutil
 import sqlite3
@@ -22,8 +23,9 @@ from ui_clients import (
     viewing,
 )
 
-from effactor import ActorSystem
+from effactor import ActorSystem, Do, free_call, program
 from effactor.interpreters import Durable
+from effactor.programs import free_progress, step_progress
 from effactor_interpreters.durable.pages import schedules
 from effactor_interpreters.storage import postgres
 
@@ -280,3 +282,29 @@ async def test_a_database_that_is_away_gets_one_clear_message(
     assert "postgresql://127.0.0.1:1/shop" in text_of(page)
     assert "check the server" in text_of(page)
     assert "secret" not in page.text
+
+
+async def test_the_page_of_a_run_shows_the_latest_progress_of_its_step(tmp_path: Path) -> None:
+    pages = asyncio.Queue[int]()
+
+    async def scan() -> None:
+        while page := await pages.get():
+            step_progress({"page": page})
+
+    @program
+    def archive() -> Do[None]:
+        yield from free_progress("begun")
+        yield from free_call(scan)
+
+    where = str(tmp_path / "runs.db")
+    async with ActorSystem() as system, Durable(system, where, [archive]) as durable:
+        await durable.start(archive(), id="r")
+        entries = durable.read_progress("r")
+        await anext(entries)
+        async with viewing(where) as web:
+            for page in (1, 2):
+                pages.put_nowait(page)
+                await anext(entries)
+                assert f"Progress {{'page': {page}}}" in await read(web, "run?id=r")
+        pages.put_nowait(0)
+        assert [entry async for entry in entries] == []

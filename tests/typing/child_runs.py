@@ -10,7 +10,8 @@ from vocabulary import NoStock
 
 from effactor import Do, Program, free_run, free_start, program, pure
 from effactor.coordination import Limit
-from effactor.programs import Again, free_cron, free_progress
+from effactor.interpreters import Durable, DurableClient, ProgressEntry
+from effactor.programs import Again, free_cron, free_progress, step_progress
 
 
 @program
@@ -48,3 +49,11 @@ free_start(plain)  # type: ignore[arg-type]  # pyright: ignore[reportArgumentTyp
 api = Limit("api", 100, per=timedelta(minutes=1))
 assert_type(api.with_permit(failing()), Program[str | None, NoStock, Sql])
 Limit(100, 1)  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
+
+
+async def follow(durable: Durable, client: DurableClient) -> None:
+    step_progress({"sent": 1})
+    async for entry in durable.read_progress("a", after=3):
+        assert_type(entry, ProgressEntry)
+    assert_type(next(client.read_progress("a", timeout=timedelta(minutes=1))), ProgressEntry)
+    client.read_progress("a", after="3")  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]

@@ -1,6 +1,6 @@
 from django.core.wsgi import get_wsgi_application
 from django.db import transaction
-from django.http import HttpRequest, JsonResponse
+from django.http import HttpRequest, JsonResponse, StreamingHttpResponse
 from django.urls import path
 
 application = get_wsgi_application()
@@ -31,6 +31,12 @@ def ship_once(request: HttpRequest, order: int) -> JsonResponse:
     return JsonResponse({})
 
 
+def progress(request: HttpRequest, run: str) -> StreamingHttpResponse:
+    after = int(request.headers.get("Last-Event-ID", 0))
+    entries = durable.read_progress(run, after=after, timeout=60)
+    return StreamingHttpResponse(f"{entry.number}: {entry.value}" for entry in entries)
+
+
 def warm_up() -> object:
     """Return the application, after a call that makes the client connect before the fork."""
     durable.runs(limit=1)
@@ -41,4 +47,5 @@ urlpatterns = [
     path("orders/<int:order>", place),
     path("orders/<int:order>/shipped", ship),
     path("orders/<int:order>/once", ship_once),
+    path("runs/<run>/progress", progress),
 ]
