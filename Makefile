@@ -137,8 +137,8 @@ campaign-hosts: setup servers ## hosts in processes, and on a Ray cluster of two
 # The demos have an environment of their own: they must not need the tools for development.
 campaign-docs: setup servers bench-resolves ## the examples, all pages in a browser, and the demos
 	$(call campaign,docs,1)
-	$(MAKE) VENV=.venv-demo CUSTOMERS=60 LEASE=3 \
-		$(addprefix demo-,agents streams tickets redis kafka postgres database temporal)
+	$(MAKE) VENV=.venv-demo CUSTOMERS=60 LEASE=3 CHECK=1 \
+		$(addprefix demo-,agents chat streams tickets redis kafka postgres database temporal)
 
 campaign-versions: ## Python 3.12 to 3.14, and the oldest and the newest releases of the dependencies
 	$(MAKE) test-python VERSION=3.12
@@ -160,6 +160,11 @@ demo-checkout: venv ## kill a shop among 500 orders, fix a bug, and refuse a bad
 demo-agents: venv ## let a flow of agents research a question
 	@$(INSTALL) -e ".[cli,yaml]"
 	@sh docs/examples/research/demo.sh
+
+# It serves until Ctrl-C, on PORT=8000. With CHECK=1 it plays the user itself, and ends.
+demo-chat: venv ## chat with a durable agent in your browser, and kill its server
+	@$(INSTALL) -e ".[cli,pydantic-ai,sqlalchemy]" --group examples mcp "pydantic-ai-slim[mcp,openai]"
+	@python docs/examples/chat/demo_chat.py $(if $(CHECK),--check,build/chat)
 
 demo-streams: venv ## search 20,000 transfers for fraud, with stream agents and tables
 	@$(INSTALL) -e ".[cli,topics]"
