@@ -3,6 +3,7 @@
 * `_main`: the entry point, the list of subcommands, and how an error becomes a line and a status
 * `_console`: the exit statuses; printing, colors, control characters, logs and progress
 * `_targets`: imports what MODULE:NAME names, also from the current folder
+* `_workflow_calls`: reads the call of `runs signal --start`, and the name of a workflow
 * `_tracebacks`: leaves the frames of libraries out of a traceback
 * `_run`, `_input_lines`: `effactor run`, which runs one program on asyncio; its file `--input`
 * `_runs`: `effactor runs`: list, show, signal, resume, fail, cancel, terminate, check and prune

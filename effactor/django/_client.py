@@ -31,14 +31,23 @@ from effactor.django._internals import (
 )
 from effactor.programs._again import Again
 from effactor.programs._program import Program
+from effactor.programs._structure import a_program
 from effactor_interpreters.durable.client import ClientTarget, DurableClient
-from effactor_interpreters.durable.interpreter import Durable, stored_signal, stored_start
+from effactor_interpreters.durable.engine import RunStatus, receives_no_signal
+from effactor_interpreters.durable.interpreter import (
+    Durable,
+    sql_engine_of,
+    stored_signal,
+    stored_start,
+)
 from effactor_interpreters.durable.performer import LOG
 from effactor_interpreters.durable.programs import ProgramCall
+from effactor_interpreters.durable.sql import inbox, rounds
 from effactor_interpreters.storage.django_databases import is_in_django_tests
 
 A = TypeVar("A")
 
+_UNFINISHED: Final = frozenset({"running", "stuck"})
 NEVER_COMMITS: Final = (
     "this test never commits; mark it with @pytest.mark.django_db(transaction=True), or use a "
     "TransactionTestCase"
@@ -52,7 +61,7 @@ class _Uncommitted:
 
     Attributes:
         store: Stores it after the commit, on SQLite; None if nothing is left to do then.
-        call: What it is going to start then.
+        call: The run or the round that it is going to begin then.
     """
 
     run: str
@@ -93,7 +102,7 @@ class ProjectClient(DurableClient):
         elif _project.is_on_postgres():
             super().start(program, id=id, connection=default_connection())
             _note(_Uncommitted(id, is_start=True))
-        elif self._state_of(id) is None:
+        elif _first_beginning(id) or self._committed_status(id) is None:
             self._start_after_commit(program, id)
         else:
             super().start(program, id=id)  # it starts nothing, and refuses another program
@@ -101,14 +110,15 @@ class ProjectClient(DurableClient):
     def _start_after_commit(self, program: Program[Any, Any, Any], run: str) -> None:
         self._check_in_sweep("start", program)
         stored = self._on_loop("start", lambda each: stored_start("start", each, program, run))
-        for earlier in _uncommitted(run):
-            if earlier.call is not None and earlier.call.digest != stored.call.digest:
-                raise ValueError(
-                    f"start: the id {quoted(run)} belongs to {earlier.call.text}, not to "
-                    f"{stored.call.text}; use another id"
-                )
-        start = partial(super().start, stored.program, id=run)
-        _note(_Uncommitted(run, is_start=True, store=start, call=stored.call))
+        earlier = _first_beginning(run)
+        if earlier is None or earlier.call is None:
+            start = partial(super().start, stored.program, id=run)
+            _note(_Uncommitted(run, is_start=True, store=start, call=stored.call))
+        elif earlier.call.digest != stored.call.digest:
+            raise ValueError(
+                f"start: the id {quoted(run)} belongs to {earlier.call.text}, not to "
+                f"{stored.call.text}; use another id"
+            )
 
     @override
     def signal(
@@ -118,27 +128,60 @@ class ProjectClient(DurableClient):
         value: object = None,
         *,
         key: str | None = None,
+        start: Program[Any, Any, Any] | None = None,
         connection: object = None,
     ) -> None:
         """Store a signal for a run. Inside of a transaction, the run gets it if that commits."""
-        signal = partial(super().signal, id, name, key=key)
+        signal = partial(super().signal, id, name, value, key=key, start=start)
         if not _joins_transaction("signal", connection):
-            signal(value, connection=connection)
+            signal(connection=connection)
         elif _project.is_on_postgres():
-            signal(value, connection=default_connection())
+            signal(connection=default_connection())
             _note(_Uncommitted(id, is_start=False))
-        elif _uncommitted(id) or self._state_of(id) in {"running", "stuck"}:
-            copy = self._on_loop("signal", lambda each: stored_signal(each, id, name, value, key))
-            _note(_Uncommitted(id, is_start=False, store=partial(signal, copy)))
         else:
-            signal(value)  # it stores nothing, and raises unless the run has had this key
+            copy = self._on_loop("signal", lambda each: stored_signal(each, id, name, value, key))
+            store = partial(super().signal, id, name, copy, key=key)
+            if start is None:
+                self._signal_after_commit(id, key, store)
+            else:
+                self._round_after_commit(id, key, store, start)
 
-    def _state_of(self, run: str) -> str | None:
-        """Return that of a run which has been committed, or None."""
+    def _signal_after_commit(self, run: str, key: str | None, store: Callable[[], None]) -> None:
+        # `status` raises for an unknown id.
+        if _uncommitted(run) or self.status(run).state in _UNFINISHED:
+            _note(_Uncommitted(run, is_start=False, store=store))
+        elif not self._has_had_key(run, key):
+            raise receives_no_signal(run)
+
+    def _round_after_commit(
+        self, run: str, key: str | None, store: Callable[..., None], start: object
+    ) -> None:
+        self._check_in_sweep("signal", a_program("signal", "start", start))
+        stored = self._on_loop("signal", lambda each: stored_start("signal", each, start, run))
+        status = self._committed_status(run)
+        if status is not None and not status.rounds:
+            raise rounds.runs_only_once(run, status.program)
+        earlier = _first_beginning(run)
+        if earlier is not None and earlier.call is not None and earlier.is_start:
+            raise rounds.runs_only_once(run, earlier.call.text)
+        if self._has_had_key(run, key):
+            return
+        begins_round = status is None or status.state not in _UNFINISHED
+        call = stored.call if begins_round else None
+        store = partial(store, start=stored.program)
+        _note(_Uncommitted(run, is_start=False, store=store, call=call))
+
+    def _committed_status(self, run: str) -> RunStatus | None:
         try:
-            return self._call("status", lambda each: each.status(run)).state
+            return self._call("status", lambda each: each.status(run))
         except LookupError:
             return None
+
+    def _has_had_key(self, run: str, key: str | None) -> bool:
+        if key is None:
+            return False
+        read = partial(inbox.has_key, run, key)
+        return self._call("signal", lambda each: sql_engine_of("signal", each).database.read(read))
 
     def _on_loop(self, name: str, function: Callable[[Durable], A]) -> A:
         async def call(each: Durable) -> A:
@@ -197,6 +240,11 @@ def _uncommitted(run: str) -> list[_Uncommitted]:
     # After a commit, Django has its callbacks for as long as it calls them.
     callbacks = commit_callbacks(connection) if connection.in_atomic_block else []
     return [each for each in callbacks if isinstance(each, _Uncommitted) and each.run == run]
+
+
+def _first_beginning(run: str) -> _Uncommitted | None:
+    """Find the call that begins a run or a round of this id after the commit, on SQLite."""
+    return next((each for each in _uncommitted(run) if each.call is not None), None)
 
 
 def _not_committed(name: str, run: str, has_done: str) -> RuntimeError:

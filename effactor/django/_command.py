@@ -6,7 +6,7 @@ import asyncio
 import copy
 import re
 from functools import partial
-from typing import TYPE_CHECKING, Final, TypeVar
+from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 import click
 from django.conf import settings
@@ -17,6 +17,7 @@ from effactor.cli import _console as console
 from effactor.cli import _runs, _ui
 from effactor.cli._console import WrongInput
 from effactor.cli._run_databases import StoredRuns, request_of
+from effactor.cli._workflow_calls import workflow_named
 from effactor.django import _project
 from effactor.django._atomic import records_on
 from effactor.django._internals import default_connection
@@ -52,26 +53,58 @@ def command() -> None:
     help="Steps that may block at once, each with a connection. By default 20, or the size of "
     "Django's pool.",
 )
+@click.option("--only", metavar="NAME", multiple=True, help="Run only this workflow. Repeatable.")
+@click.option(
+    "--except",
+    "excluded",
+    metavar="NAME",
+    multiple=True,
+    help="Leave this workflow to other workers. Repeatable.",
+)
 @console.level_option
-def worker(threads: int | None) -> None:
+def worker(threads: int | None, only: tuple[str, ...], excluded: tuple[str, ...]) -> None:
     """Run the workflows until SIGTERM or Ctrl-C.
 
     On Postgres, start as many workers as you need. They share the runs, and take over from a
-    worker that has died.
+    worker that has died. With --only or --except, the runs of the other workflows wait for another
+    worker.
     """
+    chosen = _chosen_workflows(only, excluded)
     _check_migrated()
     check_pooled_connections()
     connections.close_all()  # this thread needs none any more
 
     async def serve(system: ActorSystem) -> None:
-        names = ", ".join(function.__name__ for function in _project.workflows())
+        names = ", ".join(function.__name__ for function in chosen or _project.workflows())
         console.error(f"effactor: the worker runs {names}; press Ctrl-C to stop it")
         await system.serve()
 
     try:
-        asyncio.run(work(serve, threads))
+        asyncio.run(work(serve, threads, chosen))
     except (StoreFailed, ValueError) as error:  # of the start
         raise WrongInput(str(error)) from None
+
+
+def _chosen_workflows(only: tuple[str, ...], excluded: tuple[str, ...]) -> list[Any] | None:
+    """Return the workflows that the options of a worker leave; None without these options."""
+    if not only and not excluded:
+        return None
+    if only and excluded:
+        raise WrongInput("pass either --only or --except, and not both")
+    option = "--only" if only else "--except"
+    workflows = _project.workflows()
+    named = [workflow_named(option, name, workflows) for name in only or excluded]
+    if not _project.is_on_postgres():
+        raise WrongInput(
+            f"{option} needs Postgres, because one worker runs all workflows on SQLite; "
+            "leave it out"
+        )
+    if only:
+        return list(dict.fromkeys(named))
+    others = [each for each in workflows if each not in named]
+    if not others:
+        raise WrongInput("--except names all workflows; leave at least one for this worker")
+    return others
 
 
 def _check_migrated() -> None:
@@ -90,6 +123,8 @@ def _for_project(original: click.Command) -> click.Command:
         known: dict[str, object] = {"database": _migrated_address()}
         if "store" in names:
             known["store"] = None
+        if given.get("start") is not None:
+            known["workflows"] = _project.workflows()
         if "code" in names:
             _project.workflows()  # it explains a wrong setting
             known["code"] = tuple(getattr(settings, _project.SETTING))

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Callable, Generator
+from collections.abc import Awaitable, Callable, Generator, Sequence
 from contextlib import contextmanager
 from typing import Any, Final
 
@@ -19,13 +19,20 @@ from effactor_interpreters.runtime.system.actor_system import ActorSystem
 _DEFAULT_POOL_SIZE: Final = 4  # of psycopg, if Django's option `pool` names none
 
 
-async def work(until: Callable[[ActorSystem], Awaitable[object]], threads: int | None) -> None:
-    """Run the workflows of the project until a function returns; None is for the usual threads."""
+async def work(
+    until: Callable[[ActorSystem], Awaitable[object]],
+    threads: int | None,
+    only: Sequence[Any] | None = None,
+) -> None:
+    """Run the workflows of the project until a function returns.
+
+    None stands for the usual number of *threads*, and in *only* for all workflows.
+    """
     threads = threads or _size_of_pool()
     dispatchers = None if threads is None else {"free_thread": threads}
     async with (
         ActorSystem(dispatchers=dispatchers) as system,
-        Durable(system, _project.address_of_runs(), _project.workflows()),
+        Durable(system, _project.address_of_runs(), _project.workflows(), only=only),
     ):
         await until(system)
 

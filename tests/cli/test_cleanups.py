@@ -163,7 +163,10 @@ def test_result_and_show_name_a_stuck_grandchild(shell: Shell) -> None:
     assert said.out.startswith(f"no result yet: the run is running: {reason}")
     assert data(shell, "result", "grandparent-1")["reason"].startswith(reason)
     assert f"\nrunning: {reason}" in runs(shell, "show", "grandparent-1").out
-    assert runs(shell, "result", "patient-1").out == "no result yet: the run is running\n"
+    assert (
+        runs(shell, "result", "patient-1").out
+        == "no result yet: the run is running: no worker for patient is alive; start one\n"
+    )
 
 
 @pytest.mark.parametrize(

@@ -231,6 +231,7 @@ def test_list_has_a_line_for_each_run(shop: Shell) -> None:
         "TIME succeeded paid order(5)",
         "TIME failed declined order(500)",
         "TIME running waiting order(7)",
+        "no worker for order is alive; start one",
     ]
     assert lines(shop, "list shop.db --state stuck") == ["no runs"]
     [run] = data(shop, "list shop.db --state running")
@@ -265,14 +266,17 @@ def test_list_reads_one_page_by_default(shop: Shell) -> None:
 def operate_a_survey(shell: Shell, database: str) -> None:
     shell.write("purchases.py", ORDERS)
     python(f"begin_survey({database!r})")
-    assert lines(shell, f"list {database}") == ["TIME running survey survey()"]
+    assert lines(shell, f"list {database}") == [
+        "TIME running survey survey()",
+        "no worker for survey is alive; start one",
+    ]
     reason = "it does not fit int: Expected `int`, got `str`"
     assert lines(shell, f"show {database} survey")[2:] == [
         f"2 TIME signal 'score', set aside: {reason} -> 'five'",
         f"waits for signal 'score' (1 set aside; the last because {reason})",
         "unread signals: 'scroe'",
         "progress: {'asked': 3}",
-        "running",
+        "running: no worker for survey is alive; start one",
     ]
     for _ in range(2):
         lines(shell, f"signal {database} survey score 5 --key delivery-1")
@@ -387,7 +391,7 @@ def test_show_prints_steps_waits_and_the_inbox_without_the_code(shop: Shell) -> 
         "waits for signal 'approved'",
         "in the inbox since TIME: signal 'note' -> 'hello'",
         "unread signals: 'note'",
-        "running",
+        "running: no worker for order is alive; start one",
     ]
     assert lines(shop, "show shop.db paid")[-2] == "4 TIME succeeded -> Receipt(total=1)"
     assert lines(shop, "show shop.db declined")[-1] == "failed: Declined: too much"
@@ -478,7 +482,9 @@ def test_check_names_the_runs_that_new_code_would_stop(shop: Shell) -> None:
 def test_result_prints_how_a_run_has_ended_and_does_not_wait(shop: Shell) -> None:
     assert lines(shop, "result shop.db paid") == ["Receipt(total=1)"]
     assert "Declined" in lines(shop, "result shop.db declined", status=1)[0]
-    assert lines(shop, "result shop.db waiting", status=1) == ["no result yet: the run is running"]
+    assert lines(shop, "result shop.db waiting", status=1) == [
+        "no result yet: the run is running: no worker for order is alive; start one"
+    ]
     assert data(shop, "result shop.db paid")["state"] == "succeeded"
 
 

@@ -309,6 +309,21 @@ def test_a_start_and_a_signal_exist_exactly_if_the_transaction_commits(
     assert postgres_server.sql("SELECT body FROM effactor_inbox", postgres_url) == ['"%s $1"']
 
 
+def test_a_signal_begins_a_round_with_or_without_a_connection(
+    connect: Callable[[], Any], postgres_url: str
+) -> None:
+    connection = connect()
+    with client_of(postgres_url) as client:
+        client.signal("r", "go", start=waiting(1))
+        client.terminate("r")
+        client.signal("r", "go", start=waiting(2), connection=connection)
+        connection.rollback()
+        client.signal("r", "go", start=waiting(3), connection=connection)
+        connection.commit()
+        status = client.status("r")
+    assert (status.program, status.rounds, status.waiting_signals) == ("waiting(3)", 2, 2)
+
+
 def test_an_error_of_our_statements_leaves_the_transaction_usable(
     connect: Callable[[], Any], postgres_server: PostgresNode, postgres_url: str
 ) -> None:

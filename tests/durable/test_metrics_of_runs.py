@@ -21,6 +21,7 @@ from opentelemetry.exporter.prometheus import PrometheusMetricReader
 from opentelemetry.sdk.metrics import MeterProvider
 from prometheus_client import REGISTRY, generate_latest
 from prometheus_client.parser import text_string_to_metric_families
+from sample_rounds import run_rounds, sync
 from waiting import TIMEOUT, until
 
 from effactor import (
@@ -133,6 +134,42 @@ async def test_a_run_counts_once_across_again_and_a_replay(engine: Engine) -> No
         "s ship succeeded": 1,
     }
     assert steps(meters) == {"s reserve succeeded": 4}
+
+
+@on_engines("sqlite", "postgres")
+async def test_each_round_counts_once_as_started_and_as_ended(engine: Engine) -> None:
+    meters = Meters()
+    async with measured(engine, meters.provider, sync, order) as durable:
+        await run_rounds(durable, "r", "ok", "offline")
+        for value in "wait", "offline", "ok":
+            await durable.signal("r", "wanted", value, start=sync())
+        await waits(durable, "r", "signal 'go'")
+    async with measured(engine, meters.provider, sync, order) as durable:
+        await durable.signal("r", "go")
+        await durable.result("r")
+        await durable.signal("r", "go", False, start=order(1))  # which returns `Again`
+        with pytest.raises(Failed):
+            await durable.result("r")
+    assert counted(meters, "runs.started") == {"s sync": 5, "s order": 1}
+    assert counted(meters, "runs.ended") == {
+        "s sync succeeded": 3,
+        "s sync failed": 2,
+        "s order failed": 1,
+    }
+
+
+@on_engines("postgres")
+async def test_a_worker_reports_the_workflows_that_have_no_worker(engine: Engine) -> None:
+    meters = Meters()
+    specialized = Engine(engine.where, {**engine.options, "only": [ship]})
+    async with measured(specialized, meters.provider, ship, sync) as durable:
+        for run in "ab":
+            await durable.start(sync(), id=run)
+        await meters.until("runs.without_worker", {"s ship": 0, "s sync": 2})
+        await until(lambda: list(counted(meters, "runs.due.age")) == ["s sync"])
+        async with measured(engine, Meters().provider, ship, sync):
+            await meters.until("runs.without_worker", {"s ship": 0, "s sync": 0})
+            await meters.until("runs.due.age", {"s ship": 0, "s sync": 0})
 
 
 @program
@@ -344,7 +381,7 @@ async def test_a_due_run_ages_while_no_replica_has_room(engine: Engine) -> None:
                 assert age(meters, "runs.due.age") < 100
                 patch.undo()
                 await durable.cancel(run)
-                await meters.until("runs.due.age", {"s": 0})
+                await meters.until("runs.due.age", {"s main": 0})
 
 
 @on_engines("temporal")
@@ -404,7 +441,12 @@ async def test_a_step_whose_worker_is_silent_is_a_takeover(engine: Engine) -> No
 
 SELECTOR = re.compile(r"(?<![\w\"])(effactor_\w+)(?:\{(.*?)\})?")
 AGGREGATION = re.compile(r"(\w+) by \(job,? ?(.*?)\)")
-SHARED_GAUGES = ("effactor_durable_runs", "effactor_runs_due_age", "effactor_limit_")
+SHARED_GAUGES = (
+    "effactor_durable_runs",
+    "effactor_runs_due_age",
+    "effactor_runs_without_worker",
+    "effactor_limit_",
+)
 
 
 def alerts() -> list[str]:
@@ -433,15 +475,17 @@ async def test_the_metrics_and_labels_of_the_alerts_exist(engine: Engine) -> Non
             series = scraped()
     finally:
         provider.shutdown()
-    assert len(alerts()) == 5
+    assert len(alerts()) == 6
     assert "error_type" in series["effactor_step_failures_total"][0]
     for alert in alerts():
-        grouped_by = {label for _, label in AGGREGATION.findall(alert) if label}
-        for name, matchers in SELECTOR.findall(AGGREGATION.sub("", alert)):
-            wanted = dict(re.findall(r'(\w+)="(\w+)"', matchers))
-            matching = [labels for labels in series[name] if wanted.items() <= labels.items()]
-            assert matching, alert
-            assert grouped_by <= matching[0].keys(), alert
+        # An aggregation applies to the selectors that follow it, until the next one.
+        for part in re.split(r"(?=\b\w+ by \(job)", alert):
+            grouped_by = {label for _, label in AGGREGATION.findall(part) if label}
+            for name, matchers in SELECTOR.findall(AGGREGATION.sub("", part)):
+                wanted = dict(re.findall(r'(\w+)="(\w+)"', matchers))
+                matching = [labels for labels in series[name] if wanted.items() <= labels.items()]
+                assert matching, alert
+                assert grouped_by <= matching[0].keys(), alert
 
 
 def test_no_alert_adds_up_a_gauge_that_replicas_share() -> None:

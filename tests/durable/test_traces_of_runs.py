@@ -7,7 +7,7 @@ from contextlib import asynccontextmanager, suppress
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from every_engine import on_every_engine
+from every_engine import on_engines, on_every_engine
 from lives import Book, Engine, Knock, as_main, engine_of, simulated, waits
 from opentelemetry.baggage import set_baggage
 from opentelemetry.context import attach, detach
@@ -309,3 +309,20 @@ async def test_the_baggage_of_a_signals_sender_is_not_stored() -> None:
         rows = await engine_of(web).database.read(lambda: execute("SELECT * FROM effactor_inbox"))
     assert "traceparent" in str(rows)
     assert "customer" not in str(rows)
+
+
+@on_engines("sqlite", "postgres")
+async def test_each_round_has_its_own_trace_with_a_link_to_its_signal(engine: Engine) -> None:
+    traced = Traced()
+    never_reads = as_main(free_call(reserve))
+    async with worker(engine, traced, delivery, never_reads) as durable:
+        # The first two signals go back into the inbox, and then pass from round to round.
+        for start in never_reads(), never_reads(), delivery():
+            await durable.signal("r", "packed", start=start)
+            await durable.result("r")
+    signals = [span.context for span in traced.spans if span.name == "signal packed"]
+    steps = [span for span in traced.spans if span.name == "call ship"]
+    linked = [[link.context.span_id for link in step.links] for step in steps]
+    assert linked == [[signal.span_id] for signal in signals if signal]
+    contexts = [*signals, *(step.context for step in steps)]
+    assert len({context.trace_id for context in contexts if context}) == 6

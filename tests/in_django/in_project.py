@@ -18,7 +18,7 @@ from django.core.management import call_command
 from django.db import IntegrityError, OperationalError, connection, connections, transaction
 from django.test import Client
 from shop.models import Order
-from shop.workflows import DAY, echo, fulfil, of_test, pay
+from shop.workflows import DAY, echo, fulfil, of_test, pay, top_up
 
 from effactor import ActorSystem, Succeeded, free_call, free_thread, gather, program
 from effactor.django import atomic, durable, worker
@@ -207,6 +207,79 @@ def test_djangos_connection_can_be_passed_on_postgres() -> None:
             with pytest.raises(transaction.TransactionManagementError):
                 durable.start(fulfil(1), id="r", connection=connection)
     assert ids() == []
+
+
+# ---------------------------------------------------------------- rounds
+
+
+@commits
+def test_a_rollback_leaves_neither_the_signal_nor_the_round(client: Client) -> None:
+    def send(cents: int) -> None:
+        before = durable.runs()
+        client.post(f"/orders/1/add/{cents}?undo")
+        with transaction.atomic():  # so the view has a savepoint
+            client.post(f"/orders/1/add/{cents}?undo")
+        assert durable.runs() == before
+        for _ in "sent", "repeated":
+            client.post(f"/orders/1/add/{cents}")
+
+    Order.objects.create(id=1)
+    for first, second in (1, 10), (100, 1000):
+        send(first)
+        send(second)
+        with worker():
+            durable.result("top-up-1", timeout=WAIT)
+    assert paid() == [1111]
+    assert durable.status("top-up-1").rounds == 4
+
+
+@commits
+def test_a_wrong_start_of_a_round_is_refused_before_the_commit() -> None:
+    durable.start(fulfil(1), id="open")
+    durable.start(fulfil(1), id="ended")
+    durable.terminate("ended")
+    with transaction.atomic():
+        durable.start(fulfil(1), id="new")
+        for run in "open", "ended", "new":
+            with pytest.raises(ValueError, match=r"belongs to fulfil\(1\), .* runs only once"):
+                durable.signal(run, "cents", start=top_up(1))
+        with pytest.raises(TypeError, match="signal: start must be"):
+            durable.signal("r", "cents", start=top_up)
+        with pytest.raises(Unencodable, match="belongs to Django's ORM"):
+            durable.signal("r", "cents", start=top_up(Order()))
+    assert ids() == ["open", "ended", "new"]
+
+
+@commits
+def test_later_calls_of_a_transaction_see_the_round_that_it_begins() -> None:
+    for order in 1, 2:  # a new id, and an ended id
+        with transaction.atomic():
+            durable.signal("r", "cents", key=str(order), start=top_up(order))
+            durable.signal("r", "cents", start=top_up(9))
+            durable.start(top_up(order), id="r")
+            durable.signal("r", "cents", start=top_up(9))
+            durable.signal("r", "cents")
+            with pytest.raises(ValueError, match=rf"belongs to top_up\({order}\), not to"):
+                durable.start(top_up(9), id="r")
+            with pytest.raises(RuntimeError, match="has signalled the run 'r'"):
+                durable.result("r")
+        assert durable.status("r").waiting_signals == 4 * order
+        durable.terminate("r")
+    with transaction.atomic():
+        durable.signal("r", "cents", key="1", start=top_up(1))  # a repetition begins no round
+        with pytest.raises(LookupError, match="has ended"):
+            durable.signal("r", "cents")
+
+
+@commits
+@pytest.mark.parametrize("block", [nullcontext, transaction.atomic])
+def test_a_round_gets_its_arguments_as_they_were_at_the_signal(block: Any) -> None:
+    values = [1]
+    with block():
+        durable.signal("r", "value", values, start=echo(values))
+        values.append(2)
+    with worker():
+        assert durable.result("r", timeout=WAIT) == [1, 1]
 
 
 # ---------------------------------------------------------------- steps
@@ -436,6 +509,28 @@ def test_djangos_check_explains_a_wrong_setting(settings: Any, value: object, wo
 
 
 @commits
+@pytest.mark.parametrize(
+    ("command", "words"),
+    [
+        ("worker --only=ecko", "--only: 'ecko' is not among the workflows (fulfil, echo,"),
+        ("worker --except=echo --except=slov", "did you mean 'slow'?"),
+        ("worker --only=echo --except=slow", "not both"),
+        (
+            "worker --except=fulfil --except=echo --except=top_up --except=slow --except=of_test",
+            "--except names all workflows" if IS_ON_POSTGRES else "--except needs Postgres",
+        ),
+        ("runs signal r value --start=ecko([])", "did you mean 'echo'?"),
+    ],
+)
+def test_a_wrong_choice_of_workflows_is_explained(
+    command: str, words: str, capsys: pytest.CaptureFixture[str]
+) -> None:
+    with pytest.raises(SystemExit, match="2"):
+        call_command("effactor", *command.split())
+    assert words in capsys.readouterr().err
+
+
+@commits
 def test_the_migration_fits_the_model() -> None:
     call_command("makemigrations", "effactor", check=True, dry_run=True)
 
@@ -519,3 +614,15 @@ def test_the_sweep_of_a_view_shows_that_only_postgres_is_atomic() -> None:
         max_downtime=0,
     )
     assert verdict.ok == IS_ON_POSTGRES, str(verdict)
+
+
+@pytest.mark.django_db(transaction=True)
+def test_the_sweep_passes_a_view_that_begins_rounds() -> None:
+    async def customer(_durable: object) -> None:
+        for cents in 1, 10:
+            await asyncio.to_thread(Client().post, f"/orders/1/add/{cents}")
+
+    verdict = crash_sweep(
+        customer, lambda: paid() == [11], programs=[top_up], reset=reset, orders=1
+    )
+    assert verdict.ok, str(verdict)

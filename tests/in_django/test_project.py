@@ -212,6 +212,27 @@ def test_the_command_knows_the_database_and_the_workflows(project: Project) -> N
     assert project.effactor("runs", "list") == "no runs\n"
 
 
+def test_workers_run_only_the_workflows_of_their_options(
+    project: Project, postgres_url: str
+) -> None:
+    def start_worker(*options: str) -> str:
+        worker = project.start("django", "effactor", "worker", *options, stderr=subprocess.PIPE)
+        assert worker.stderr is not None
+        return str(worker.stderr.readline())
+
+    project.use(postgres(postgres_url))
+    project.migrate()
+    project.effactor("runs", "signal", "r", "value", "[2]", "--start", "echo([1])")
+    assert "runs fulfil, top_up, of_test;" in start_worker("--except=echo", "--except=slow")
+    reason = project.shell(
+        "durable.signal('t', 'cents', 1, start=top_up(1)); durable.result('t', timeout=60);"
+        "print(durable.status('r').reason)"
+    )
+    assert reason == "no worker for echo is alive; start one"
+    assert "runs slow, echo;" in start_worker("--only=slow", "--only=echo")
+    assert project.shell("print(durable.result('r', timeout=60))") == "[1, 2]"
+
+
 @pytest.mark.process
 @pytest.mark.parametrize("way", ["client", "command"])
 def test_the_verbs_give_the_answers_of_durable(project: Project, way: str) -> None:

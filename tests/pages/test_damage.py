@@ -15,6 +15,7 @@ import pytest
 from effort import SEED
 from lives import DAY, Book, Note, as_main, engine_of, outsider, process, waits
 from pydantic import TypeAdapter
+from sample_rounds import run_rounds, sync
 from ui_clients import mounted
 from waiting import until
 
@@ -163,6 +164,7 @@ def damages(where: str) -> list[Damage]:
         for value in dict.fromkeys(
             ["NULL", *by_type.get(kind, ()), *(() if is_postgres else _OF_ANY_TYPE)]
         )
+        if (column, value) != ("first_epoch", "NULL")  # the database refuses it
         if (column, value) != ("wake", "NULL")  # it means that only a signal wakes the run
         # Any text there is the name of another signal, so the run rightly keeps waiting.
         if (table.name, column) != ("inbox", "key") or not value.startswith("'")
@@ -280,6 +282,46 @@ def test_no_wrong_value_in_any_column_stops_another_run_or_fails_a_view(where: s
         except Exception as error:
             error.add_note(damage.statement()[:200])
             raise
+
+
+_COLUMNS_OF_ROUNDS_AND_WORKERS = {
+    "rounds": {
+        "text": ["program", "call", "digest", "body", "failure"],
+        "bigint": ["ended", "items_at_end", "failed"],
+        "float8": ["failed_at"],
+    },
+    "runs": {"text": ["next_round"], "bigint": ["first_generation", "first_epoch"]},
+    "replicas": {"text": ["programs", "only_programs"]},
+}
+_WRONG_VALUES = {"text": ["'x'"], "bigint": ["-1", str(2**63 - 1)], "float8": ["1e300", "'NaN'"]}
+
+
+@pytest.mark.parametrize("table", _COLUMNS_OF_ROUNDS_AND_WORKERS)
+def test_a_damaged_column_of_rounds_or_workers_fails_no_view(where: str, table: str) -> None:
+    async def write(sql: str) -> None:
+        async with outsider(path=where) as web:
+            await engine_of(web).database.write(partial(execute, sql))
+
+    async def prepare() -> None:
+        async with process(sync, path=where) as durable:
+            await run_rounds(durable, "child", "offline")
+            await run_rounds(durable, "damaged", "offline")
+            await durable.signal("damaged", "wanted", "wait", start=sync())
+        await write("INSERT INTO effactor_replicas VALUES ('other', 1e11, 'sync child', 'child')")
+
+    asyncio.run(prepare())
+    of_any_type = () if "://" in where else _OF_ANY_TYPE[1:]
+    # The counts come last, because a view shows a failure only while its count is readable.
+    for kind in "text", "float8", "bigint":
+        for value in "NULL", *of_any_type, *_WRONG_VALUES[kind]:
+            columns = _COLUMNS_OF_ROUNDS_AND_WORKERS[table].get(kind, [])
+            changes = [
+                f"{each} = {value}" for each in columns if (each, value) != ("first_epoch", "NULL")
+            ]
+            if changes:
+                asyncio.run(write(f"UPDATE effactor_{table} SET {', '.join(changes)}"))  # noqa: S608
+                asyncio.run(read_all_views(where))
+                run_all_commands(where)
 
 
 def test_a_time_to_wake_before_all_times_stops_only_its_run(where: str) -> None:

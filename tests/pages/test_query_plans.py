@@ -32,7 +32,10 @@ VIEWS = (
 )
 # Only the counts by program and state read all runs.
 COUNTS = "GROUP BY program, state"
-WHOLE_TABLE = re.compile(r"(?:SCAN |Seq Scan on effactor_)(?:runs|events|actors)\b")
+WHOLE_TABLE = re.compile(
+    r"(?:SCAN |Seq Scan on effactor_)"
+    r"(?:(?:runs|events|actors)\b|rounds\b(?! USING INDEX rounds_failed))"
+)
 PAGE = re.compile(r"ORDER BY (?:started DESC, id DESC|started, id|id) LIMIT")
 SORT = re.compile(r"TEMP B-TREE|Sort Key")
 

@@ -409,6 +409,11 @@ def report_repetition(run: str, step_text: str, key: str) -> None:
     LOG.info(text, quoted(run), step_text, key)
 
 
+def receives_no_signal(run: str) -> LookupError:
+    """Make the error for a signal without `start=` to a run that has ended."""
+    return LookupError(f"signal: the run {quoted(run)} has ended, and receives no signal")
+
+
 def report_unread(run: str, signals: Sequence[str]) -> None:
     """Warn of the signals, by their names, that an ended run has not received."""
     texts = [f"signal {quoted(name)}" for name in signals if not is_reserved(name)]

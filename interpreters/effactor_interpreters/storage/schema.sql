@@ -130,6 +130,8 @@ CREATE TABLE IF NOT EXISTS effactor_rounds (
     failed_at float8,  -- the time of the last failure
     failure text DEFAULT ''  -- its error
 );
+CREATE INDEX IF NOT EXISTS effactor_rounds_failed ON effactor_rounds (failed_at)
+    WHERE failed_at IS NOT NULL;
 
 -- The outcomes of calls inside steps. checkpoints.py explains the columns.
 CREATE TABLE IF NOT EXISTS effactor_checkpoints (

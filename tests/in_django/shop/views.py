@@ -7,7 +7,7 @@ application = get_wsgi_application()
 
 from effactor.django import durable  # noqa: E402
 from shop.models import Order  # noqa: E402 - gunicorn imports this module first
-from shop.workflows import fulfil  # noqa: E402
+from shop.workflows import fulfil, top_up  # noqa: E402
 
 
 @transaction.atomic
@@ -31,6 +31,13 @@ def ship_once(request: HttpRequest, order: int) -> JsonResponse:
     return JsonResponse({})
 
 
+@transaction.atomic
+def add_cents(request: HttpRequest, order: int, cents: int) -> JsonResponse:
+    durable.signal(f"top-up-{order}", "cents", cents, key=str(cents), start=top_up(order))
+    transaction.set_rollback("undo" in request.GET)
+    return JsonResponse({})
+
+
 def warm_up() -> object:
     """Return the application, after a call that makes the client connect before the fork."""
     durable.runs(limit=1)
@@ -41,4 +48,5 @@ urlpatterns = [
     path("orders/<int:order>", place),
     path("orders/<int:order>/shipped", ship),
     path("orders/<int:order>/once", ship_once),
+    path("orders/<int:order>/add/<int:cents>", add_cents),
 ]

@@ -37,6 +37,11 @@ def echo(values: list[int]) -> Do[list[int]]:
     return [*values, *(yield from free_signal("value"))]
 
 
+@program
+def top_up(order: int) -> Do[None]:
+    yield from pay(order, (yield from free_signal("cents", int)))
+
+
 def hold_connection(seconds: float) -> int:
     """Return how many connections the database has while this step has one."""
     with connection.cursor() as cursor:

@@ -13,6 +13,7 @@ What each view reads:
 * `causes`: groups stuck, retrying and failed runs by their cause
 * `one_run`: the page of a run, with the place where the code no longer fits
 * `stored_actors`, `limits`, `replicas`: persistent actors; permits; the processes that run
+* `rounds`: the round, the waiting signals and the failed rounds of an id
 * `schedules`: finds the runs that wait in a `free_cron`
 * `queries`: what these share: the size of a page
 

@@ -9,7 +9,8 @@ Invariants:
 * A signal has a key that is made of its form, so it also counts once if two processes get the form
   at the same time.
 
-The position of a verb leaves out the events: a run that loops must be cancelable.
+The position of a verb leaves out the events: a run that loops must be cancelable. It has the time
+of the start, which is new in each round, so the form for one round does not act on a later round.
 """
 
 from __future__ import annotations
@@ -27,6 +28,7 @@ from effactor.topics._errors import Unencodable
 from effactor_interpreters.durable.pages.one_run import RunRow, RunView, no_such_run, read_record
 from effactor_interpreters.durable.sql.commands import stored_state
 from effactor_interpreters.durable.sql.inbox import UnknownRun
+from effactor_interpreters.durable.sql.routing import lacks_worker
 from effactor_interpreters.storage.transactions import execute
 
 if TYPE_CHECKING:
@@ -45,6 +47,12 @@ _COUNT_CANCELLATIONS: Final = """
     SELECT (SELECT count(*) FROM effactor_inbox WHERE run = $1 AND kind = 'cancel')
         + (SELECT count(*) FROM effactor_events WHERE run = $1 AND kind = 'cancel')
 """
+_READ_CIRCUMSTANCES: Final = f"""
+    SELECT next_round IS NOT NULL, {lacks_worker("program")},
+        epoch = first_epoch
+            AND EXISTS (SELECT 1 FROM effactor_children WHERE child = $1 AND is_awaited)
+    FROM effactor_runs WHERE id = $1
+"""  # noqa: S608 - of constants
 _READ_PARENT: Final = "SELECT parent FROM effactor_children WHERE child = $1"
 
 
@@ -61,6 +69,8 @@ class Forecast(NamedTuple):
         refusal: Why the verb cannot act; empty if it can.
         skipped: Which cleanups the verb would give up, as a sentence; empty if none.
         has_to_wait: Whether a cancellation would be stored, and act only after a repair.
+        is_round: Whether the run is a round, so that a further round may follow it.
+        waits_for_worker: Whether the verb would act only when a worker for the workflow starts.
     """
 
     run: str
@@ -68,6 +78,8 @@ class Forecast(NamedTuple):
     refusal: str = ""
     skipped: str = ""
     has_to_wait: bool = False
+    is_round: bool = False
+    waits_for_worker: bool = False
 
 
 def refusal_of(verb: Verb, stored: StoredState) -> str:
@@ -138,8 +150,19 @@ def _forecasts(verb: Verb, runs: Iterable[RunRow | RunInList]) -> Transaction[li
             continue
         skipped = yield from _skipped_cleanups(verb, found.state)
         has_to_wait = verb == "cancel" and _cancellation_has_to_wait(found.state)
-        forecasts.append(Forecast(run.id, position, skipped=skipped, has_to_wait=has_to_wait))
+        forecast = Forecast(run.id, position, skipped=skipped, has_to_wait=has_to_wait)
+        forecasts.append((yield from _with_rounds_and_workers(verb, forecast)))
     return forecasts
+
+
+def _with_rounds_and_workers(verb: Verb, forecast: Forecast) -> Transaction[Forecast]:
+    rows = yield from execute(_READ_CIRCUMSTANCES, forecast.run)
+    if not rows:  # it was pruned just now
+        return forecast
+    [[is_round, has_no_worker, is_unclaimed_child]] = rows
+    ends_at_once = verb == "terminate" or (verb == "cancel" and is_unclaimed_child)
+    waits_for_worker = bool(has_no_worker) and not ends_at_once
+    return forecast._replace(is_round=bool(is_round), waits_for_worker=waits_for_worker)
 
 
 async def read_forecasts(

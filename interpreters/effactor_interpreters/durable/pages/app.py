@@ -36,8 +36,10 @@ from effactor_interpreters.durable.pages.one_run import EVENTS_PER_PAGE, NoSuchR
 from effactor_interpreters.durable.pages.queries import PAGE_SIZE
 from effactor_interpreters.durable.pages.rendering import address, render, style_sheet
 from effactor_interpreters.durable.pages.replicas import read_replicas
+from effactor_interpreters.durable.pages.rounds import RoundsOfId, read_failed_rounds
 from effactor_interpreters.durable.pages.run_list import STATES, RunKey, RunSelection
 from effactor_interpreters.durable.pages.schedules import SEARCHED_RUNS, read_schedules
+from effactor_interpreters.durable.sql import routing
 from effactor_interpreters.storage.errors import StoreFailed
 from effactor_interpreters.storage.urls import is_url
 
@@ -64,6 +66,7 @@ HEADERS: Final = {
 _LOG: Final = logging.getLogger("effactor.ui")
 _LONGEST_FORM: Final = 4 << 20  # bytes
 _LISTED_OF_CAUSE: Final = 100
+_LISTED_FAILED_ROUNDS: Final = 50  # ids
 _REMEMBERED_FORMS: Final = 100
 _LARGEST_NUMBER: Final = 2**31 - 1
 
@@ -162,6 +165,11 @@ class RunsApp:
         if not selection.prefix and selection.after is None:
             states = tuple(state for state in STATES[:3] if selection.state in {"", state})
             groups = await read_causes(self._database, selection.program, states)
+        failed_rounds: list[RoundsOfId] = []
+        if selection.state in {"", "failed"} and selection.after is None:
+            failed_rounds = await read_failed_rounds(
+                self._database, selection.program, selection.prefix, _LISTED_FAILED_ROUNDS + 1
+            )
         runs = await run_list.read_page(self._database, selection)
         return await self._page(
             "runs",
@@ -169,6 +177,9 @@ class RunsApp:
             counts=by_state,
             programs=list(dict.fromkeys(count.program for count in counts)),
             groups=groups,
+            failed_rounds=failed_rounds,
+            listed_failed_rounds=_LISTED_FAILED_ROUNDS,
+            without_worker=await self._database.read(routing.runs_without_worker),
             grouped_runs=GROUPED_RUNS,
             runs=runs[:PAGE_SIZE],
             has_more=len(runs) > PAGE_SIZE,
@@ -243,8 +254,11 @@ class RunsApp:
         )
 
     async def _replicas(self, _request: Request) -> Response:
-        ages = await self._engine.due_ages()
-        return await self._page("replicas", due_age=max(ages.values(), default=0))
+        return await self._page(
+            "replicas",
+            due_ages=await self._engine.due_ages(),
+            without_worker=await self._database.read(routing.runs_without_worker),
+        )
 
     # ------------------------------------------------------------ actions
 

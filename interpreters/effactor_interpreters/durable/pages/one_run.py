@@ -20,11 +20,13 @@ from effactor_interpreters.durable.events import JournalEvent, RunWait
 from effactor_interpreters.durable.held_exceptions import HeldException
 from effactor_interpreters.durable.pages import timeline
 from effactor_interpreters.durable.pages.queries import select
+from effactor_interpreters.durable.pages.rounds import RoundsOfId, read_rounds
 from effactor_interpreters.durable.pages.value_trees import ValueTree, argument_trees, stored_tree
 from effactor_interpreters.durable.positions import PAUSE
 from effactor_interpreters.durable.run_steps import signal_text
 from effactor_interpreters.durable.sql import marks, statuses
 from effactor_interpreters.durable.sql.journal import UNREAD
+from effactor_interpreters.durable.sql.routing import lacks_worker
 from effactor_interpreters.storage import checkpoints
 from effactor_interpreters.storage.transactions import as_text
 
@@ -66,6 +68,14 @@ _READ_INBOX: Final = """
     SELECT at, kind, key, CASE WHEN length(body) <= $3 THEN body ELSE '' END
     FROM effactor_inbox WHERE run = $1 AND n > 0 ORDER BY n LIMIT $2
 """
+_READ_WITHOUT_WORKER: Final = f"""
+    SELECT program FROM (
+        SELECT program FROM effactor_runs WHERE id = $1 AND state IN ('running', 'stuck')
+        UNION
+        SELECT program FROM effactor_children JOIN effactor_runs ON id = child
+        WHERE parent = $1 AND is_awaited
+    ) AS needed WHERE {lacks_worker("program")} ORDER BY program
+"""  # noqa: S608 - of constants
 _READ_TICKETS: Final = """
     SELECT limit_name, usable_at IS NOT NULL FROM effactor_tickets WHERE run = $1 LIMIT $2
 """
@@ -165,6 +175,8 @@ class RunView:
         attempts: How often the step that it retries has failed, among these events.
         checkpoints: The latest ones, by the position of their step.
         stuck_descendants: As `read_stuck_descendants` returns it.
+        rounds: None if its id runs only once.
+        without_worker: The workflows of the run and its awaited children that have no worker.
     """
 
     record: RunRow
@@ -186,6 +198,8 @@ class RunView:
     checkpoints: dict[str, list[CheckpointLine]]
     omitted_checkpoints: int
     stuck_descendants: str
+    rounds: RoundsOfId | None
+    without_worker: list[str]
 
     @property
     def arguments(self) -> list[tuple[str, ValueTree]]:
@@ -289,6 +303,7 @@ async def read_run(
     axis_start = min((row.began for row in rows), default=ends[0].at)
     latest = await database.read(partial(checkpoints.read_latest, run, EVENTS_PER_PAGE))
     tickets = await select(database, _READ_TICKETS, run, _LISTED)
+    without_worker = await select(database, _READ_WITHOUT_WORKER, run)
     return RunView(
         record=record,
         now=now,
@@ -309,6 +324,8 @@ async def read_run(
         checkpoints=_by_step(latest),
         omitted_checkpoints=latest.total - len(latest.checkpoints),
         stuck_descendants=await read_stuck_descendants(database, run, record.state),
+        rounds=await read_rounds(database, run),
+        without_worker=[str(program) for [program] in without_worker],
     )
 
 

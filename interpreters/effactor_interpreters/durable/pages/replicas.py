@@ -10,9 +10,11 @@ from effactor_interpreters.storage.sqlite import SqliteDatabase
 
 if TYPE_CHECKING:
     from effactor_interpreters.storage.database import Database
+    from effactor_interpreters.storage.transactions import Row
 
 _READ_REPLICAS: Final = """
-    SELECT name, expires - {NOW}, (SELECT count(*) FROM effactor_runs WHERE owner = name)
+    SELECT name, expires - {NOW}, (SELECT count(*) FROM effactor_runs WHERE owner = name),
+        programs, only_programs
     FROM effactor_replicas ORDER BY name
 """
 
@@ -23,21 +25,35 @@ class ListedReplica(NamedTuple):
     Attributes:
         lease_left: Seconds until its lease ends, or since then if negative; None on a file.
         runs: How many it has in memory.
+        workflows: The names of the workflows that it runs.
+        has_only: Whether `only=` has chosen these workflows.
     """
 
     name: str
     is_living: bool
     lease_left: float | None
     runs: int
+    workflows: list[str]
+    has_only: bool
 
 
 async def read_replicas(database: Database) -> list[ListedReplica]:
     """List the replicas, also dead ones whose runs nobody has taken over yet."""
-    rows = await select(database, _READ_REPLICAS)
+    replicas = [_replica_of(row) for row in await select(database, _READ_REPLICAS)]
     if isinstance(database, SqliteDatabase) and not database.is_server:
         is_living = database.has_owner()
-        return [ListedReplica(name, is_living, None, runs) for name, _left, runs in rows]
-    return [
-        ListedReplica(name, left > 0, left if math.isfinite(left) else None, runs)
-        for name, left, runs in rows
-    ]
+        return [each._replace(is_living=is_living, lease_left=None) for each in replicas]
+    return replicas
+
+
+def _replica_of(row: Row) -> ListedReplica:
+    name, left, runs, known, only = row
+    names = known if only is None else only
+    return ListedReplica(
+        name,
+        is_living=left > 0,
+        lease_left=left if math.isfinite(left) else None,
+        runs=runs,
+        workflows=names.split() if isinstance(names, str) else [],
+        has_only=only is not None,
+    )

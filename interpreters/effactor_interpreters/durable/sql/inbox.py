@@ -177,8 +177,7 @@ def deliver(item: NewItem, key: str | None, now: float) -> Transaction[DeliveryO
     run = item.run
     if key is not None:
         yield from lock_run(run)
-        sql = "SELECT 1 FROM effactor_signal_keys WHERE run = $1 AND key = $2"
-        if (yield from execute(sql, run, as_key(key))):
+        if (yield from has_key(run, key)):
             return DeliveryOutcome(is_stored=True)
     number = yield from send(item, now)
     if number is None:
@@ -187,6 +186,12 @@ def deliver(item: NewItem, key: str | None, now: float) -> Transaction[DeliveryO
     if key is not None:
         yield from add_key(item, number, key, now)
     return DeliveryOutcome(is_stored=True, number=number)
+
+
+def has_key(run: str, key: str) -> Transaction[bool]:
+    """Tell whether a run has had a signal with this key."""
+    sql = "SELECT 1 FROM effactor_signal_keys WHERE run = $1 AND key = $2"
+    return bool((yield from execute(sql, run, as_key(key))))
 
 
 def add_key(signal: NewItem, number: int, key: str, now: float) -> Transaction[bool]:

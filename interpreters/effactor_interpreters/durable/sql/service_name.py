@@ -37,6 +37,12 @@ def enter(name: str, path: str) -> Transaction[None]:
     yield from check(name, path)
 
 
+def read() -> Transaction[str | None]:
+    """Return the name of the database's service; None if no process has entered it yet."""
+    rows = yield from execute("SELECT name FROM effactor_service")
+    return str(rows[0][0]) if rows else None
+
+
 def check(name: str, path: str) -> Transaction[bool]:
     """Tell whether the database has this service, or none yet; raise `ValueError` for another."""
     rows = yield from execute("SELECT name FROM effactor_service")

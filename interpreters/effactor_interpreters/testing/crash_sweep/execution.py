@@ -44,7 +44,7 @@ from effactor_interpreters.testing.crash_sweep.points import PointCounter
 from effactor_interpreters.testing.crash_sweep.sender import Sender
 from effactor_interpreters.testing.crash_sweep.subject import FILE, RUN
 from effactor_interpreters.testing.crash_sweep.trials import BEFORE, Point, RunMoment
-from effactor_interpreters.testing.crash_sweep.world import ProcessDied, SweptWorld
+from effactor_interpreters.testing.crash_sweep.world import ProcessDied, RunRound, SweptWorld
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -315,10 +315,13 @@ class Execution:
         """Wait until each run has ended, and no actor is about to start another."""
         disk = self._world.disk
         exits: dict[str, Exit[Any, Any]] = {}
+        awaited: set[RunRound] = set()  # an id that has ended may begin a further round
         pause = _SETTLING_SECONDS
         while True:
             await asyncio.sleep(pause)
-            runs = [run for run in disk.run_ids() if run not in exits]
+            latest = disk.latest_rounds()
+            runs = [each.run for each in latest if each not in awaited]
+            awaited.update(latest)
             self._undelivered = disk.undelivered_needs()
             if not runs and not self._undelivered:
                 return exits
@@ -344,12 +347,13 @@ class Execution:
                 "crash between the two loses the run, so pass its session as connection=; "
                 "otherwise let the client await durable.start(...)"
             )
-        self.history.check_no_success_after_fail(exits)
-        for run in exits if subject.client is not None else [RUN]:
-            outcome = exits[run]
+        exits_of_rounds = self.history.exits_of_all_rounds(exits)
+        self.history.check_no_success_after_fail(exits_of_rounds)
+        for ended in exits_of_rounds if subject.client is not None else [RunRound(RUN)]:
+            outcome = exits_of_rounds[ended]
             if subject.check is None and isinstance(outcome, Died):
-                if run != RUN:
-                    outcome.defect.add_note(f"It has ended the run {quoted(run)}.")
+                if ended.run != RUN:
+                    outcome.defect.add_note(f"It has ended {ended.describe()}.")
                 raise outcome.defect
         await subject.verify(exits[RUN] if subject.client is None else exits, system)
 

@@ -16,6 +16,7 @@ from effactor_interpreters.fibers.outcomes import WorkflowRefused
 from effactor_interpreters.testing.crash_sweep.lost_answers import loss_of
 from effactor_interpreters.testing.crash_sweep.outages import has_cleanup_around
 from effactor_interpreters.testing.crash_sweep.subject import RUN, of_run
+from effactor_interpreters.testing.crash_sweep.world import RunRound
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Iterator, Mapping
@@ -70,7 +71,7 @@ class RetriedAnswer(NamedTuple):
 
 
 class Generation(NamedTuple):
-    """A run from its start, or from an `Again`, to its end or the next `Again`.
+    """A run or a round from its start, or from an `Again`, to its end or the next `Again`.
 
     Attributes:
         run: Its id.
@@ -105,8 +106,9 @@ class TrialHistory:
         self._outages = outages
         self._children_before_cleanup: set[str] = set()  # whose failure would start a cleanup
         self._retried: DurableStep | None = None  # the next attempt after that loss
-        self._raised: dict[str, RunRaised] = {}  # by the run; the sweep has answered `fail`
-        self._parents: dict[str, str] = {}  # by the child that they wait for
+        self._raised: dict[RunRound, RunRaised] = {}  # the sweep has answered `fail`
+        self._parents: dict[str, RunRound] = {}  # by the child that they wait for
+        self._exits_of_rounds: dict[RunRound, Exit[Any, Any]] = {}
         self.generations: list[Generation] = []
         self.steps: list[DurableStep] = []
         self.fired_timers: int = 0
@@ -130,7 +132,12 @@ class TrialHistory:
         assert self._environment is not None
         self._latest[run] = len(self.generations)
         self._started[run] = []
+        self._unanswered[run] = []  # an equal step of a later round or `Again` is no repetition
         self.generations.append(Generation(run, [], {}, self._environment))
+
+    def _latest_round(self, run: str) -> RunRound:
+        assert self._world is not None
+        return self._world.disk.latest_round(run)
 
     def reacted(self, machine: Machine, event: JournalEvent) -> None:
         """Keep an event. It replaces those that a crash has lost."""
@@ -143,6 +150,10 @@ class TrialHistory:
         generation = self.generations[self._latest[run]]._replace(environment=self._environment)
         self.generations[self._latest[run]] = generation
         generation.journal[event.number :] = [event]
+        if machine.ending is not None and machine.outcome is not None:
+            ended = self._latest_round(run)
+            if ended.number:
+                self._exits_of_rounds[ended] = machine.outcome
         self.fired_timers += event.kind in {"timer", "timeout"}
         for timer in machine.timers:
             if timer.is_timeout and timer.key not in generation.timeouts:
@@ -158,7 +169,7 @@ class TrialHistory:
         text = step.text if run == RUN else f"run {quoted(run)}: {step.text}"
         self._world.record.note("io", "/run", "/run", text)
         if isinstance(step.operation, StartRun) and step.operation.is_awaited:
-            self._parents[step.operation.id or default_id(step.key)] = run
+            self._parents[step.operation.id or default_id(step.key)] = self._latest_round(run)
         if isinstance(step.operation, EngineStep):
             return  # it does no harm to repeat one, and it never travels to a worker
         self.steps.append(step)
@@ -221,7 +232,7 @@ class TrialHistory:
             return False
         if self._outages.can_resume(raised):
             return False
-        self._raised.setdefault(raised.id, raised)
+        self._raised.setdefault(self._latest_round(raised.id), raised)
         return True
 
     def answers_resume(self, raised: RunRaised) -> bool:
@@ -234,16 +245,23 @@ class TrialHistory:
         self._outages.on_resumed(raised)
         return True
 
-    def check_no_success_after_fail(self, exits: Mapping[str, Exit[Any, Any]]) -> None:
-        """Raise if a run has succeeded past an exception of its own or of a child."""
-        for raised in self._raised.values():
-            run: str | None = raised.id
-            while run is not None and not isinstance(exits.get(run), Succeeded):
-                run = self._parents.get(run)
-            if run is not None:
+    def exits_of_all_rounds(
+        self, last_exits: Mapping[str, Exit[Any, Any]]
+    ) -> dict[RunRound, Exit[Any, Any]]:
+        """Add the exits of earlier rounds, which the database has not kept, to those of the ids."""
+        stored = {self._latest_round(run): outcome for run, outcome in last_exits.items()}
+        return self._exits_of_rounds | stored
+
+    def check_no_success_after_fail(self, exits: Mapping[RunRound, Exit[Any, Any]]) -> None:
+        """Raise if a run or a round has succeeded past an exception of its own or of a child."""
+        for origin, raised in self._raised.items():
+            ended: RunRound | None = origin
+            while ended is not None and not isinstance(exits.get(ended), Succeeded):
+                ended = self._parents.get(ended.run)
+            if ended is not None:
                 assert raised.live is not None
                 reason = (
-                    f"{raised.reason}; the sweep has answered fail, and the run {quoted(run)} has "
+                    f"{raised.reason}; the sweep has answered fail, and {ended.describe()} has "
                     "then succeeded, but production would have stopped here"
                 )
                 raise RunStuck(raised.id, reason, raised.position) from raised.live.error

@@ -138,7 +138,7 @@ def crash_sweep(
 
     The check comes when all runs have ended, also those that runs and actors have started, and when
     all that persistent actors have sent is delivered. A run that never ends fails the sweep, so a
-    client cancels its schedules.
+    client cancels its schedules. Of an id with rounds, the check gets the last round's exit.
 
     The sweep also fails if the body of a program reads a clock, draws a random value, or calls
     `hash()`. It does not notice steps that depend on the order of a set.

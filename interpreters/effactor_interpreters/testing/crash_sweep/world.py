@@ -37,6 +37,11 @@ _STEPS_BETWEEN_TURNS: Final = 100
 _READ_ENDS: Final = """
     SELECT id, generation, (SELECT max(n) FROM events WHERE run = id) FROM runs ORDER BY started, id
 """
+_READ_ENDED_ROUNDS: Final = "SELECT run, ended FROM rounds WHERE ended > 0"
+_READ_LATEST_ROUNDS: Final = """
+    SELECT id, coalesce(ended + (state IN ('running', 'stuck')), 0)
+    FROM runs LEFT JOIN rounds ON run = id
+"""
 _READ_ACTORS: Final = "SELECT name, version FROM actors"
 _READ_EVENTS: Final = "SELECT kind, key, what FROM events WHERE run = ? AND n > ? ORDER BY n"
 _READ_ITEMS: Final = "SELECT run, n, kind, key FROM inbox"
@@ -58,6 +63,18 @@ class Change(NamedTuple):
 
     text: str
     key: str = ""
+
+
+class RunRound(NamedTuple):
+    """One round of an id. The *number* counts from 1, and is 0 for an id that runs only once."""
+
+    run: str
+    number: int = 0
+
+    def describe(self) -> str:
+        """Name the round or the run for a reader."""
+        run = f"the run {quoted(self.run)}"
+        return f"round {self.number} of {run}" if self.number else run
 
 
 class ProcessObserver(Protocol):
@@ -170,6 +187,7 @@ class _DatabaseContent(NamedTuple):
     """Enough of the tables to tell what a transaction has stored."""
 
     ends: dict[str, _JournalEnd]
+    ended_rounds: set[RunRound]
     actors: set[tuple[str, int]]
     items: set[tuple[str, int, str, str]]
     tickets: set[tuple[str, str]]
@@ -179,6 +197,7 @@ class _DatabaseContent(NamedTuple):
 def _content_of(db: Connection) -> _DatabaseContent:
     return _DatabaseContent(
         ends={run: _JournalEnd(*end) for run, *end in db.execute(_READ_ENDS)},
+        ended_rounds={RunRound(*row) for row in db.execute(_READ_ENDED_ROUNDS)},
         actors=set(db.execute(_READ_ACTORS)),
         items=set(db.execute(_READ_ITEMS)),
         tickets=set(db.execute(_READ_TICKETS)),
@@ -192,6 +211,8 @@ def _changes_since(before: _DatabaseContent, db: Connection) -> Iterator[Change]
         yield Change(f"state of the actor {name}")
     for run, _work, _path, name in sorted(after.checkpoints - before.checkpoints):
         yield Change(f"outcome of the checkpoint `{name}`{of_run(run)}")
+    for ended in sorted(after.ended_rounds - before.ended_rounds):
+        yield Change(f"end of {ended.describe()}")
     for run, end in after.ends.items():
         old_end = before.ends.get(run)
         if end != old_end:
@@ -233,6 +254,17 @@ class SweptDatabase(SimulatedPostgres):
     def run_ids(self) -> list[str]:
         """List all runs, the oldest first."""
         return self._column("SELECT id FROM runs ORDER BY started, id")
+
+    def latest_rounds(self) -> list[RunRound]:
+        """List the latest round of each id, the oldest first."""
+        sql = f"{_READ_LATEST_ROUNDS} ORDER BY started, id"
+        return self.apply(lambda db: [RunRound(*row) for row in db.execute(sql)])
+
+    def latest_round(self, run: str) -> RunRound:
+        """Return the latest round of one id."""
+        sql = f"{_READ_LATEST_ROUNDS} WHERE id = ?"
+        row = self.apply(lambda db: db.execute(sql, [run]).fetchone())
+        return RunRound(run) if row is None else RunRound(*row)
 
     def answered_positions(self, run: str) -> list[str]:
         """List the steps of a run whose outcomes are stored."""

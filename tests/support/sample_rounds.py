@@ -1,0 +1,38 @@
+"""Workflows with rounds, for the tests of what an operator sees."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from typing import TYPE_CHECKING, Any
+
+from effactor import Do, fail, free_run, free_signal, program
+from effactor.errors import Failed
+
+if TYPE_CHECKING:
+    from effactor.interpreters import Durable
+
+
+@program
+def sync(tenant: object = None) -> Do[object, Any]:
+    """Read one signal, whose value says how the round ends."""
+    wanted = yield from free_signal("wanted", str)
+    if wanted == "wait":
+        yield from free_signal("go")
+    elif wanted == "bug":
+        raise KeyError(wanted)
+    elif wanted != "ok":
+        yield from fail(wanted)
+    return tenant
+
+
+@program
+def onboard() -> Do[object, Any]:
+    return (yield from free_run(sync(), id="child"))
+
+
+async def run_rounds(durable: Durable, run: str, *values: str) -> None:
+    """Run a round of `sync` to its end for each value."""
+    for value in values:
+        await durable.signal(run, "wanted", value, start=sync(run))
+        with suppress(Failed):
+            await durable.result(run)
