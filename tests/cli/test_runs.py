@@ -413,7 +413,7 @@ def test_show_draws_the_diagram_of_a_trace(shop: Shell) -> None:
         "p2-->>p1: Receipt(total=7)",
         "Note over p1: call abs(-1) -#62; 1",
         "Note over p1: waits for signal 'approved'",
-        "Note over p1: running",
+        "Note over p1: running#58; no worker for order is alive#59; start one",
     ]
     assert lines(shop, "show shop.db declined --format mermaid")[5].startswith("p2--xp1: failed")
 
@@ -602,7 +602,7 @@ def test_stored_text_has_no_control_characters(shop: Shell) -> None:
         said = shop.effactor("runs", *command.split())
         assert said.status == 0
         assert said.out.replace("\n", "").isprintable()
-    assert len(lines(shop, "list shop.db")) == 3
+    assert len(lines(shop, "list shop.db")) == 4  # three runs, and the missing worker
 
 
 @pytest.mark.search
