@@ -6,7 +6,7 @@ import asyncio
 import threading
 from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 from direct_tables import direct_tables
@@ -44,9 +44,6 @@ from effactor_interpreters.runtime.persistence.actor_record import ActorRecord
 from effactor_interpreters.runtime.system.actor_system import system_of
 from effactor_interpreters.storage import postgres
 from effactor_interpreters.storage.transactions import Transaction, execute
-
-if TYPE_CHECKING:
-    pass
 
 on_sql = on_engines("simulated", "sqlite", "postgres", "pgbouncer")
 MIB = 1 << 20

@@ -71,7 +71,8 @@ def durable(program: Program[Any, Any]) -> Exit[Any, Any]:
 
     error = simulate(scenario, jitter=0).error
     # A durable run refuses such a program, so no law speaks of it there.
-    assume(not isinstance(error, WorkflowRefused))
+    # If it refuses the finalizer too, the error is a group of refusals.
+    assume(error is None or BaseExceptionGroup("", [error]).split(WorkflowRefused)[1] is not None)
     assert error is None
     return exits[0]
 
