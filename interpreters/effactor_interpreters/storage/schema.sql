@@ -129,6 +129,8 @@ CREATE TABLE IF NOT EXISTS effactor_rounds (
     failed_at float8,  -- the time of the last failure
     failure text DEFAULT ''  -- its error
 );
+CREATE INDEX IF NOT EXISTS effactor_rounds_failed ON effactor_rounds (failed_at)
+    WHERE failed_at IS NOT NULL;
 
 -- What free_progress and step_progress have written, in batches. See durable/sql/progress_log.py.
 CREATE TABLE IF NOT EXISTS effactor_progress (
