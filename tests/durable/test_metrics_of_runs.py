@@ -172,6 +172,24 @@ async def test_a_worker_reports_the_workflows_that_have_no_worker(engine: Engine
             await meters.until("runs.due.age", {"s ship": 0, "s sync": 0})
 
 
+@on_engines("postgres")
+async def test_an_again_that_moves_to_another_worker_is_no_start(engine: Engine) -> None:
+    @program
+    def pack() -> Do[Again]:
+        yield from free_call(reserve)
+        return Again(ship())
+
+    meters = Meters()
+    packing = Engine(engine.where, {**engine.options, "only": [pack]})
+    shipping = Engine(engine.where, {**engine.options, "only": [ship]})
+    async with (
+        measured(packing, Meters().provider, pack, ship) as durable,
+        measured(shipping, meters.provider, pack, ship),
+    ):
+        await durable.run(pack(), id="r")
+    assert counted(meters, "runs.started") == {}
+
+
 @program
 def unlucky() -> Do[None, Any]:
     yield from free_call(charge).refine(ConnectionError).retry(2).attempt()

@@ -86,6 +86,20 @@ def test_a_replica_that_joins_alone_removes_all_others(
     assert tables.column("replicas", "name") == names
 
 
+def test_a_run_is_stuck_when_a_worker_of_another_workflow_removes_the_last_one_to_try_it(
+    tables: DirectTables,
+) -> None:
+    tables.insert("replicas", name="bob", expires=-1)
+    add_run(tables, wake=0, refused_by="ada")
+    workflows = routing.Workflows(["order", "render"], ["render"])
+    tables.write(run_ownership.join("eve", LEASE, workflows, is_alone=False))
+    renewal = tables.write(run_ownership.renew("ada", LEASE))
+    assert renewal is not None
+    if renewal.has_orphans:
+        tables.write(take_over())
+    assert tables.value("runs", "state") == "stuck"
+
+
 @pytest.mark.parametrize("change", [join, take_over, leave, refuse])
 def test_whoever_counts_or_changes_the_replicas_first_takes_their_lock(change: Change) -> None:
     first = next(change())

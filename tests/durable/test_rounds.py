@@ -4,11 +4,14 @@ from __future__ import annotations
 
 import asyncio
 import re
+import sys
 from contextlib import suppress
+from dataclasses import dataclass
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
 import pytest
+from direct_tables import direct_tables
 from every_engine import on_engines
 from lives import DAY, Engine, engine_of, outsider, process, simulated, waits
 from overlaps import new_tables
@@ -358,6 +361,134 @@ async def test_result_is_never_that_of_a_round_before_the_callers_signal() -> No
         assert await earlier_caller is None
 
 
+@simulated
+async def test_a_driver_does_not_hand_the_end_of_its_round_to_a_caller_of_the_next() -> None:
+    async with process(*JOBS) as durable:
+        database = engine_of(durable).database
+        write = database.write
+
+        async def answer_late(make: Any, **options: bool) -> Any:
+            answer = await write(make, **options)
+            if await column(durable, "SELECT ended FROM effactor_rounds") == [1]:
+                await asyncio.sleep(2)
+            return answer
+
+        with pytest.MonkeyPatch.context() as patch:
+            patch.setattr(database, "write", answer_late)
+            await send(durable, drain(), 1)
+            await asyncio.sleep(1)
+        await send(durable, fails_unread(10), 2)
+        with pytest.raises(Failed):
+            await durable.result("r")
+
+
+@simulated
+async def test_the_claim_of_a_terminated_round_does_not_replay_the_next_round() -> None:
+    replays: list[None] = []
+
+    @program
+    def counted() -> Do[None, Any]:
+        replays.append(None)
+        yield from drain()
+
+    async with process(gated, counted) as durable:
+        database = engine_of(durable).database
+        read = database.read
+
+        async def read_late(make: Any) -> Any:
+            if getattr(make, "func", None) is journal.read_page:
+                await asyncio.sleep(2)
+            return await read(make)
+
+        with pytest.MonkeyPatch.context() as patch:
+            patch.setattr(database, "read", read_late)
+            await send(durable, gated(), 1)
+            await asyncio.sleep(1)
+            await durable.terminate("r")
+            await send(durable, counted(), 2)
+            await durable.result("r")
+    assert len(replays) == 1
+
+
+@simulated
+async def test_a_round_that_ends_in_the_grace_period_has_a_result() -> None:
+    @program
+    def busy() -> Do[str, Any]:
+        yield from free_signal("wanted")
+        yield from free_call(asyncio.sleep, 2)
+        return "done"
+
+    async with process(busy, grace_period=5) as durable:
+        await send(durable, busy(), 1)
+        result = asyncio.ensure_future(durable.result("r"))
+        await asyncio.sleep(1)
+    assert await result == "done"
+
+
+@simulated
+async def test_a_round_that_is_cancelled_before_it_begins_leaves_its_signals() -> None:
+    async with outsider(*JOBS) as web:
+        await send(web, drain(), 1, 2, 3)
+        await web.cancel("r")
+    async with process(*JOBS) as durable:
+        assert await rest(durable) == [1, 2, 3]
+
+
+@pytest.mark.parametrize("is_second_round", [False, True])
+@simulated
+async def test_a_signal_at_which_the_body_raises_is_read(is_second_round: bool) -> None:
+    @program
+    def picky() -> Do[None, Any]:
+        yield from free_signal("wanted")
+        raise KeyError((yield from free_signal("wanted")))
+
+    async with process(*JOBS, picky) as durable:
+        if is_second_round:
+            await send(durable, gated(), 0)
+        await send(durable, picky(), 1, 2, 3)
+        if is_second_round:
+            await durable.signal("r", "go")
+        with pytest.raises(RunStuck, match="KeyError"):
+            await durable.result("r")
+        count = (await durable.status("r")).waiting_signals
+        await durable.terminate("r")
+        assert (count, await rest(durable)) == (1, [3])
+
+
+@dataclass(frozen=True)
+class Upload:
+    file: str
+
+
+@simulated
+async def test_terminate_frees_an_id_from_a_signal_whose_class_is_gone() -> None:
+    async with outsider(*JOBS) as web:
+        await send(web, drain(), Upload("old.csv"), 1)
+    with pytest.MonkeyPatch.context() as deploy:
+        deploy.delattr(sys.modules[__name__], "Upload")
+        async with process(*JOBS) as durable:
+            with pytest.raises(RunStuck, match="Upload"):
+                await durable.result("r")
+            await durable.terminate("r")
+            assert await rest(durable) == [1]
+
+
+@simulated
+async def test_a_round_that_reads_nothing_does_not_rewrite_its_backlog() -> None:
+    backlog = 300
+    async with outsider(*JOBS) as web:
+        await send(web, fails_unread(1), *range(backlog))
+    async with process(*JOBS) as durable:
+        await all_ended(durable)
+        database = engine_of(durable).database
+        count_changed_rows = partial(execute, "SELECT total_changes()")
+        [[before]] = await database.write(count_changed_rows)
+        await send(durable, fails_unread(1), "one more")
+        await all_ended(durable)
+        [[after]] = await database.write(count_changed_rows)
+        assert after - before < backlog
+
+
 # ---------------------------------------------------------------- prune and check
 
 KEYS = "SELECT key FROM effactor_signal_keys ORDER BY key"
@@ -401,6 +532,34 @@ async def test_prune_visits_all_ids_and_deletes_those_without_waiting_signals() 
         assert await column(durable, KEYS) == ["new"] * 3
         await send(durable, drain(), 1)
         assert (await durable.status("r")).rounds == 1
+
+
+@simulated
+async def test_prune_keeps_a_key_that_the_current_round_has_read_before_an_again() -> None:
+    @program
+    def continues() -> Do[Again, Any]:
+        yield from free_signal("wanted")
+        return Again(read_one())
+
+    async with process(read_one, continues) as durable:
+        await send(durable, continues(), 1)
+        await asyncio.sleep(DAY)
+        await durable.prune(0)
+        assert await column(durable, KEYS) == ["1"]
+
+
+def test_one_transaction_of_prune_deletes_only_some_of_many_keys() -> None:
+    """On Postgres, a statement that takes more than 10 seconds fails each time."""
+    keys = 20_000
+    fill = """
+        WITH RECURSIVE numbers (n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM numbers WHERE n < $1)
+        INSERT INTO effactor_signal_keys SELECT 'r', n, 'wanted', n, 0 FROM numbers
+    """
+    with direct_tables() as tables:
+        tables.insert("rounds", run="r", items_at_end=keys)
+        tables.write(execute(fill, keys))
+        tables.write(rounds.prune_keys(1.0, ""))
+        assert 0 < len(tables.column("signal_keys", "n")) < keys
 
 
 @on_sql
@@ -472,3 +631,13 @@ async def test_the_lock_of_the_row_decides_between_senders_and_the_end_of_a_roun
         assert await tables.value("SELECT state FROM effactor_runs") == "running"
         assert await tables.value("SELECT ended FROM effactor_rounds") == 1
         assert await tables.value("SELECT n FROM effactor_inbox") == 3
+
+
+def test_a_round_that_begins_at_once_is_a_new_round_for_the_next_owner_too() -> None:
+    with direct_tables() as tables:
+        tables.write(delivery("a"))
+        [first] = tables.write(run_ownership.claim("ada", 2.0, 1, are_new=True))
+        tables.write(rounds.end(journal.RunUpdate(first.ownership, 0, [], "[]", [], 1), ENDED, 3.0))
+        tables.write(run_ownership.leave("ada", 4.0, is_orderly=False))
+        [second] = tables.write(run_ownership.claim("bob", 5.0, 1))
+        assert (second.generation, second.first_generation) == (1, 1)

@@ -3,17 +3,20 @@
 from __future__ import annotations
 
 import asyncio
+from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
 import pytest
+from direct_tables import direct_tables
 from lives import DAY, as_main, engine_of, outsider, process, simulated, slow, waits
 from waiting import eventually
 
 from effactor import Do, free_call, free_run, free_signal, program
 from effactor.errors import RunCancelled, RunStuck
 from effactor.programs import Again
-from effactor_interpreters.durable.sql import routing, run_ownership
+from effactor_interpreters.durable.sql import children, routing, run_ownership
+from effactor_interpreters.durable.state_machine import Ending
 from effactor_interpreters.storage.transactions import execute
 
 if TYPE_CHECKING:
@@ -151,6 +154,58 @@ async def test_a_cancelled_child_that_has_never_begun_ends_at_once(url: str) -> 
             assert await end(run)
             assert [type(error) for error in await results] == [RunCancelled, RunCancelled]
             assert await web.prune(0) == 2
+
+
+@pytest.mark.parametrize("is_specialized", [False, True])
+@simulated
+async def test_a_child_that_an_again_has_moved_runs_its_cleanup(is_specialized: bool) -> None:
+    notes: list[str] = []
+
+    def note(text: str) -> None:
+        notes.append(text)
+
+    @program
+    def use() -> Do[None, Any]:
+        yield from free_signal("never").ensure(free_call(note, "returned"))
+
+    @program
+    def rent() -> Do[Again, Any]:
+        yield from free_call(note, "rented")
+        return Again(use())
+
+    parent = as_main(free_run(rent()))
+    workflows = [parent, rent, use]
+    only = [parent, rent] if is_specialized else []
+    async with worker(SIMULATED, *only, knows=workflows) as web:
+        await web.start(parent(), id="parent")
+        await asyncio.sleep(10)
+        await web.cancel("parent")
+        await asyncio.sleep(10)
+        async with worker(SIMULATED, use, knows=workflows):
+            with pytest.raises(RunCancelled):
+                await web.result("parent")
+    assert notes == ["rented", "returned"]
+
+
+def test_children_that_have_never_begun_end_in_few_statements() -> None:
+    def count_statements(transaction: Transaction[None]) -> Transaction[int]:
+        count = 0
+        with suppress(StopIteration):
+            statement = next(transaction)
+            while True:
+                count += 1
+                statement = transaction.send((yield statement))
+        return count
+
+    backlog = 100
+    with direct_tables() as tables:
+        for child in map(str, range(backlog)):
+            tables.insert("runs", id=child, program="render", state="running")
+            tables.insert("children", child=child, parent="parent", is_awaited=True)
+        cancel = children.cancel_all("parent", Ending("cancelled", "", "null"), 1.0)
+        statements = tables.write(count_statements(cancel))
+        assert tables.column("runs", "state") == ["cancelled"] * backlog
+        assert statements < backlog
 
 
 @on_postgres
