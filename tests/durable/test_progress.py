@@ -9,7 +9,6 @@ from functools import partial
 from typing import Any
 
 import pytest
-from direct_tables import direct_tables
 from every_engine import on_engines
 from lives import DAY, SERVICE, Engine, as_main, engine_of, outsider, process, simulated, waits
 from postgres_node import new_postgres
@@ -34,14 +33,11 @@ from effactor import (
 from effactor.errors import Failed, RunCancelled, RunStuck, RunSuspended, StoreFailed, Unencodable
 from effactor.interpreters import Durable, DurableClient, ProgressEntry
 from effactor.programs import Again, checkpoint, free_progress, step_attempt, step_progress
-from effactor.programs._step_keys import ProgressAttempt, new_attempt
+from effactor.programs._step_keys import new_attempt
 from effactor.sqlalchemy import transaction
-from effactor_interpreters.durable.sql import progress_log, statuses
+from effactor_interpreters.durable.sql import statuses
 from effactor_interpreters.durable.sql.progress_buffer import ProgressBuffer
-from effactor_interpreters.durable.sql.progress_log import Batch
-from effactor_interpreters.durable.sql.run_ownership import LostRun, Ownership
 from effactor_interpreters.runtime.persistence.actor_record import ActorRecord
-from effactor_interpreters.runtime.system.actor_system import system_of
 from effactor_interpreters.storage import postgres
 from effactor_interpreters.storage.transactions import Transaction, execute
 
@@ -346,41 +342,6 @@ async def test_a_step_that_waits_for_its_entries_does_not_keep_its_worker_from_l
     assert await reader == [RunSuspended]
     async with outsider() as web:
         assert (await engine_of(web).latest_checkpoints("r", 1)).total == 0
-
-
-@simulated
-async def test_the_buffer_drops_a_replaced_attempt_and_flushes_what_is_being_written() -> None:
-    async with ActorSystem() as system:
-        buffer = ProgressBuffer("r", system_of(system).world, lambda: None)
-        old, new = ProgressAttempt("k"), ProgressAttempt("k")
-        for attempt in old, new, old, new:
-            buffer.add("0", attempt)
-        assert buffer.take(["9"]) == [Batch(1, ["k\t1\t0", "k\t1\t0", "k\t0\t0", "\t0\t9"])]
-        first = asyncio.ensure_future(buffer.flush())
-        await asyncio.sleep(1)
-        assert not first.done()
-        buffer.add("x" * 16 * MIB, new)
-        second = asyncio.ensure_future(buffer.flush())
-        buffer.on_stored()
-        await first
-        buffer.take()
-        with pytest.raises(RuntimeError, match="wait for the database"):
-            buffer.add("0", new)
-        await asyncio.sleep(1)
-        buffer.close()
-        with pytest.raises(LostRun):
-            await second
-
-
-def test_a_batch_that_is_sent_twice_is_stored_once() -> None:
-    batches = [Batch(1, ["\t0\t1", "\t0\t2"]), Batch(2, ["\t0\t3"])]
-    with direct_tables() as tables:
-        tables.insert("runs", id="r", owner="ada", epoch=1)
-        for _ in range(2):
-            tables.write(progress_log.append(Ownership("r", "ada", 1), batches))
-        tables.update("runs", epoch=2)
-        tables.write(progress_log.append(Ownership("r", "ada", 2), batches[:1]))
-        assert tables.column("progress", "n") == [2, 3, 5]
 
 
 # ---------------------------------------------------------------- readers

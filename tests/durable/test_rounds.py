@@ -237,9 +237,7 @@ async def test_unread_signals_outlast_cancel_and_terminate(engine: Engine) -> No
         for first, end in (0, durable.cancel), (100, durable.terminate), (200, durable.terminate):
             await send(durable, gated(), f"set aside {first}", *range(first, first + 20))
             await waits(durable, "r", GO)
-            with pytest.MonkeyPatch.context() as patch:
-                patch.setattr(rounds, "_EVENTS_PER_READ", 2)
-                assert await end("r")
+            assert await end("r")
             with pytest.raises(RunCancelled):
                 await durable.result("r")
             assert not await end("r")
@@ -251,6 +249,7 @@ async def test_unread_signals_outlast_cancel_and_terminate(engine: Engine) -> No
 async def test_a_signal_with_start_during_the_cleanup_begins_the_next_round(engine: Engine) -> None:
     async with engine.process(*JOBS) as durable:
         await send(durable, slow_cleanup(), 1)
+        await waits(durable, "r", "signal 'never'")
         await durable.cancel("r")
         await waits(durable, "r", GO)
         await send(durable, drain(), 2)
@@ -260,8 +259,10 @@ async def test_a_signal_with_start_during_the_cleanup_begins_the_next_round(engi
 
 @simulated
 async def test_a_cancellation_that_its_round_has_missed_reaches_no_later_round() -> None:
+    async with process(*JOBS) as durable:
+        await send(durable, gated(), 1)
+        await waits(durable, "r", GO)
     async with outsider(*JOBS) as web:
-        await send(web, gated(), 1)
         await web.signal("r", "go")
         await web.cancel("r")
         await send(web, drain(), 2)
@@ -527,7 +528,7 @@ async def test_prune_visits_all_ids_and_deletes_those_without_waiting_signals() 
         for run in "abc":
             await durable.signal(run, "wanted", 1, key="new", start=gated())
         with pytest.MonkeyPatch.context() as patch:
-            patch.setattr(rounds, "_PRUNED_AT_ONCE", 2)
+            patch.setattr(rounds, "_PRUNED_AT_ONCE", 1)
             assert await durable.prune(0) == 1
         assert await column(durable, KEYS) == ["new"] * 3
         await send(durable, drain(), 1)

@@ -154,6 +154,7 @@ class Tenant:
         self._clock = count(1)
         self._sent: dict[str, _Sent] = {}
         self._last_start = 0  # when the latest signal with start= began
+        self._cancellations = 0
         self._last_cancel = 0  # when the latest cancellation returned
 
     async def use(self, actions: int) -> None:
@@ -168,7 +169,8 @@ class Tenant:
             start = self._random.choice([sync, sync, scan])(self._id, self._pace)
             draw = self._random.random()
             if draw < 0.1:
-                await self._client.cancel(self._id)
+                was_running = await self._client.cancel(self._id)
+                self._cancellations += was_running
                 self._last_cancel = next(self._clock)
             elif draw < 0.2:
                 with suppress(LookupError):
@@ -206,7 +208,9 @@ class Tenant:
         assert status.state not in {"running", "stuck"}
         assert status.waiting_signals == len(self._sent) - len(self._read_in(notes))
         rounds = [list(group) for _, group in groupby(notes, lambda note: note.round)]
-        assert status.rounds == len(rounds)
+        assert len(rounds) == len({note.round for note in notes})
+        # A round that is cancelled in the backlog ends without a note.
+        assert 0 <= status.rounds - len(rounds) <= self._cancellations
         if status.waiting_signals and self._last_cancel < self._last_start:
             assert not self._read_in(rounds[-1])
 

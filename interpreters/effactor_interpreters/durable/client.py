@@ -448,10 +448,11 @@ async def _result_within(durable: Durable, run: str, limit: float | None) -> obj
 
 
 async def _within(waiting: Awaitable[A], limit: float | None, complaint: str) -> A:
+    deadline = asyncio.timeout(limit)
     try:
-        async with asyncio.timeout(limit) as deadline:
+        async with deadline:
             return await waiting
     except TimeoutError:
-        if not deadline.expired():  # pyright: ignore[reportPossiblyUnboundVariable]
+        if not deadline.expired():
             raise  # the run has failed with it
     raise TimeoutError(f"{complaint} in {limit:g} s, and continues")

@@ -45,8 +45,6 @@ to_json: Final = json.JSONEncoder(separators=(",", ":"), check_circular=False).e
 LATEST_TIME: Final = 253_402_300_799.0  # seconds since 1970; a `datetime` cannot be later
 # The kind of a `RunWait` that is no wait. It says that the run waits for nothing but child runs.
 ONLY_CHILDREN: Final = "only children"
-# The kind of another such entry. Its text is the number of unread signals in a round's journal.
-UNREAD_COUNT: Final = "unread count"
 LISTED_UNREAD: Final = 20  # names of signals in a status
 
 

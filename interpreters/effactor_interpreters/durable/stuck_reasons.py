@@ -89,9 +89,9 @@ class EndedStep(NamedTuple):
             return False
         if self._is_declared:  # then any other error is a bug of the code that handles the failure
             return self._raised is (error.error if type(error) is Failed else error)
-        if isinstance(error, BranchesFailed) and any(map(self.has_caused, error.exceptions)):
+        if any(link is self._raised for link in causes_of(error)):
             return True
-        return any(link is self._raised for link in causes_of(error))
+        return isinstance(error, BranchesFailed) and any(map(self.has_caused, error.exceptions))
 
     def has_raised(self, error: object) -> bool:
         """Tell whether an error is the step's own, and not one of the code that handles it."""

@@ -38,7 +38,7 @@ CREATE TABLE IF NOT EXISTS effactor_runs (
     inbox_count bigint DEFAULT 0,  -- how many items were ever put into its inbox
     inbox_read bigint DEFAULT 0,  -- how many of them its owner knows
     first_epoch bigint NOT NULL DEFAULT 0,  -- its epoch when it last joined the line of new runs
-    first_generation bigint DEFAULT 0,  -- its generation when it last counted as a new run
+    first_generation bigint DEFAULT 0,  -- the generation in which its current round has begun
     next_round text  -- NULL if its id runs only once. See durable/sql/rounds.py.
 );
 -- A run that has no owner and still has its first epoch was never claimed, and so has not begun.
@@ -123,6 +123,7 @@ CREATE TABLE IF NOT EXISTS effactor_rounds (
     call text,
     digest text,
     body text,
+    unread text DEFAULT '',  -- the numbers of the events that are unread signals, with spaces between
     ended bigint DEFAULT 0,  -- how many rounds have ended
     items_at_end bigint DEFAULT 0,  -- the inbox_count of the run when the last of them ended
     failed bigint DEFAULT 0,  -- how many of them have failed

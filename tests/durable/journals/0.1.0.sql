@@ -328,6 +328,7 @@ CREATE TABLE rounds (
     call text,
     digest text,
     body text,
+    unread text DEFAULT '',  -- the numbers of the events that are unread signals, with spaces between
     ended bigint DEFAULT 0,  -- how many rounds have ended
     items_at_end bigint DEFAULT 0,  -- the inbox_count of the run when the last of them ended
     failed bigint DEFAULT 0,  -- how many of them have failed
@@ -355,7 +356,7 @@ CREATE TABLE runs (
     inbox_count bigint DEFAULT 0,  -- how many items were ever put into its inbox
     inbox_read bigint DEFAULT 0,  -- how many of them its owner knows
     first_epoch bigint NOT NULL DEFAULT 0,  -- its epoch when it last joined the line of new runs
-    first_generation bigint DEFAULT 0,  -- its generation when it last counted as a new run
+    first_generation bigint DEFAULT 0,  -- the generation in which its current round has begun
     next_round text  -- NULL if its id runs only once. See durable/sql/rounds.py.
 );
 INSERT INTO "runs" VALUES('messages, ended','messages','messages(''eve'')','a36227e6ce5bb0a3','succeeded',946684880.0,946684886.0,0,'','','',NULL,1,NULL,'',0,0,0,0,0,0,NULL);
@@ -416,6 +417,8 @@ CREATE INDEX runs_owned ON runs (owner) WHERE owner IS NOT NULL;
 CREATE INDEX runs_by_start ON runs (started, id);
 CREATE INDEX runs_by_state ON runs (state, started, id);
 CREATE INDEX runs_by_program ON runs (program, state, started, id);
+CREATE INDEX rounds_failed ON rounds (failed_at)
+    WHERE failed_at IS NOT NULL;
 CREATE INDEX children_of_parent ON children (parent);
 CREATE INDEX limits_idle ON limits (idle_at)
     WHERE idle_at IS NOT NULL;

@@ -29,6 +29,7 @@ from effactor_interpreters.durable.pages.one_run import RunRow, RunView, no_such
 from effactor_interpreters.durable.sql.commands import stored_state
 from effactor_interpreters.durable.sql.inbox import UnknownRun
 from effactor_interpreters.durable.sql.routing import lacks_worker
+from effactor_interpreters.durable.sql.run_ownership import HAS_NEVER_BEGUN
 from effactor_interpreters.storage.transactions import execute
 
 if TYPE_CHECKING:
@@ -49,8 +50,10 @@ _COUNT_CANCELLATIONS: Final = """
 """
 _READ_CIRCUMSTANCES: Final = f"""
     SELECT next_round IS NOT NULL, {lacks_worker("program")},
-        epoch = first_epoch
-            AND EXISTS (SELECT 1 FROM effactor_children WHERE child = $1 AND is_awaited)
+        {HAS_NEVER_BEGUN} AND (
+            next_round IS NOT NULL
+            OR EXISTS (SELECT 1 FROM effactor_children WHERE child = $1 AND is_awaited)
+        )
     FROM effactor_runs WHERE id = $1
 """  # noqa: S608 - of constants
 _READ_PARENT: Final = "SELECT parent FROM effactor_children WHERE child = $1"
@@ -159,8 +162,8 @@ def _with_rounds_and_workers(verb: Verb, forecast: Forecast) -> Transaction[Fore
     rows = yield from execute(_READ_CIRCUMSTANCES, forecast.run)
     if not rows:  # it was pruned just now
         return forecast
-    [[is_round, has_no_worker, is_unclaimed_child]] = rows
-    ends_at_once = verb == "terminate" or (verb == "cancel" and is_unclaimed_child)
+    [[is_round, has_no_worker, is_cancelled_at_once]] = rows
+    ends_at_once = verb == "terminate" or (verb == "cancel" and is_cancelled_at_once)
     waits_for_worker = bool(has_no_worker) and not ends_at_once
     return forecast._replace(is_round=bool(is_round), waits_for_worker=waits_for_worker)
 

@@ -36,10 +36,11 @@ from effactor_interpreters.durable.pages.one_run import EVENTS_PER_PAGE, NoSuchR
 from effactor_interpreters.durable.pages.queries import PAGE_SIZE
 from effactor_interpreters.durable.pages.rendering import address, render, style_sheet
 from effactor_interpreters.durable.pages.replicas import read_replicas
-from effactor_interpreters.durable.pages.rounds import RoundsOfId, read_failed_rounds
+from effactor_interpreters.durable.pages.rounds import read_failed_rounds
 from effactor_interpreters.durable.pages.run_list import STATES, RunKey, RunSelection
 from effactor_interpreters.durable.pages.schedules import SEARCHED_RUNS, read_schedules
 from effactor_interpreters.durable.sql import routing
+from effactor_interpreters.durable.sql.statuses import RoundsOfId
 from effactor_interpreters.storage.errors import StoreFailed
 from effactor_interpreters.storage.urls import is_url
 

@@ -20,7 +20,7 @@ from effactor_interpreters.durable.events import JournalEvent, RunWait
 from effactor_interpreters.durable.held_exceptions import HeldException
 from effactor_interpreters.durable.pages import timeline
 from effactor_interpreters.durable.pages.queries import select
-from effactor_interpreters.durable.pages.rounds import RoundsOfId, read_rounds
+from effactor_interpreters.durable.pages.rounds import read_rounds
 from effactor_interpreters.durable.pages.value_trees import ValueTree, argument_trees, stored_tree
 from effactor_interpreters.durable.positions import PAUSE
 from effactor_interpreters.durable.run_steps import signal_text
@@ -199,7 +199,7 @@ class RunView:
     checkpoints: dict[str, list[CheckpointLine]]
     omitted_checkpoints: int
     stuck_descendants: str
-    rounds: RoundsOfId | None
+    rounds: statuses.RoundsOfId | None
     without_worker: list[str]
 
     @property

@@ -17,8 +17,9 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from effactor_interpreters.durable.run_steps import exit_signal
-from effactor_interpreters.durable.sql import commands, inbox
+from effactor_interpreters.durable.sql import commands, inbox, journal
 from effactor_interpreters.durable.sql.inbox import NewItem
+from effactor_interpreters.durable.sql.run_ownership import HAS_NEVER_BEGUN
 from effactor_interpreters.storage.transactions import execute, execute_many
 
 if TYPE_CHECKING:
@@ -32,9 +33,12 @@ if TYPE_CHECKING:
 _INSERT_CHILD: Final = """
     INSERT INTO effactor_children (child, parent, step, is_awaited) VALUES ($1, $2, $3, $4)
 """
-_HAS_NEVER_BEGUN: Final = "SELECT id FROM effactor_runs WHERE id = $1 AND epoch = first_epoch"
+_READ_NEVER_BEGUN: Final = f"""
+    SELECT id, inbox_count > 1 FROM effactor_runs WHERE id = $1 AND {HAS_NEVER_BEGUN}
+"""  # noqa: S608 - of constants
 _STOP_AWAITING: Final = """
-    UPDATE effactor_children SET is_awaited = false WHERE child = $1 AND is_awaited RETURNING parent
+    UPDATE effactor_children SET is_awaited = false WHERE child = $1 AND is_awaited
+    RETURNING parent, child
 """
 _STOP_AWAITING_ALL: Final = """
     UPDATE effactor_children SET is_awaited = false WHERE parent = $1 AND is_awaited RETURNING child
@@ -84,10 +88,14 @@ def cancel_all(parent: str, ending: Ending, now: float) -> Transaction[None]:
 def _cancel(runs: list[str], ending: Ending, now: float) -> Transaction[list[StoredItem]]:
     # This locks the children against a claim, and before their parent, as the end of a child does.
     arrivals = yield from inbox.send_all([NewItem(child, "cancel") for child in runs], now)
-    for [child] in (yield from execute_many(_HAS_NEVER_BEGUN, [(run,) for run in runs])):
-        yield from commands.terminate(child, ending, now)
-        arrivals += yield from tell_parent(child, ending.body, now)
-    return arrivals
+    never_begun = yield from execute_many(_READ_NEVER_BEGUN, [(run,) for run in runs])
+    for child, has_signals in never_begun:
+        if has_signals:  # they move into its journal, where an operator sees them
+            yield from commands.terminate(child, ending, now)
+    others = [child for child, has_signals in never_begun if not has_signals]
+    yield from journal.finish_before_beginning(others, ending, now)
+    exits = yield from tell_parents([child for child, _ in never_begun], ending.body, now)
+    return arrivals + exits
 
 
 def is_awaited(child: str) -> Transaction[bool]:
@@ -96,8 +104,8 @@ def is_awaited(child: str) -> Transaction[bool]:
     return bool((yield from execute(sql, child)))
 
 
-def tell_parent(child: str, exit_body: str, now: float) -> Transaction[list[StoredItem]]:
-    """Send the exit of a run that has just ended to its parent, if it has one that waits."""
-    parents = yield from execute(_STOP_AWAITING, child)
-    items = [NewItem(parent, "signal", exit_signal(child), exit_body) for [parent] in parents]
+def tell_parents(runs: list[str], exit_body: str, now: float) -> Transaction[list[StoredItem]]:
+    """Send the exit of runs that have just ended to those of their parents that wait."""
+    rows = yield from execute_many(_STOP_AWAITING, [(run,) for run in runs])
+    items = [NewItem(parent, "signal", exit_signal(child), exit_body) for parent, child in rows]
     return (yield from inbox.send_all(items, now))

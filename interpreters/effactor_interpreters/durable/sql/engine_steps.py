@@ -250,7 +250,10 @@ def _cancelled(values: Values) -> Ending:
 def cancel(run: str, values: Values, now: float) -> Transaction[list[StoredItem]]:
     """Store an operator's cancellation; return the new items, which are none for an ended run."""
     arrivals = yield from children.cancel([run], _cancelled(values), now)
-    return arrivals or (yield from inbox.send_all([NewItem(run, "cancel")], now))
+    if not arrivals:
+        arrivals = yield from inbox.send_all([NewItem(run, "cancel")], now)
+        yield from rounds.end_if_never_begun(run, _cancelled(values), now)
+    return arrivals
 
 
 def terminate(run: str, values: Values, now: float) -> Transaction[bool]:
@@ -262,7 +265,7 @@ def terminate(run: str, values: Values, now: float) -> Transaction[bool]:
     grants = yield from permits.give_back_all(run, now)
     yield from _send_permits(grants, values, now)
     yield from children.cancel_all(run, _cancelled(values), now)
-    yield from children.tell_parent(run, ending.body, now)
+    yield from children.tell_parents([run], ending.body, now)
     return True
 
 

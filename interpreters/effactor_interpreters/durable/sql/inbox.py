@@ -215,7 +215,7 @@ def delete(run: str, numbers: list[int]) -> Transaction[None]:
 def put_back(run: str, unread: Sequence[JournalEvent]) -> Transaction[None]:
     """Return unread signals and cancellations to the front of the inbox, for the next owner.
 
-    All items get new numbers from 1, so the run must lose its present owner in the same commit.
+    They get the numbers from 1 on, so the run must lose its present owner in the same commit.
     """
     if not unread:
         return
@@ -223,8 +223,11 @@ def put_back(run: str, unread: Sequence[JournalEvent]) -> Transaction[None]:
         InboxItem(0, event.at, cast("InboxKind", event.kind), event.key, event.body, event.detail)
         for event in unread
     ]
-    items += map(readable, (yield from read_items(run)))
-    yield from execute("DELETE FROM effactor_inbox WHERE run = $1", run)
+    sql = "SELECT 1 FROM effactor_inbox WHERE run = $1 AND n BETWEEN 1 AND $2 LIMIT 1"
+    if (yield from execute(sql, run, len(items))):
+        # Signals of several names have left gaps, and too few of those are at the front.
+        items += map(readable, (yield from read_items(run)))
+        yield from execute("DELETE FROM effactor_inbox WHERE run = $1", run)
     yield from insert(run, [item._replace(number=n) for n, item in enumerate(items, 1)])
 
 

@@ -19,7 +19,6 @@ from effactor_interpreters.durable.damage import readable
 from effactor_interpreters.durable.events import (
     LISTED_UNREAD,
     ONLY_CHILDREN,
-    UNREAD_COUNT,
     JournalEvent,
     RunWait,
     to_json,
@@ -106,8 +105,7 @@ _END_RUN: Final = """
     WHERE id = $1
 """
 _HAND_OVER: Final = f"""
-    UPDATE effactor_runs SET {AS_NEW_RUN}, first_generation = generation, wake = {{AT_MOST_NOW $2}}
-    WHERE id = $1
+    UPDATE effactor_runs SET {AS_NEW_RUN}, wake = {{AT_MOST_NOW $2}} WHERE id = $1
 """  # noqa: S608 - of constants
 _LOCK_AS_OWNER: Final = """
     SELECT inbox_count FROM effactor_runs
@@ -135,6 +133,8 @@ class RunUpdate(NamedTuple):
         inbox_read: The number of the latest item that the owner has read.
         progress: The new entries of the progress log.
         marks: Those that are new.
+        unread: For a round, the numbers of the events that are unread signals; None to keep the
+            stored ones. A status counts them, and `terminate` passes them to the next round.
     """
 
     ownership: Ownership
@@ -145,6 +145,7 @@ class RunUpdate(NamedTuple):
     inbox_read: int
     progress: Sequence[progress_log.Batch] = ()
     marks: Sequence[Mark] = ()
+    unread: Sequence[int] | None = None
 
 
 class Page(NamedTuple):
@@ -166,13 +167,10 @@ def encode_waits(
     unread_signals: Sequence[str],
     *,
     are_only_children: bool = False,
-    unread_count: int = 0,
 ) -> str:
     """Return the JSON for the column `waits`."""
     names = list(dict.fromkeys(unread_signals))[:LISTED_UNREAD]
     entries = [*waits, *(RunWait("", UNREAD, name) for name in names)]
-    if unread_count:
-        entries.append(RunWait("", UNREAD_COUNT, str(unread_count)))
     if are_only_children:
         entries.insert(0, _ONLY_CHILDREN_ENTRY)
     return to_json(entries)
@@ -250,6 +248,7 @@ def store_last_events(update: RunUpdate) -> Transaction[None]:
         yield from _store(update)
     else:
         yield from fence(update.ownership)  # it reads no count, which may be what is damaged
+        yield from _store_unread(update.ownership.run, update.unread)
         yield from progress_log.append(update.ownership, update.progress)
 
 
@@ -285,6 +284,8 @@ def continue_as_new(
     sql = "UPDATE effactor_runs SET program = $2, generation = generation + 1 WHERE id = $1"
     yield from execute(sql, run, call.name)
     yield from delete([run])
+    if update.unread is not None:
+        update = update._replace(unread=[each.number for each in events if each.kind == "signal"])
     yield from _store(update._replace(events=events, marks=()))
     return events
 
@@ -303,6 +304,7 @@ def hand_over(run: str, events: Sequence[JournalEvent], now: float) -> Transacti
     """
     yield from execute("DELETE FROM effactor_events WHERE run = $1 AND n > 0", run)
     yield from inbox.put_back(run, events[1:])
+    yield from _store_unread(run, [])
     yield from execute(_HAND_OVER, run, now)
 
 
@@ -369,6 +371,15 @@ def finish(
     return unread_signals
 
 
+def finish_before_beginning(runs: list[str], ending: Ending, now: float) -> Transaction[None]:
+    """End locked runs whose journals have only their starts, and empty their inboxes."""
+    if runs:
+        rows = [_row(run, ending.as_event(1, now), "[]") for run in runs]
+        yield from execute_many(_WRITE_EVENT, rows)
+        yield from execute("DELETE FROM effactor_inbox WHERE run {IN $1}", runs)
+        yield from execute_many(_END_RUN, [(run, ending.state, now, ending.reason) for run in runs])
+
+
 def write_events(run: str, events: Sequence[JournalEvent], waits: str = "[]") -> Transaction[None]:
     """Store events of a run whose row is locked. The last one gets the *waits*."""
     rows = [_row(run, event, waits if event is events[-1] else "[]") for event in events]
@@ -408,12 +419,19 @@ def _update_run(update: RunUpdate, now: float, *, is_harmless: bool) -> Transact
     return int(rows[0][0])
 
 
+def _store_unread(run: str, numbers: Sequence[int] | None) -> Transaction[None]:
+    if numbers is not None:
+        text = " ".join(map(str, numbers))
+        yield from execute("UPDATE effactor_rounds SET unread = $2 WHERE run = $1", run, text)
+
+
 def _store(update: RunUpdate) -> Transaction[None]:
     run = update.ownership.run
     if update.events:
         yield from write_events(run, update.events, update.waits)
     else:
         yield from execute(_SET_WAITS, run, update.waits)
+    yield from _store_unread(run, update.unread)
     yield from inbox.delete(run, update.inbox_fed)
     yield from marks.store(update.ownership, update.marks)
     yield from progress_log.append(update.ownership, update.progress)

@@ -55,7 +55,7 @@ class Results:
         try:
             if not self._is_reported(run):
                 # The run may have ended since the caller looked, and before this waiter was there.
-                await self._look_up([run])
+                await self.look_up([run])
             if not waiter.done():
                 self.watch(run)
             return await waiter
@@ -92,12 +92,13 @@ class Results:
             while True:
                 runs = [run for run in self._waiters if not self._is_reported(run)]
                 if runs:
-                    await self._look_up(runs)
+                    await self.look_up(runs)
                 if self._database.poll_interval < math.inf:
                     await asyncio.sleep(min(len(runs) * _PAUSE_PER_RUN, _LONGEST_PAUSE))
                 await poller.wait()
 
-    async def _look_up(self, runs: list[str]) -> None:
+    async def look_up(self, runs: list[str]) -> None:
+        """Read the outcomes of runs, and answer those who wait for them."""
         # A caller that comes during the read may have begun a round that the read does not see.
         askers = {run: list(self._waiters[run]) for run in runs}
         try:

@@ -29,13 +29,12 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from effactor._internal.quoting import quoted
-from effactor.programs._signals import is_reserved
-from effactor_interpreters.durable.damage import incremented, reaction_in, readable
+from effactor_interpreters.durable.damage import incremented, numbers_in, readable
 from effactor_interpreters.durable.engine import PendingRound
 from effactor_interpreters.durable.programs import ProgramCall
 from effactor_interpreters.durable.sql import commands, inbox, journal
 from effactor_interpreters.durable.sql.inbox import IS_USER_SIGNAL, DeliveryOutcome
-from effactor_interpreters.durable.sql.run_ownership import AS_NEW_RUN
+from effactor_interpreters.durable.sql.run_ownership import AS_NEW_RUN, HAS_NEVER_BEGUN
 from effactor_interpreters.storage.transactions import as_text, execute
 
 if TYPE_CHECKING:
@@ -46,8 +45,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.durable.state_machine import Ending
     from effactor_interpreters.storage.transactions import Transaction
 
-_PRUNED_AT_ONCE: Final = 200  # ids whose keys one transaction looks at
-_EVENTS_PER_READ: Final = 500
+_PRUNED_AT_ONCE: Final = 5000  # keys
 
 _LOCK_RUN: Final = """
     SELECT call, state IN ('running', 'stuck'), next_round, inbox_count FROM effactor_runs
@@ -74,7 +72,7 @@ _STORE_START: Final = """
     ON CONFLICT (run) DO UPDATE SET program = $2, call = $3, digest = $4, body = $5
 """
 _COUNT_ROUND: Final = f"""
-    UPDATE effactor_rounds SET ended = {incremented("ended")},
+    UPDATE effactor_rounds SET ended = {incremented("ended")}, unread = '',
         items_at_end = (SELECT inbox_count FROM effactor_runs WHERE id = $1)
     WHERE run = $1 RETURNING program, call, digest, body
 """  # noqa: S608 - of constants
@@ -92,23 +90,27 @@ _READ_PENDING: Final = """
 # Signals of one name are read in order. So those that wait, or that the current round has taken,
 # are the newest of their name. Each of them that has no key only keeps one older key for longer.
 # It is one statement, because signals move from table to table.
-_DELETE_OLD_KEYS: Final = """
+_READ_OLD_KEYS: Final = """
     WITH in_use AS (
-        SELECT run, key AS name, count(*) AS signals FROM (
-            SELECT run, key FROM effactor_inbox WHERE run {IN $1} AND kind = 'signal'
+        SELECT key AS name, count(*) AS signals FROM (
+            SELECT key FROM effactor_inbox WHERE run = $1 AND kind = 'signal'
             UNION ALL
-            SELECT run, key FROM effactor_events JOIN effactor_runs ON id = run
-            WHERE run {IN $1} AND kind = 'signal' AND state IN ('running', 'stuck')
-        ) AS signal GROUP BY run, key
+            SELECT key FROM effactor_events JOIN effactor_runs ON id = run
+            WHERE run = $1 AND kind = 'signal' AND state IN ('running', 'stuck')
+        ) AS signal GROUP BY key
     ), ranked AS (
-        SELECT *, row_number() OVER (PARTITION BY run, name ORDER BY n DESC) AS from_newest
-        FROM effactor_signal_keys WHERE run {IN $1}
+        SELECT *, row_number() OVER (PARTITION BY name ORDER BY n DESC) AS from_newest
+        FROM effactor_signal_keys WHERE run = $1
     )
-    DELETE FROM effactor_signal_keys WHERE (run, key) IN (
-        SELECT run, key FROM ranked
-        JOIN effactor_rounds USING (run) LEFT JOIN in_use USING (run, name)
-        WHERE at <= $2 AND n <= items_at_end AND from_newest > coalesce(signals, 0)
-    )
+    SELECT key FROM ranked LEFT JOIN in_use USING (name)
+    WHERE at <= $2 AND from_newest > coalesce(signals, 0)
+        AND n <= (SELECT items_at_end FROM effactor_rounds WHERE run = $1)
+    LIMIT $3
+"""
+_FIND_OLD_KEY: Final = """
+    SELECT run FROM effactor_rounds AS later WHERE run > $1
+        AND EXISTS (SELECT 1 FROM effactor_signal_keys WHERE run = later.run AND at <= $2)
+    ORDER BY run LIMIT 1
 """
 
 
@@ -232,26 +234,26 @@ def prepare_termination(run: str, ending: Ending, now: float) -> Transaction[boo
     found = yield from _lock(run)
     if found is None or found.next_round is None or not found.is_unfinished:
         return False
+    unread: list[JournalEvent] = []
+    for [text] in (yield from execute("SELECT unread FROM effactor_rounds WHERE run = $1", run)):
+        for number in numbers_in(str(text)):
+            page = yield from journal.read_page(run, after=number - 1, limit=1)
+            unread += map(readable, page.events)
     yield from _close_round(run, ending, now)
-    yield from inbox.put_back(run, (yield from _unread_in_journal(run)))
+    yield from inbox.put_back(run, unread)
     return True
 
 
-def _unread_in_journal(run: str) -> Transaction[list[JournalEvent]]:
-    """Find the unread signals by the stored reactions, because `terminate` replays no code."""
-    unread: dict[str, JournalEvent] = {}
-    after = -1
-    while True:
-        page = yield from journal.read_page(run, after, _EVENTS_PER_READ)
-        for event in map(readable, page.events):
-            if event.kind == "signal" and not is_reserved(event.key):
-                unread[str(event.number)] = event
-            reaction = reaction_in(event.reaction)
-            for number in (*reaction.received.values(), *reaction.set_aside):
-                unread.pop(str(number), None)
-        if page.is_last:
-            return list(unread.values())
-        after = page.events[-1].number
+def end_if_never_begun(run: str, ending: Ending, now: float) -> Transaction[None]:
+    """End a cancelled round that is still in the backlog. Its row is locked.
+
+    A worker would let it read the signals that came before the cancellation, and then interrupt it
+    before it has done anything with them.
+    """
+    sql = f"SELECT 1 FROM effactor_runs WHERE id = $1 AND next_round = 'no' AND {HAS_NEVER_BEGUN}"  # noqa: S608 - of constants
+    if (yield from execute(sql, run)):
+        yield from _close_round(run, ending, now)
+        yield from commands.terminate(run, ending, now, keeps_inbox=True)
 
 
 # ---------------------------------------------------------------- check and prune
@@ -269,15 +271,15 @@ def pending() -> Transaction[list[PendingRound]]:
     return found
 
 
-def prune_keys(before: float, after: str) -> Transaction[str]:
-    """Delete the old keys whose signals an ended round has read, for some ids that follow *after*.
+def prune_keys(before: float, after: str) -> Transaction[str | None]:
+    """Delete some old keys whose signals an ended round has read, of the next id *after* this one.
 
     Returns:
-        The last of these ids; empty if none is left.
+        What to pass as *after* in the next call; None if no id is left.
     """
-    sql = "SELECT run FROM effactor_rounds WHERE run > $1 ORDER BY run LIMIT $2"
-    runs: list[str] = [run for [run] in (yield from execute(sql, after, _PRUNED_AT_ONCE))]
-    if not runs:
-        return ""
-    yield from execute(_DELETE_OLD_KEYS, runs, before)
-    return runs[-1]
+    for [run] in (yield from execute(_FIND_OLD_KEY, after, before)):
+        keys = [key for [key] in (yield from execute(_READ_OLD_KEYS, run, before, _PRUNED_AT_ONCE))]
+        sql = "DELETE FROM effactor_signal_keys WHERE run = $1 AND key {IN $2} AND at <= $3"
+        yield from execute(sql, run, keys, before)
+        return after if len(keys) == _PRUNED_AT_ONCE else str(run)
+    return None

@@ -92,6 +92,8 @@ _HAND_OVER: Final = """
 """
 AS_NEW_RUN: Final = "owner = NULL, epoch = epoch + 1, first_epoch = epoch + 1"
 """The assignments that put a run into the line of the runs that have not begun."""
+HAS_NEVER_BEGUN: Final = "epoch = first_epoch AND generation = first_generation AND owner IS NULL"
+"""The condition that no worker has had a run or its current round, not even before an `Again`."""
 ALL_HAVE_REFUSED: Final = f"""
     NOT EXISTS ({workers_of("program")} AND refused_by NOT LIKE '%' || name || '%')
 """
@@ -315,7 +317,10 @@ def join(
         seconds,
         *workflows.as_columns(),
     )
-    yield from execute(_DELETE_EXPIRED)
+    if workflows.only is None:
+        # Otherwise it might remove the last replica that was to try a refused run, and not try that
+        # run itself. So it leaves them to the next `take_over`, which makes such runs stuck.
+        yield from execute(_DELETE_EXPIRED)
     yield from execute(_FREE_ORPHANS)
     # No claim would find these damaged rows.
     yield from execute(_MARK_UNKNOWN_STATES, damaged_row_reason(["state"]))

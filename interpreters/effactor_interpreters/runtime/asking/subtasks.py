@@ -17,7 +17,7 @@ with its stored reply.
 from __future__ import annotations
 
 from dataclasses import replace
-from typing import TYPE_CHECKING, cast
+from typing import TYPE_CHECKING, Final, cast
 
 from effactor.actors._envelope import SendOptions
 from effactor.actors._task import Task
@@ -38,6 +38,9 @@ if TYPE_CHECKING:
     from effactor_interpreters.fibers.attempts import Attempts, SharedKey
     from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.runtime.state.runs import Sender
+
+TASK: Final = cast("object", Task)
+"""For `type(message) is TASK`, after which type checkers still see the message as an object."""
 
 
 def is_subtask(message: object) -> bool:

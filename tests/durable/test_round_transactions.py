@@ -1,0 +1,203 @@
+"""What the transactions of rounds and of routing do to the rows. They are quick to run."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+import pytest
+from direct_tables import DirectTables, direct_tables
+
+from effactor_interpreters.durable.engine import PendingRound
+from effactor_interpreters.durable.events import JournalEvent
+from effactor_interpreters.durable.programs import ProgramCall
+from effactor_interpreters.durable.sql import (
+    commands,
+    inbox,
+    journal,
+    rounds,
+    routing,
+    run_ownership,
+)
+from effactor_interpreters.durable.sql.inbox import DeliveryOutcome, NewItem
+from effactor_interpreters.durable.state_machine import Ending
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator, Sequence
+
+OLD = ProgramCall("old", "old()", "old digest", '["",[""]]')
+NEW = ProgramCall("new", "new()", "new digest", '["",[]]')
+FAILED = Ending("failed", "offline", "null")
+CANCELLED = Ending("cancelled", "", "null")
+UNREAD = JournalEvent(1, 4.0, "signal", "wanted", body="a", detail="link of a")
+ROW_OF_NEW = {"program": "new", "call": "new()", "digest": "new digest", "next_round": "if_read"}
+
+
+@pytest.fixture
+def tables() -> Iterator[DirectTables]:
+    """A round of `OLD` waits in the backlog, with the signal "a"."""
+    with direct_tables() as made:
+        assert send(made, "a", OLD, 1.0) == DeliveryOutcome(
+            is_stored=True, number=1, has_begun_round=True
+        )
+        yield made
+
+
+def send(
+    tables: DirectTables, value: str, start: ProgramCall = NEW, now: float = 2.0, run: str = "r"
+) -> DeliveryOutcome:
+    item = NewItem(run, "signal", "wanted", value)
+    return tables.write(rounds.deliver(item, value, start, f"seed {value}", now))
+
+
+def claim(tables: DirectTables) -> journal.RunUpdate:
+    """Return the update with which an owner moves the first signal into the journal."""
+    [claimed] = tables.write(run_ownership.claim("ada", 4.0, 1, are_new=True))
+    return journal.RunUpdate(claimed.ownership, 0, [UNREAD], "[]", [1], 1, unread=[1])
+
+
+def end(
+    tables: DirectTables, unread: Sequence[JournalEvent] = (), *, has_read: bool = False
+) -> list[JournalEvent]:
+    ended = rounds.RoundEnd(FAILED, 2, unread, has_read, "next seed")
+    return tables.write(rounds.end(claim(tables), ended, 5.0))
+
+
+def waiting(tables: DirectTables) -> list[str]:
+    return [item.body for item in tables.write(inbox.read_items("r"))]
+
+
+def cancel(tables: DirectTables) -> None:
+    tables.write(inbox.send(NewItem("r", "cancel"), 2.0))
+
+
+def test_a_signal_to_an_unfinished_round_only_stores_its_start(tables: DirectTables) -> None:
+    assert send(tables, "b") == DeliveryOutcome(is_stored=True, number=2)
+    assert send(tables, "a", OLD) == DeliveryOutcome(is_stored=True)
+    assert tables.write(rounds.pending()) == [PendingRound("r", NEW, [])]
+    assert tables.value("events", "body") == '["seed a",[""]]'
+    assert tables.value("runs", "started") == 1
+    assert tables.column("inbox", "at") == [1, 2]
+    assert tables.column("signal_keys", "at") == [1, 2]
+    assert tables.column("signal_keys", "n") == [1, 2]
+    tables.write(rounds.deliver(NewItem("r", "signal", "wanted", "c"), None, NEW, "", 3.0))
+    assert waiting(tables) == ["a", "b", "c"]
+
+
+def test_an_id_without_rounds_stays_so(tables: DirectTables) -> None:
+    tables.write(commands.create("order", OLD, 1.0))
+    with pytest.raises(ValueError, match=r"'order' belongs to old\(\)"):
+        send(tables, "b", run="order")
+    for run in "order", "unknown":
+        assert not tables.write(rounds.prepare_termination(run, CANCELLED, 5.0))
+
+
+def test_the_next_round_begins_in_the_commit_of_the_end(tables: DirectTables) -> None:
+    send(tables, "b")
+    [start] = end(tables)
+    assert (start.at, start.body) == (5, '["next seed",[]]')
+    expected = ROW_OF_NEW | {"started": 5, "owner": "ada"}
+    assert tables.row_like("runs", expected) == expected
+    counts = {"ended": 1, "failed": 1, "failed_at": 5, "failure": "offline"}
+    assert tables.row_like("rounds", counts) == counts
+
+
+def test_a_later_round_begins_with_its_signal(tables: DirectTables) -> None:
+    assert end(tables, [UNREAD]) == []
+    assert tables.value("runs", "state_changed") == 5
+    assert tables.write(rounds.pending()) == [PendingRound("r", None, ["a"])]
+    assert not tables.write(rounds.prepare_termination("r", CANCELLED, 5.0))
+    assert send(tables, "b", now=6.0).has_begun_round
+    expected = ROW_OF_NEW | {"started": 6, "wake": 6, "inbox_count": 2, "state": "running"}
+    assert tables.row_like("runs", expected) == expected
+    assert tables.value("events", "at") == 6
+    assert tables.value("events", "body") == '["seed b",[]]'
+    assert tables.column("inbox", "body") == ["link of a", "a", "b"]
+
+
+@pytest.mark.parametrize("has_read", [False, True])
+@pytest.mark.parametrize(
+    ("before", "continues"),
+    [
+        ("", None),
+        ("start", True),
+        ("again", True),
+        ("start cancel again", False),
+        ("cancel start", True),
+    ],
+)
+def test_whether_an_unread_signal_begins_the_next_round(
+    tables: DirectTables, before: str, continues: bool | None, has_read: bool
+) -> None:
+    for action in before.split():
+        if action == "start":
+            send(tables, "b")
+        elif action == "cancel":
+            cancel(tables)
+        else:
+            tables.write(rounds.remember_read("r"))
+    events = end(tables, [UNREAD], has_read=has_read)
+    assert bool(events) == (has_read if continues is None else continues)
+    assert tables.value("rounds", "unread") == ("1" if events else "")
+    assert not tables.write(inbox.has_cancellation("r"))
+
+
+def test_no_round_follows_without_a_signal(tables: DirectTables) -> None:
+    assert end(tables, has_read=True) == []
+
+
+def test_a_termination_puts_the_unread_signals_back(tables: DirectTables) -> None:
+    for value in "bcd":
+        send(tables, value)
+    events = [UNREAD._replace(number=number, body=value) for number, value in enumerate("bcd", 1)]
+    update = claim(tables)._replace(events=events, inbox_fed=[2, 3, 4], unread=[1, 3])
+    tables.write(journal.append(update, 4.0, is_harmless=False))
+    assert tables.write(rounds.prepare_termination("r", CANCELLED, 5.0))
+    assert waiting(tables) == ["b", "d", "a"]
+    assert tables.value("rounds", "ended") == 1
+    assert tables.value("rounds", "failed") == 0
+
+
+@pytest.mark.parametrize("is_claimed", [False, True])
+def test_a_cancelled_round_ends_at_once_only_in_the_backlog(
+    tables: DirectTables, is_claimed: bool
+) -> None:
+    if is_claimed:
+        claim(tables)
+    cancel(tables)
+    tables.write(rounds.end_if_never_begun("r", CANCELLED, 5.0))
+    assert tables.value("runs", "state_changed") == (1 if is_claimed else 5)
+    assert waiting(tables) == (["a", ""] if is_claimed else ["a"])
+
+
+def test_prune_stays_at_an_id_until_its_old_keys_are_gone(
+    tables: DirectTables, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    send(tables, "b")
+    end(tables)
+    monkeypatch.setattr(rounds, "_PRUNED_AT_ONCE", 1)
+    assert [tables.write(rounds.prune_keys(9.0, after)) for after in ("", "", "r")] == [
+        "",
+        "r",
+        None,
+    ]
+    assert tables.column("signal_keys", "key") == ["b"]
+
+
+@pytest.mark.parametrize(
+    ("known", "only", "is_taken"),
+    [
+        ([], None, True),
+        (["new", "old"], ["new", "old"], True),
+        (["new", "old"], ["new"], False),
+        (["old", "older", "OLD"], ["older", "OLD"], False),
+        (["older"], ["older"], True),
+    ],
+)
+def test_which_replica_takes_a_run(
+    tables: DirectTables, known: list[str], only: list[str] | None, is_taken: bool
+) -> None:
+    tables.write(run_ownership.join("ada", 9.0, routing.Workflows(known, only), is_alone=False))
+    assert tables.write(routing.workers_of_run("r")) == ({"ada"} if is_taken else set())
+    assert tables.write(routing.runs_without_worker()) == ({} if is_taken else {"old": 1})
+    assert tables.write(routing.program_without_worker("r")) == (None if is_taken else "old")
+    assert bool(tables.write(run_ownership.news("ada", by_program=True)).new) == is_taken
