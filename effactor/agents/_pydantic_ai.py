@@ -198,7 +198,7 @@ class PydanticAgent(AgentActor[In, Out]):
         on_events = options.get("event_stream_handler")
         if self._wants_chunks():
             on_events = partial(self._consume, on_events)
-        run = DurableAgentRun(begun_calls)
+        run = DurableAgentRun(begun_calls, self._write_empty_chunk)
         capabilities = self._capabilities(options, begun_calls)
         capabilities.append(CheckpointDurability(run, on_events))
         options = {**options, "capabilities": capabilities, "event_stream_handler": None}
@@ -208,6 +208,10 @@ class PydanticAgent(AgentActor[In, Out]):
             await run.on_error(error)
             raise
         return result
+
+    def _write_empty_chunk(self) -> None:
+        if self._wants_chunks():
+            add_to_progress_log(self, "task_chunk", "")
 
     def _wants_chunks(self) -> bool:
         return CURRENT.get() is not None if self.streams is None else self.streams

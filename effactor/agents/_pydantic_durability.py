@@ -64,7 +64,8 @@ def _scope() -> KeyScope:
 class DurableAgentRun:
     """The state of one run, which the copies that pydantic-ai makes of a capability share."""
 
-    def __init__(self, begun_calls: BegunCalls) -> None:
+    def __init__(self, begun_calls: BegunCalls, write_empty_chunk: Callable[[], None]) -> None:
+        self._write_empty_chunk = write_empty_chunk
         self.begun_calls: Final = begun_calls
         self.scope: Final = _scope()
         self.usage: UsageBook  # from `wrap_run` on
@@ -88,6 +89,15 @@ class DurableAgentRun:
             self.scope.work.note_error(self._start, error, is_new=False)
             if isinstance(error, TimeoutError):
                 await self.begun_calls.excuse_unreached()
+
+    async def stream(self, body: Callable[[], Awaitable[object]]) -> object:
+        """Stream a response. If it breaks, clear its text, because a fallback has another key."""
+        try:
+            return await body()
+        except Exception:
+            _scope().restart_progress()
+            self._write_empty_chunk()
+            raise
 
     async def call_tool(self, body: Callable[[], Awaitable[object]]) -> object:
         """Call a tool, and add the usage of the agents inside it to its encoded result."""
@@ -178,6 +188,8 @@ class _CheckpointBackend(durable_exec.CallableOperationBackend[None]):
         if isinstance(operation_id, durable_exec.ToolsetCallToolId):
             await self._run.begun_calls.mark(name)
             body = partial(self._run.call_tool, body)
+        elif isinstance(operation_id, durable_exec.ModelRequestId) and operation_id.streaming:
+            body = partial(self._run.stream, body)
         is_request = isinstance(operation_id, durable_exec.ModelRequestId)
         is_executed = False
 

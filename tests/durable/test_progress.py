@@ -185,6 +185,40 @@ async def test_a_checkpoint_has_its_own_key_and_waits_for_its_entries(engine: En
     assert texts_in(entries) == ["2", "ab", "c"]
 
 
+@pytest.mark.parametrize(
+    ("old_start", "new_start"), [(0, 60), (0, 5), (5, 0)], ids=["skipped", "repeated", "late"]
+)
+@simulated
+async def test_a_checkpoint_that_outlives_its_attempt_leaves_a_whole_text(
+    old_start: int, new_start: int
+) -> None:
+    async def write_slowly() -> None:
+        for letter in "abc":
+            write(letter)
+            await asyncio.sleep(10)
+
+    async def write_after(seconds: int) -> None:
+        await asyncio.sleep(seconds)
+        await checkpoint("text", write_slowly)
+
+    async def fail() -> None:
+        await asyncio.sleep(1)
+        raise KeyError
+
+    async def answer() -> None:
+        with suppress(KeyError):
+            async with new_attempt():
+                await asyncio.gather(write_after(old_start), fail())
+        async with new_attempt():
+            await write_after(new_start)
+        await asyncio.sleep(60)
+
+    main = as_main(free_call(answer))
+    async with process(main) as durable:
+        await durable.run(main(), id="r")
+        assert texts_in(await log_of(durable)) == ["abc"]
+
+
 @on_sql
 async def test_a_persistent_actor_commits_after_its_entries_and_replaces_them_if_it_loses(
     engine: Engine,

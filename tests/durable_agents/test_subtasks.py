@@ -14,12 +14,14 @@ from lives import as_main, process, simulated
 from typing_extensions import override
 
 from effactor import Actor, ActorSystem, SendOptions, free_ask, free_call, pool, virtual
+from effactor.actors import free_ask_stream
 from effactor.agents import AgentActor, AgentSystem, Task
 from effactor.errors import BranchesFailed, RunStuck
 from effactor.flow import Flow, agent, at_least, broadcast, first_success
 from effactor.interpreters import Durable, crash_sweep
 from effactor.moa import moa_layer, moa_tree
 from effactor.programs import checkpoint, step_key
+from effactor_interpreters.runtime.persistence.actor_record import ActorRecord
 
 Way = Callable[[Any], Awaitable[object]]  # takes the context of the sending agent
 
@@ -269,6 +271,14 @@ RETRIED: dict[str, Way] = {
     "call": lambda context: context.run_free(
         free_call(context.sequence, [(Booker, TASK)]).retry(2, on=ConnectionError)
     ),
+    "retry in a call": lambda context: context.run_free(
+        free_call(
+            context.run_free, free_call(context.ask, Booker, TASK).retry(1, on=KeyError)
+        ).retry(2, on=Exception)
+    ),
+    "call in a call": lambda context: context.run_free(
+        free_call(context.run_free, free_call(context.ask, Booker, TASK)).retry(2, on=Exception)
+    ),
 }
 
 
@@ -298,6 +308,69 @@ async def test_a_retry_of_several_subtasks_is_refused(is_flow: bool) -> None:
     with pytest.raises(RunStuck, match="a retry repeats one"):
         await run_trip(lambda context: context.run_free(flow if is_flow else asks))
     assert len(OUTSIDE.paid) == (0 if is_flow else 1)
+
+
+@pytest.mark.parametrize("has_checkpoint", [True, False])
+@simulated
+async def test_a_retried_call_that_cannot_keep_the_id_of_its_subtask_is_refused(
+    has_checkpoint: bool,
+) -> None:
+    OUTSIDE.reset()
+
+    async def way(context: Any) -> None:
+        async def book() -> None:
+            await context.ask(Booker, TASK)
+
+        async def book_in_checkpoint() -> None:
+            await checkpoint("book", book)
+
+        two_steps = free_call(confirm).then(free_call(book))
+        attempt = free_call(book_in_checkpoint) if has_checkpoint else two_steps
+        await context.run_free(attempt.retry(2, on=Exception))
+
+    with pytest.raises(RunStuck, match="a retry repeats one"):
+        await run_trip(way)
+    assert not OUTSIDE.paid
+
+
+@simulated
+async def test_a_retry_of_a_streamed_subtask_is_refused() -> None:
+    OUTSIDE.reset()
+    OUTSIDE.outages_of_booker = 2
+    stream = free_ask_stream(virtual(Booker, "ada"), TASK)
+    retried = stream.bind(lambda replies: replies.next()).retry(2)
+    with pytest.raises(RunStuck, match="cannot repeat a streamed subtask"):
+        await run_trip(lambda context: context.run_free(retried))
+    assert not OUTSIDE.paid
+
+
+class PersistentAgency(AgentActor[int, None], persistent="agency"):
+    @override
+    async def execute(self, input: int, /) -> None:
+        await checkpoint("confirm", confirm)
+        await self.context.sequence(TWO)
+
+    def save_state(self) -> int:
+        return 0
+
+    def load_state(self, state: int) -> None:
+        pass
+
+
+@simulated
+async def test_a_persistent_agent_that_loses_its_commit_keeps_its_keys() -> None:
+    OUTSIDE.reset()
+    save = ActorRecord.save
+    wins = iter([False, False, True] * 2)
+
+    async def lose_twice(*arguments: Any) -> bool:
+        return next(wins) and await save(*arguments)
+
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(ActorRecord, "save", lose_twice)
+        await run_trip(lambda context: context.ask(virtual(PersistentAgency, "ada"), TASK))
+    assert len(OUTSIDE.paid) == 4
+    assert len(OUTSIDE.confirmed) == 6
 
 
 @pytest.mark.parametrize("is_spawned", [True, False])

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import re
+from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import partial
 from inspect import getdoc
@@ -234,6 +235,30 @@ async def test_the_log_has_the_tokens_and_tool_calls_of_the_last_attempt() -> No
                 shown[entry.key] = []
             shown[entry.key].append(entry.value["data"])
     assert list(shown.values()) == [[""], [{"tool": "pay", "args": {}}], ["one", "two"]]
+
+
+@simulated
+async def test_the_text_of_a_broken_stream_is_cleared_if_another_request_follows() -> None:
+    OUTSIDE.reset()
+
+    async def with_fallbacks(ours: Outer) -> None:
+        for _ in range(3):
+            with suppress(ConnectionError):
+                await ours.run("go")
+
+    Outer.theirs = WRITER
+    Outer.body = with_fallbacks
+    Outer.streams = True
+    OUTSIDE.outages = ["cut", "off"]
+    shown: dict[str, str] = {}
+    async with process(main) as durable:
+        await durable.start(main(), id="r")
+        async for entry in durable.read_progress("r"):
+            if entry.is_first:
+                shown[entry.key] = ""
+            if entry.value["type"] == "task_chunk":
+                shown[entry.key] += entry.value["data"]
+    assert "".join(shown.values()) == "onetwo"
 
 
 @pytest.mark.parametrize("streams", [None, True])

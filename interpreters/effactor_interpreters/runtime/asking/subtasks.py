@@ -25,9 +25,9 @@ from effactor.actors._virtual import ROOT
 from effactor.programs._step_keys import (
     KeylessWork,
     SubtaskId,
-    current_call,
     current_scope,
     keyless_work,
+    retried_subtasks,
 )
 from effactor_interpreters.runtime.handling.message_keys import class_in_keys, receiver_in_keys
 from effactor_interpreters.runtime.state.envelope import MessageEnvelope
@@ -89,11 +89,11 @@ def with_subtask_id(
     except TypeError:  # a host has no copy of the system's codec; only `step_key` needs to fail
         return options
     shared = _shared_key(retry)
-    call = current_call.get()
+    retried = retried_subtasks()
     if shared is not None and isinstance(shared.text, SubtaskId):
         text = str(shared.text)
-    elif call is not None and call.subtasks is not None:
-        text = call.subtasks.next_key(scope, subject)
+    elif retried is not None:
+        text = retried.next_key(scope, subject)
     else:
         text = scope.next_subtask_key(subject)
     subtask_id = SubtaskId.of(text, subject, scope)
@@ -102,12 +102,28 @@ def with_subtask_id(
     return replace(options or SendOptions(), id=subtask_id)
 
 
-def check_retried_subtask(scope: KeyScope, retry: Attempts) -> None:
-    """In a durable step, refuse a `retry` whose next attempt would give a subtask a new id."""
+def is_one_step(retry: Attempts) -> bool:
+    """Tell whether a `retry` and all those around it have had only one step in each attempt."""
     outermost = retry
     while outermost.outer is not None:
         outermost = outermost.outer
-    if scope.is_stored and not outermost.is_one_step:
+    return outermost.is_one_step
+
+
+def check_retried_stream(message: object, options: SendOptions | None) -> None:
+    """In a durable step, refuse a streamed subtask in a `retry`. Each read is a further step."""
+    scope = current_scope.get()
+    has_id = options is not None and bool(options.id)
+    if scope is not None and scope.is_stored and is_subtask(message) and not has_id:
+        raise TypeError(
+            "retry: in a durable run, a retry cannot repeat a streamed subtask with its key; use "
+            "free_ask, whose chunks reach the progress log, or set retries in the agent's class"
+        )
+
+
+def check_retried_subtask(scope: KeyScope, retry: Attempts) -> None:
+    """In a durable step, refuse a `retry` whose next attempt would give a subtask a new id."""
+    if scope.is_stored and not is_one_step(retry):
         raise TypeError(
             "retry: in a durable run, a retry repeats one subtask with one key, but this one has "
             "other steps too; give each step its own retry, or set retries in the agent's class"

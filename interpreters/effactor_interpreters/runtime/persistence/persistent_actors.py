@@ -123,12 +123,20 @@ class Persistence(Middleware):
 
     async def _handle(self, envelope: MessageEnvelope, message: object, next_fn: Next) -> object:
         """Handle a message until its reply is stored, and return that reply."""
+        scope = current_scope.get()
+        counts = {} if scope is None else dict(scope.counts)
         for _ in range(ATTEMPTS):
             reply = await self._attempt(envelope, message, next_fn)
             if reply is not None:
                 return answer_of(self._values.loads_exit(reply.body))
             if envelope.stashed:
                 return None
+            if scope is not None:
+                # Another writer has won. The handler runs again, and needs the same keys.
+                scope.counts.clear()
+                scope.counts.update(counts)
+                scope.work.forget_unstored_errors()
+                scope.restart_progress()
         raise StoreFailed(
             self._record.store.path,
             f"others have changed {self._record.name.text} {ATTEMPTS} times in a row; "
@@ -212,9 +220,6 @@ class Persistence(Middleware):
         """Run the handler, and return what is to be stored; None if the message is stashed."""
         _check_sender(envelope)
         sends = self._deliverer.collect(self._cell)
-        scope = current_scope.get()
-        if scope is not None:
-            scope.restart_progress()  # another writer may have won against an earlier attempt
         with holding(sends):
             outcome = await _outcome(envelope, message, next_fn)
         if envelope.checkpoints is not None:

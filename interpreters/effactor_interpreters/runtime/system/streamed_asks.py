@@ -15,7 +15,7 @@ from effactor_interpreters.runtime.asking.asker import Asker, ask_seconds, limit
 from effactor_interpreters.runtime.asking.deadlocks import Party, outsider
 from effactor_interpreters.runtime.asking.reply_consumers import wait_for_item
 from effactor_interpreters.runtime.asking.streamed_reply import StreamedReply
-from effactor_interpreters.runtime.asking.subtasks import new_envelope
+from effactor_interpreters.runtime.asking.subtasks import check_retried_stream, new_envelope
 from effactor_interpreters.runtime.state.handler_outcomes import as_failure
 from effactor_interpreters.runtime.state.replies import FiberWait, Link
 from effactor_interpreters.runtime.state.runs import ProgramRun
@@ -34,6 +34,8 @@ def _ask(operation: AskStream[Any, Any], fiber: Fiber) -> Replies[Any, Any]:
     system = owner.system
     ref = operation.ref
     message = operation.message
+    if fiber.retry is not None:
+        check_retried_stream(message, operation.options)
     cell = receiver(system, ref, asked=message)
     if cell is None:
         raise OperationFailed(no_actor_error(system, ref, message))
