@@ -70,6 +70,13 @@ def test_a_batch_is_stored_once_and_only_by_the_owner(tables: DirectTables) -> N
         entries_after(tables, 0)
 
 
+def test_several_batches_that_are_sent_again_are_stored_once(tables: DirectTables) -> None:
+    batches = [Batch(1, ["\t0\t1"]), Batch(2, ["\t0\t2"])]
+    for _ in range(2):
+        tables.write(progress_log.append(OWNED, batches))
+    assert tables.column("progress", "latest") == ["1", "2"]
+
+
 def test_old_batches_are_deleted_from_time_to_time(
     tables: DirectTables, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -299,6 +299,41 @@ async def test_a_subtask_whose_result_was_rejected_gets_a_new_id() -> None:
     assert len(OUTSIDE.confirmed) == 4
 
 
+@simulated
+async def test_the_subtask_of_a_call_whose_result_was_rejected_gets_a_new_id() -> None:
+    OUTSIDE.reset()
+
+    def require_three(_: object) -> None:
+        if len(OUTSIDE.paid) < 3:
+            raise KeyError
+
+    async def way(context: Any) -> None:
+        attempt = free_call(context.ask, Booker, TASK).map(require_three)
+        await context.run_free(attempt.retry(2, on=KeyError))
+
+    await run_trip(way)
+    assert len(OUTSIDE.confirmed) == 4
+
+
+class Echo(AgentActor[int, int]):
+    @override
+    async def execute(self, input: int, /) -> int:
+        return await checkpoint("echo", lambda: input)
+
+
+@simulated
+async def test_subtasks_that_are_repeated_in_another_order_keep_their_results() -> None:
+    OUTSIDE.reset()
+    Concierge.retries = 1
+    OUTSIDE.outages_of_concierge = 1
+
+    async def way(context: Any) -> None:
+        for number in (1, 2) if OUTSIDE.outages_of_concierge else (2, 1):
+            assert (await context.ask(Echo, Task(number))).output == number
+
+    await run_trip(way)
+
+
 @pytest.mark.parametrize("is_flow", [True, False])
 @simulated
 async def test_a_retry_of_several_subtasks_is_refused(is_flow: bool) -> None:
@@ -505,3 +540,31 @@ async def test_a_flow_can_recover_from_an_outage_of_all_branches(name: str) -> N
     OUTSIDE.outages_of_booker = 100
     async with process(workflow) as durable:
         assert await durable.run(workflow(), id="r") == "sorry"
+
+
+class Silent(AgentActor[Any, str]):
+    time_limit = 60
+
+    @override
+    async def execute(self, input: object, /) -> str:
+        return await asyncio.sleep(3600, "late")
+
+
+SILENT: dict[str, tuple[Flow[Any, Any], type[Exception]]] = {
+    "time_limit": (moa_layer(proposers=[Silent, Silent], aggregator=Booker), RunStuck),
+    "timeout": (
+        moa_layer(proposers=[Silent, Silent], aggregator=Booker, timeout=5),
+        BranchesFailed,
+    ),
+    "one timeout": (first_success(agent(Silent).timeout(5), agent(Silent)), BranchesFailed),
+}
+
+
+@pytest.mark.parametrize("name", SILENT)
+@simulated
+async def test_a_timeout_of_branches_fails_a_run_and_a_time_limit_makes_it_stuck(name: str) -> None:
+    flow, error = SILENT[name]
+    workflow = as_main(flow.to_program(1))
+    async with process(workflow) as durable:
+        with pytest.raises(error):
+            await durable.run(workflow(), id="r")

@@ -172,6 +172,23 @@ async def test_the_responses_in_a_failed_tool_are_counted_once(
     assert spent.input_tokens == 100 * responses
 
 
+class Middle(Inner):
+    agent = calling("middle", plain_agent, calls=1)
+
+
+@simulated
+async def test_a_skipped_tool_counts_the_agents_in_the_tools_of_its_subtask() -> None:
+    OUTSIDE.reset()
+
+    async def ask_middle(ctx: RunContext[Any]) -> str:
+        await ctx.deps.context.ask(partial(Middle, deps=ctx.usage), Task("go"))
+        return "done"
+
+    deploy(calling("outer", ask_middle, calls=1))
+    OUTSIDE.outages = ["middle", "outer"]
+    assert await life(TASK) == (6, 600, 3)
+
+
 @simulated
 async def test_the_responses_of_a_rejected_result_stay_counted() -> None:
     OUTSIDE.reset()
