@@ -92,6 +92,11 @@ def _chosen_workflows(only: tuple[str, ...], excluded: tuple[str, ...]) -> list[
     if only and excluded:
         raise WrongInput("pass either --only or --except, and not both")
     option = "--only" if only else "--except"
+    for value in only or excluded:
+        names = value.replace(",", " ").split()
+        if len(names) > 1:
+            repeated = " ".join(f"{option} {name}" for name in names)
+            raise WrongInput(f"{option} takes one name; repeat the option, as in {repeated}")
     workflows = _project.workflows()
     named = [workflow_named(option, name, workflows) for name in only or excluded]
     if not _project.is_on_postgres():

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import io
 import json
 import re
@@ -13,7 +14,10 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import pytest
+from waiting import block_until
 
+from effactor import ActorSystem, Do, Program, free_run, free_signal, program
+from effactor.interpreters import Durable, DurableClient
 from effactor_interpreters.storage import sqlite
 
 if TYPE_CHECKING:
@@ -260,7 +264,45 @@ def test_list_reads_one_page_by_default(shop: Shell) -> None:
     numbers = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 200)"
     columns = "runs (id, call, state, started)"
     sql(f"{numbers} INSERT INTO {columns} SELECT i, 'f()', 'running', 1.0 FROM n")  # noqa: S608
-    assert len(shop.effactor("runs", "list", "shop.db").out.splitlines()) == 100
+    *page, last_line = shop.effactor("runs", "list", "shop.db").out.splitlines()
+    assert len(page) == 100
+    assert last_line == "no worker for order is alive; start one"  # its run is on a later page
+
+
+def test_list_and_result_name_the_missing_worker_of_a_descendant(
+    shell: Shell, postgres_url: str
+) -> None:
+    @program
+    def ocr() -> Do[None, Any]:
+        yield from free_signal("never")
+
+    @program
+    def folder(depth: int) -> Do[None, Any]:
+        child: Program[None, Any] = folder(depth - 1) if depth else ocr()
+        yield from free_run(child, id=f"below-{depth}")
+
+    missing = "no worker for ocr is alive; start one"
+
+    def check(client: DurableClient) -> None:
+        client.start(folder(1), id="top")
+        block_until(lambda: bool(client.runs(program="ocr")))
+        for options in ("--limit=1", "--program=folder", "--state=running"):
+            listed = shell.effactor("runs", "list", postgres_url, options)
+            assert listed.out.splitlines()[-1] == missing
+        for run in ("below-1", "top"):
+            assert lines(shell, f"result {postgres_url} {run}", status=1) == [
+                f"no result yet: the run is running: it waits for a child run, and {missing}"
+            ]
+
+    async def work() -> None:
+        async with (
+            ActorSystem() as system,
+            Durable(system, postgres_url, [folder, ocr], only=[folder]),
+        ):
+            await asyncio.to_thread(check, client)
+
+    with closing(DurableClient(postgres_url, [folder, ocr])) as client:
+        asyncio.run(work())
 
 
 def operate_a_survey(shell: Shell, database: str) -> None:

@@ -492,8 +492,8 @@ async def test_a_child_run_and_a_fork_are_boundaries(engine: Engine) -> None:
     async with engine.process(parent, booking, forking) as durable:
         await durable.start(parent(), id=engine.id)
         await durable.start(forking(), id="forking")
-        assert "with refine, without which no child run" in (await stuck(durable, "child")).reason
-        assert "with refine, without which no fork" in (await stuck(durable, "forking")).reason
+        assert "with refine inside the child run" in (await stuck(durable, "child")).reason
+        assert "with refine inside the fork" in (await stuck(durable, "forking")).reason
         await engine.waits(durable, "child run 'child', which is stuck")
         for run in ("child", "forking"):
             await durable.fail(run)

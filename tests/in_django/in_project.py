@@ -515,6 +515,8 @@ def test_djangos_check_explains_a_wrong_setting(settings: Any, value: object, wo
         ("worker --only=ecko", "--only: 'ecko' is not among the workflows (fulfil, echo,"),
         ("worker --except=echo --except=slov", "did you mean 'slow'?"),
         ("worker --only=echo --except=slow", "not both"),
+        ("worker --only=echo,slow", "repeat the option, as in --only echo --only slow"),
+        ("worker --except=fulfil --except=echo,slow", "as in --except echo --except slow"),
         (
             "worker --except=fulfil --except=echo --except=top_up --except=slow --except=of_test",
             "--except names all workflows" if IS_ON_POSTGRES else "--except needs Postgres",

@@ -17,6 +17,7 @@ from urllib.parse import urlsplit
 
 import httpx
 import pytest
+from fragments import file_of
 from sessions import ENVIRONMENT, plugin_options
 from waiting import TIMEOUT, block_until
 
@@ -231,6 +232,42 @@ def test_workers_run_only_the_workflows_of_their_options(
     assert reason == "no worker for echo is alive; start one"
     assert "runs slow, echo;" in start_worker("--only=slow", "--only=echo")
     assert project.shell("print(durable.result('r', timeout=60))") == "[1, 2]"
+
+
+def test_the_guides_own_worker_runs_workflows_and_serves_metrics(
+    project: Project, postgres_url: str
+) -> None:
+    for module in ("models", "provider", "workflows", "jobs", "management/commands/worker"):
+        name = f"orders/{module}.py"
+        path = project.folder / name
+        path.parent.mkdir(parents=True, exist_ok=True)
+        code = file_of("durable/django.md", name)
+        path.write_text(code.replace("lease=30", "lease=30, only=[night_shift]"))
+    (project.folder / "orders/__init__.py").touch()
+    (project.folder / "guide.py").write_text(
+        "INSTALLED_APPS = ['effactor.django', 'orders']\n"
+        "EFFACTOR_WORKFLOWS = ['orders.workflows', 'orders.jobs']\n"
+        f"DATABASES = {{'default': {postgres(postgres_url)!r}}}\n"
+        f"DATABASE_URL = {postgres_url!r}\n"
+    )
+    project.variables["DJANGO_SETTINGS_MODULE"] = "guide"
+    project.migrate()
+    with socket.create_server(("127.0.0.1", 0)) as unused:
+        port = unused.getsockname()[1]
+    worker = project.start("django", "worker", f"--port={port}")
+    start_runs = (
+        "from effactor.django import durable; from orders.jobs import *;"
+        "durable.start(nightly(), id='waits'); durable.run(night_shift(), id='ends', timeout=60)"
+    )
+    project.run("django", "shell", "-c", start_runs)
+
+    def reports_the_missing_worker() -> bool:
+        metrics = httpx.get(f"http://127.0.0.1:{port}/metrics", timeout=TIMEOUT).text
+        return bool(re.search(r'effactor_runs_without_worker\{.*"nightly".*\} 1', metrics))
+
+    block_until(reports_the_missing_worker)
+    worker.terminate()
+    assert worker.wait(TIMEOUT) == 0
 
 
 @pytest.mark.process

@@ -145,6 +145,23 @@ def program_without_worker(run: str) -> Transaction[str | None]:
     return str(rows[0][0]) if rows else None
 
 
+def awaited_programs_without_worker(run: str) -> Transaction[list[str]]:
+    """List the workflows without a living worker among the descendants for which a run waits."""
+    sql = f"""
+        WITH RECURSIVE awaited (descendant) AS (
+            SELECT child FROM effactor_children WHERE parent = $1 AND is_awaited
+            UNION
+            SELECT child FROM effactor_children JOIN awaited ON parent = descendant WHERE is_awaited
+        )
+        SELECT program FROM (
+            SELECT DISTINCT program FROM awaited JOIN effactor_runs ON id = descendant
+            WHERE state = 'running'
+        ) AS needed WHERE {lacks_worker("program")} ORDER BY program
+    """  # noqa: S608 - of constants
+    rows = yield from execute(sql, run)
+    return [str(program) for [program] in rows]
+
+
 def workers_of_run(run: str) -> Transaction[set[str]]:
     """Return the names of the replicas that take a run."""
     rows = yield from execute(workers_of("(SELECT program FROM effactor_runs WHERE id = $1)"), run)
