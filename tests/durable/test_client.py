@@ -395,3 +395,14 @@ def test_a_scoped_session_is_that_of_the_calling_thread_and_is_used_there(
     session.remove()
     engine.dispose()
     assert threads == {threading.current_thread()}
+
+
+def test_the_thread_of_a_client_may_be_collected_during_a_simulation() -> None:
+    async def current_thread() -> threading.Thread:
+        return threading.current_thread()
+
+    loop_threads = [LoopThread()]
+    thread = loop_threads[0].call(current_thread)
+    assert simulate(free_call(loop_threads.clear)).error is None
+    thread.join(TIMEOUT)
+    assert not thread.is_alive()

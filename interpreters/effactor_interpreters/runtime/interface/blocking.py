@@ -118,7 +118,7 @@ class LoopThread:
                 # From Python 3.14 on, a thread may inherit the variables of the first caller.
                 serve = partial(Context().run, _serve, loop, self._at_end)
                 threading.Thread(target=serve, name="effactor-client", daemon=True).start()
-                self._stop = weakref.finalize(self, loop.call_soon_threadsafe, loop.stop)
+                self._stop = weakref.finalize(self, _stopper_of(loop))
                 self._stop.atexit = False
                 self._loop = loop
             return self._loop
@@ -139,6 +139,19 @@ async def _outcome_of(function: Callable[[], Awaitable[A]]) -> Succeeded[A] | Di
         return Succeeded(await function())
     except Exception as error:
         return Died(error)
+
+
+def _stopper_of(loop: asyncio.AbstractEventLoop) -> Callable[[], None]:
+    """Return a function that stops a loop, even in a simulation, which refuses its socket."""
+    requests: SimpleQueue[None] = SimpleQueue()
+
+    def stop_on_request() -> None:
+        requests.get()
+        loop.call_soon_threadsafe(loop.stop)
+
+    wait = partial(Context().run, stop_on_request)
+    threading.Thread(target=wait, name="effactor-stopper", daemon=True).start()
+    return partial(requests.put, None)
 
 
 def _serve(loop: asyncio.AbstractEventLoop, at_end: Callable[[], Awaitable[None]] | None) -> None:
