@@ -31,7 +31,7 @@ from effactor import (
     virtual,
 )
 from effactor.errors import Failed, RunCancelled, RunStuck, RunSuspended, StoreFailed, Unencodable
-from effactor.interpreters import Durable, DurableClient, ProgressEntry
+from effactor.interpreters import Durable, DurableClient, ProgressEntry, Simulation, simulate
 from effactor.programs import Again, checkpoint, free_progress, step_attempt, step_progress
 from effactor.programs._step_keys import new_attempt
 from effactor.sqlalchemy import transaction
@@ -514,3 +514,17 @@ async def test_a_reader_gets_the_entries_that_are_stored_while_it_reads_the_outc
         with pytest.MonkeyPatch.context() as patch:
             patch.setattr(statuses, "outcomes", after_one_more_entry)
             assert await values_of(durable, after=1) == [2]
+
+
+def test_a_reader_outlives_the_kill_of_the_simulated_replica_through_which_it_reads() -> None:
+    async def scenario(sim: Simulation) -> list[Any]:
+        async with ActorSystem() as system, Durable(system, "shop.db", [two_parts]) as first:
+            await first.start(two_parts(), id="r")
+            reader = asyncio.ensure_future(values_of(first))
+            await asyncio.sleep(1)
+            sim.kill_replica(system)
+            async with Durable(sim.system, "shop.db", [two_parts]) as second:
+                await second.signal("r", "go")
+                return await reader
+
+    assert simulate(scenario, jitter=0).value == [1, 2, 3]

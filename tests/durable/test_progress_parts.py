@@ -11,6 +11,7 @@ from unittest.mock import Mock
 
 import pytest
 from direct_tables import DirectTables, direct_tables
+from lives import simulated
 
 from effactor.errors import RunStuck, RunSuspended, StoreFailed
 from effactor.interpreters import ProgressEntry
@@ -254,7 +255,7 @@ async def test_readers_wait_only_through_an_outage_of_a_database_that_has_answer
     assert (await reading.ask(0)).exception() is outage
     reader = await reading.ask(0)
     for outages in 1, 2:
-        reading.errors = [outage, outage]
+        reading.errors = [outage] * outages
         await reading.hint(PROGRESS)
         assert not reading.errors
         assert caplog.text.count("it restarts") == outages
@@ -263,14 +264,16 @@ async def test_readers_wait_only_through_an_outage_of_a_database_that_has_answer
     assert isinstance(reader.exception(), KeyError)
 
 
-async def test_many_hints_cause_few_polls(
-    tables: DirectTables, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(progress_readers, "_SHORTEST_PAUSE", 1000)
-    monkeypatch.setattr(progress_readers, "_LONGEST_PAUSE", 1000)
-    reading = Reading(tables, poll_interval=1000)
-    reader = await reading.ask(0)
-    await reading.hint(PROGRESS)
-    assert reading.polls == 1
-    reader.cancel()
-    await settle()
+@simulated
+async def test_many_hints_cause_few_polls_and_so_does_an_outage() -> None:
+    with direct_tables() as tables:
+        tables.insert("runs", id="r", state="running")
+        reading = Reading(tables, poll_interval=1000)
+        reader = await reading.ask(0)
+        for polls in 5, 6:
+            for _ in range(9):
+                await asyncio.sleep(0.01)
+                await reading.hint(PROGRESS)
+            assert reading.polls == polls
+            reading.errors = [StoreFailed("db", "it restarts")]
+        reader.cancel()
