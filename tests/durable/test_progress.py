@@ -27,6 +27,7 @@ from effactor import (
     free_run,
     free_signal,
     free_thread,
+    handler,
     program,
     virtual,
 )
@@ -528,3 +529,27 @@ def test_a_reader_outlives_the_kill_of_the_simulated_replica_through_which_it_re
                 return await reader
 
     assert simulate(scenario, jitter=0).value == [1, 2, 3]
+
+
+class Stubborn(Scribe, persistent="stubborn"):
+    @handler
+    async def finish(self, _message: str) -> None:
+        write("a")
+        with suppress(asyncio.CancelledError):
+            await asyncio.sleep(2)
+        await asyncio.sleep(1)
+        write("b")
+
+
+@simulated
+async def test_an_actor_that_outlives_its_step_stores_no_reply_with_half_a_text() -> None:
+    stubborn: Any = virtual(Stubborn, "ada")
+    main = as_main(free_ask(stubborn, "go"))
+    async with ActorSystem(store="shop.db") as system:
+        durable = Durable(system, "shop.db", [main], actors=[Stubborn], grace_period=0)
+        async with durable:
+            await durable.start(main(), id="r")
+            await asyncio.sleep(1)
+        await asyncio.sleep(5)
+        async with durable:
+            assert await values_of(durable) == ["a", "a", "b"]

@@ -113,6 +113,7 @@ class StepCheckpoints:
         self._table = table
         self._progress = progress
         self._has_progress = False
+        self._has_dropped_progress = False
         self._system = system
         self._loop = asyncio.get_running_loop()
         self._task = asyncio.current_task()  # only the engine cancels it
@@ -140,12 +141,22 @@ class StepCheckpoints:
 
     def add_progress(self, value: object, attempt: ProgressAttempt) -> None:
         """Append an entry to the progress log, unless the step has ended; from any thread."""
-        if self._progress is not None and not self.has_ended:
-            self._has_progress = True
+        if self._progress is None:
+            return
+        self._has_progress = True
+        if self.has_ended:
+            self._has_dropped_progress = True
+        else:
             self._progress.add(self.values.dumps(value), attempt)
 
     async def flush_progress(self) -> None:
-        """Wait until the entries that the step has written are stored."""
+        """Wait until the entries that the step has written are stored.
+
+        If one came too late, the caller is cancelled. It must not store its outcome, because a
+        repetition would then skip the code whose text is incomplete.
+        """
+        if self._has_dropped_progress:
+            self._refuse()
         if self._progress is not None and self._has_progress:
             await self._retrying(self._progress.flush)
 
