@@ -22,6 +22,7 @@ from effactor_interpreters.durable.sql.run_ownership import (
     Refusal,
     Renewal,
 )
+from effactor_interpreters.storage.transactions import execute
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -500,3 +501,15 @@ def test_code_that_does_not_fit_hides_an_unsettled_exception_only_if_its_replica
     add_run(tables, owner="ada", exception=HELD.dumps())
     tables.write(refuse())
     assert tables.row_like("runs", expected) == expected
+
+
+@pytest.mark.parametrize("program", [None, "order"])
+def test_polls_and_claims_use_indexes_on_sqlite(tables: DirectTables, program: str | None) -> None:
+    transactions: list[Transaction[object]] = [
+        run_ownership.news("ada", by_program=program is not None),
+        run_ownership.claim("ada", NOW, 1, program=program),
+        run_ownership.claim("ada", NOW, 1, program=program, are_new=True),
+    ]
+    for statement in map(next, transactions):
+        plan = tables.write(execute(f"EXPLAIN QUERY PLAN {statement.sql}", *statement.values))
+        assert "SCAN runs" not in str(plan)

@@ -19,6 +19,7 @@ from sqlalchemy.orm import Session, sessionmaker
 from waiting import until
 
 from effactor import (
+    Actor,
     ActorSystem,
     Do,
     fail,
@@ -531,7 +532,7 @@ def test_a_reader_outlives_the_kill_of_the_simulated_replica_through_which_it_re
     assert simulate(scenario, jitter=0).value == [1, 2, 3]
 
 
-class Stubborn(Scribe, persistent="stubborn"):
+class Stubborn(Actor[str], persistent="stubborn"):
     @handler
     async def finish(self, _message: str) -> None:
         write("a")
@@ -540,11 +541,16 @@ class Stubborn(Scribe, persistent="stubborn"):
         await asyncio.sleep(1)
         write("b")
 
+    def save_state(self) -> None:
+        return None
+
+    def load_state(self, state: None) -> None:
+        pass
+
 
 @simulated
 async def test_an_actor_that_outlives_its_step_stores_no_reply_with_half_a_text() -> None:
-    stubborn: Any = virtual(Stubborn, "ada")
-    main = as_main(free_ask(stubborn, "go"))
+    main = as_main(free_ask(virtual(Stubborn, "ada"), "go"))
     async with ActorSystem(store="shop.db") as system:
         durable = Durable(system, "shop.db", [main], actors=[Stubborn], grace_period=0)
         async with durable:
@@ -553,3 +559,21 @@ async def test_an_actor_that_outlives_its_step_stores_no_reply_with_half_a_text(
         await asyncio.sleep(5)
         async with durable:
             assert await values_of(durable) == ["a", "a", "b"]
+
+
+@simulated
+async def test_nor_is_a_checkpoint_stored_that_has_written_after_the_end_of_its_step() -> None:
+    tasks: list[asyncio.Task[None]] = []
+
+    async def write_late() -> None:
+        await asyncio.sleep(2)
+        write("dropped")
+
+    async def leave_a_task() -> None:
+        tasks.append(asyncio.create_task(checkpoint("late", write_late)))
+        await asyncio.sleep(1)
+
+    main = as_main(free_call(leave_a_task).then(free_call(asyncio.sleep, 5)))
+    async with process(main) as durable:
+        await durable.run(main(), id="r")
+        assert (await engine_of(durable).latest_checkpoints("r", 1)).total == 0

@@ -45,11 +45,12 @@ CREATE TABLE IF NOT EXISTS effactor_runs (
 CREATE INDEX IF NOT EXISTS effactor_runs_due ON effactor_runs (wake)
     WHERE owner IS NULL AND wake IS NOT NULL AND epoch > first_epoch;
 CREATE INDEX IF NOT EXISTS effactor_runs_new ON effactor_runs (wake)
-    WHERE owner IS NULL AND wake IS NOT NULL AND coalesce(epoch, 0) <= first_epoch;
--- The same two lines for each workflow, for the workers with only=.
+    WHERE owner IS NULL AND wake IS NOT NULL AND first_epoch >= coalesce(epoch, 0);
+-- The same two lines for each workflow, for the workers with only=. Its last condition keeps the
+-- statements that name no workflow from scanning it.
 CREATE INDEX IF NOT EXISTS effactor_runs_queued
     ON effactor_runs (program, (CASE WHEN epoch > first_epoch THEN 0 ELSE 1 END), wake)
-    WHERE owner IS NULL AND wake IS NOT NULL;
+    WHERE owner IS NULL AND wake IS NOT NULL AND program IS NOT NULL;
 CREATE INDEX IF NOT EXISTS effactor_runs_owned ON effactor_runs (owner) WHERE owner IS NOT NULL;
 CREATE INDEX IF NOT EXISTS effactor_runs_by_start ON effactor_runs (started, id);
 CREATE INDEX IF NOT EXISTS effactor_runs_by_state ON effactor_runs (state, started, id);

@@ -409,10 +409,10 @@ CREATE TABLE tickets (
 CREATE INDEX runs_due ON runs (wake)
     WHERE owner IS NULL AND wake IS NOT NULL AND epoch > first_epoch;
 CREATE INDEX runs_new ON runs (wake)
-    WHERE owner IS NULL AND wake IS NOT NULL AND coalesce(epoch, 0) <= first_epoch;
+    WHERE owner IS NULL AND wake IS NOT NULL AND first_epoch >= coalesce(epoch, 0);
 CREATE INDEX runs_queued
     ON runs (program, (CASE WHEN epoch > first_epoch THEN 0 ELSE 1 END), wake)
-    WHERE owner IS NULL AND wake IS NOT NULL;
+    WHERE owner IS NULL AND wake IS NOT NULL AND program IS NOT NULL;
 CREATE INDEX runs_owned ON runs (owner) WHERE owner IS NOT NULL;
 CREATE INDEX runs_by_start ON runs (started, id);
 CREATE INDEX runs_by_state ON runs (state, started, id);

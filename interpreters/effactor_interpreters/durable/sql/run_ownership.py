@@ -125,9 +125,9 @@ _WAKE_FIRST_IN_LINES: Final = """
     UPDATE effactor_runs SET wake = 0 WHERE id IN (SELECT id FROM firsts)
 """
 _IS_FOR_ME: Final = "owner IS NULL AND coalesce(refused_by, '') NOT LIKE '%' || $1 || '%'"
-# Each of these two conditions has its own index.
+# Each of these two conditions has its own index. SQLite uses it only if a column comes first.
 _HAS_BEGUN: Final = "epoch > first_epoch"
-_IS_NEW: Final = "coalesce(epoch, 0) <= first_epoch"  # a damaged run must be claimed too
+_IS_NEW: Final = "first_epoch >= coalesce(epoch, 0)"  # a damaged run must be claimed too
 
 
 def _claim_where(condition: str) -> str:
