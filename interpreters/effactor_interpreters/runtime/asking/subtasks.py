@@ -17,7 +17,7 @@ with its stored reply.
 from __future__ import annotations
 
 from dataclasses import replace
-from typing import TYPE_CHECKING, Final, cast
+from typing import TYPE_CHECKING, Any, Final, cast
 
 from effactor.actors._envelope import SendOptions
 from effactor.actors._task import Task
@@ -39,7 +39,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.runtime.state.runs import Sender
 
-TASK: Final = cast("object", Task)
+TASK: Final = cast("Any", Task)
 """For `type(message) is TASK`, after which type checkers still see the message as an object."""
 
 
