@@ -487,7 +487,7 @@ def test_a_stuck_run_is_logged_at_each_start(caplog: pytest.LogCaptureFixture) -
         async with outsider() as durable:
             status = await durable.status("r")
         assert status.state == "running"
-        assert status.reason == ""
+        assert status.reason == "no worker for main is alive; start one"
 
     run()
 
