@@ -51,7 +51,7 @@ EXCEPTIONS: Final = {
         Agent.run AwareDatetime HTTPStatusError.response HttpUrl RayActorError ReqRepRequest
         ReqRepResponse RootModel assume message_history num_gpus pgcode ray.init ray.shutdown
         TestCase async_to_sync captured_kwargs orDie rename reproduce_failure resources run_sync
-        runtime_env INSTALLED_APPS QuerySet aget aiterator mail.outbox
+        runtime_env INSTALLED_APPS QuerySet aget aiterator mail.outbox _usage_attribution
     """,
     "of Python or `returns`, outside the scopes above": """
         ContainerN ContainerN.left_identity_law Fold.collect check_all_laws object_hook pointfree
@@ -62,7 +62,7 @@ EXCEPTIONS: Final = {
     """,
     "no name in Python": """
         COPY Date LogAppendTime NO_COLOR api.example.com deadlock_detected nextval rest_for_one
-        manage.py p2 pg_locks search_path traceparent yes
+        manage.py p2 pg_locks search_path traceparent yes effactor_rounds effactor_runs_queued
     """,
 }
 """Names that are not in the library's code, by the reason why a text may use them."""
