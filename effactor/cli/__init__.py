@@ -6,7 +6,7 @@
 * `_workflow_calls`: reads the call of `runs signal --start`, and the name of a workflow
 * `_tracebacks`: leaves the frames of libraries out of a traceback
 * `_run`, `_input_lines`: `effactor run`, which runs one program on asyncio; its file `--input`
-* `_runs`: `effactor runs`: list, show, signal, resume, fail, cancel, terminate, check and prune
+* `_runs`: `effactor runs`, whose commands inspect, follow, signal and repair durable runs
   durable runs; how an age such as 12h is read, and when the command asks for confirmation
 * `_run_databases`: opens the DATABASE of that command; refuses one that is missing or has no tables
 * `_journal_view`: the lines and the diagram of `effactor runs show`

@@ -59,6 +59,7 @@ class ProgramCall(NamedTuple):
 
         The arguments are not decoded, because this process may lack their classes.
         """
+        # The seed comes before the arguments in the body, so it is the first empty string.
         return self._replace(body=self.body.replace('""', f'"{seed}"', 1))
 
 
