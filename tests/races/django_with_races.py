@@ -5,7 +5,7 @@ import uuid
 import httpx
 import pytest
 from asgiref.sync import sync_to_async
-from django.core.asgi import get_asgi_application
+from django.core.handlers.asgi import ASGIHandler
 from django.core.wsgi import get_wsgi_application
 from django.db import connections, transaction
 from django.db.models import F
@@ -87,10 +87,14 @@ async def test_committed(async_client: AsyncClient) -> None:
     await sync_to_async(connections.close_all)()
 
 
+class CustomHandler(ASGIHandler):
+    """A project's own subclass must get Django's routes too."""
+
+
 @pytest.mark.django_db(transaction=True)
 async def test_asgi() -> None:
     wallet = await Wallet.objects.acreate(balance=100)
-    async with httpx.AsyncClient(transport=httpx.ASGITransport(get_asgi_application())) as client:
+    async with httpx.AsyncClient(transport=httpx.ASGITransport(CustomHandler())) as client:
         assert (await client.post(f"http://testserver/wrong/{wallet.id}/asgi")).is_success
     await sync_to_async(connections.close_all)()
 

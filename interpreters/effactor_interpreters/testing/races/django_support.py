@@ -25,7 +25,7 @@ from collections.abc import Callable, Mapping
 from contextlib import suppress
 from functools import partial
 from importlib import import_module
-from typing import Any, Final
+from typing import Final
 
 from effactor._internal.private_names import PrivateNames, Used
 from effactor_interpreters.simulation.drivers.django import CONNECTIONS
@@ -51,7 +51,7 @@ from effactor_interpreters.testing.races.requests import (
     wrap_asgi,
     wrap_wsgi,
 )
-from effactor_interpreters.testing.races.routes import Match, match_in_starlette
+from effactor_interpreters.testing.races.routes import Match
 from effactor_interpreters.testing.races.shared_connections import Foreign, OpenTransaction
 
 _DJANGO_CLIENT: Final = PrivateNames(
@@ -183,14 +183,8 @@ def _resolve(path: str) -> Match | None:
     return None
 
 
-def _match_wsgi(_app: object, path: str, _environ: object) -> Match | None:
+def _match_route(_app: object, path: str, _request: object) -> Match | None:
     return _resolve(path)
-
-
-def _match_asgi(app: object, path: str, scope: Mapping[str, Any]) -> Match | None:
-    if type(app).__module__.startswith("django."):
-        return _resolve(path)
-    return match_in_starlette(app, path, scope)
 
 
 # ---------------------------------------------------------------- Django's test clients
@@ -269,8 +263,8 @@ def _wrap_async_client(listener: RequestListener, real: Foreign) -> Foreign:
 
 
 ENTRY_POINTS: Final[EntryPoints] = {
-    "django.core.handlers.asgi.ASGIHandler": partial(wrap_asgi, _match_asgi),
-    "django.core.handlers.wsgi.WSGIHandler": partial(wrap_wsgi, _match_wsgi),
+    "django.core.handlers.asgi.ASGIHandler": partial(wrap_asgi, _match_route),
+    "django.core.handlers.wsgi.WSGIHandler": partial(wrap_wsgi, _match_route),
     "django.test.client.ClientHandler": _wrap_client,
     "django.test.client.AsyncClientHandler": _wrap_async_client,
 }
