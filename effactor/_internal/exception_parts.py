@@ -153,7 +153,8 @@ def _allocated(cls: Any, arguments: Sequence[object]) -> BaseException:
     # Some exceptions from extension modules require their message as an argument of `__new__`, so
     # we pass string arguments on. We observed this with `PydanticSerializationError`, which is
     # written in Rust, in pydantic-core 2.50.5. This case can be removed when such classes allow a
-    # bare `__new__(cls)`.
+    # bare `__new__(cls)`. See `py_new` in:
+    # https://github.com/pydantic/pydantic-core/blob/1f6c32208a72c1e63b9013482f13a90476adcb6d/src/serializers/errors.rs
     has_only_texts = all(type(argument) is str for argument in arguments)
     takes_texts = allocator.__module__ != "builtins" and has_only_texts
     error: BaseException

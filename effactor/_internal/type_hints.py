@@ -157,8 +157,9 @@ def named(kind: Annotation) -> str:
 def origin_of(annotation: object) -> Annotation:
     """Call `typing.get_origin`, with the argument typed as `object`.
 
-    mypy picks the wrong overload of `get_origin` for an argument of type `Any`. This wrapper can be
-    removed once mypy is fixed.
+    mypy picks the wrong overload of `get_origin` if the argument's type is an alias of `Any`, such
+    as `Annotation`. This wrapper can be removed once `HasAnyType` counts such an alias as `Any`:
+    https://github.com/python/mypy/blob/v2.4.1/mypy/checkexpr.py
     """
     return typing.get_origin(annotation)
 

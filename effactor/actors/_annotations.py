@@ -109,6 +109,8 @@ def evaluate(owner: type[Any], function: Any, annotation: Any) -> Any:
 
 def _enclosing(qualname: str, scope: Mapping[str, Any]) -> Iterator[dict[str, Any]]:
     """Yield the locals of each running function that encloses *qualname*, innermost first."""
+    # `sys._getframe` is documented. We need it as long as we inspect the stack:
+    # https://docs.python.org/3/library/sys.html#sys._getframe
     frame = sys._getframe(1)  # noqa: SLF001  # pyright: ignore[reportPrivateUsage]
     while True:
         function = f"{frame.f_code.co_qualname}.<locals>."

@@ -180,7 +180,7 @@ class _OrmAttempt(Attempt):
             # transaction, and COMMIT would silently roll back. So send a dummy query, which raises
             # if the transaction is aborted. The query can be removed if Postgres makes that COMMIT
             # fail. Other drivers have the same problem:
-            # https://github.com/pgjdbc/pgjdbc/pull/1729
+            # https://github.com/pgjdbc/pgjdbc/issues/1697
             _fetch(self._connection, "SELECT 1", {})
 
     @override

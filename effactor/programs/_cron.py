@@ -119,7 +119,7 @@ def _next_time(expression: str, zone: str, after: datetime) -> datetime:
         # When daylight saving ends, an hour repeats. cronsim returns its first occurrence
         # (`fold=0`), which may be before *after*. This check can be removed if cronsim skips those
         # times itself:
-        # https://github.com/cuu508/cronsim/blob/main/cronsim/cronsim.py
+        # https://github.com/cuu508/cronsim/blob/fd2e617787e94b15beee27fee6ebe6cbe79a72a2/cronsim/cronsim.py
         if due > after:
             return due
     raise ValueError(wrong)

@@ -249,7 +249,9 @@ G5 = TypeVar("G5")
 
 
 # For two to five handlers, `handle` has four overloads each: with and without failures, and with
-# and without effects. Otherwise pyright would infer Unknown for `Never | Never`.
+# and without effects. Otherwise pyright would infer Unknown for `Never | Never`. We can merge the
+# overloads once it infers `Never`:
+# https://github.com/microsoft/pyright/blob/93a6550b2acc61d930edf54ad4621638cdc70777/packages/pyright-internal/src/analyzer/typeUtils.ts#L3607
 #
 # Six or more handlers are passed as `*entries`. pyright then infers the union of their effects.
 # mypy infers a common base class instead, so it may think that every effect is handled. mypy also

@@ -87,7 +87,8 @@ class Finalize(InternalOperation[A_co]):
 # The first three overloads cover programs that have no failures, no effects, or neither. Without
 # them, pyright infers Unknown for a union whose members are all `Never`. The second and third
 # overloads overlap, but only for calls that the first overload already matches.
-# The three overloads can be removed when pyright infers `Never` for such a union.
+# The three overloads can be removed when pyright infers `Never` for such a union:
+# https://github.com/microsoft/pyright/blob/93a6550b2acc61d930edf54ad4621638cdc70777/packages/pyright-internal/src/analyzer/typeUtils.ts#L3607
 @overload
 def bracket(
     acquire: Program[A], use: Callable[[A], Program[B]], release: Callable[[A], Program[Any]]

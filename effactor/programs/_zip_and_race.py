@@ -11,12 +11,16 @@ from effactor.programs._parallel import AtLeast, FirstSuccess, Quorum, Race, Zip
 from effactor.programs._program import Program
 
 # The default for optional programs in the overloads below. Its type makes pyright infer `Never` for
-# an omitted program.
+# an omitted program. It can be removed once pyright does that without a default. For how pyright
+# treats unsolved type variables, see `transformUnionSubtype` in:
+# https://github.com/microsoft/pyright/blob/93a6550b2acc61d930edf54ad4621638cdc70777/packages/pyright-internal/src/analyzer/typeUtils.ts
 _LEFT_OUT: Program[Never] = cast("Any", ...)
 
 
 # For each number of programs, there are four overloads: with and without failures, and with and
-# without effects. Otherwise pyright would infer Unknown for `Never | Never`.
+# without effects. Otherwise pyright would infer Unknown for `Never | Never`. We can merge the
+# overloads once it infers `Never`:
+# https://github.com/microsoft/pyright/blob/93a6550b2acc61d930edf54ad4621638cdc70777/packages/pyright-internal/src/analyzer/typeUtils.ts#L3607
 @overload
 def zip_(p: Program[A1, E1, F1], /) -> Program[tuple[A1], E1, F1]: ...
 @overload
@@ -124,7 +128,8 @@ def zip_(*programs: Program[Any, Any, Any]) -> Program[tuple[Any, ...], Any, Any
 #
 # * pyright infers Unknown for a union whose members are all `Never`. So there are four overloads:
 #   with and without failures, and with and without effects. The first match wins. We can merge them
-#   when pyright infers `Never` for such a union.
+#   when pyright infers `Never` for such a union:
+#   https://github.com/microsoft/pyright/blob/93a6550b2acc61d930edf54ad4621638cdc70777/packages/pyright-internal/src/analyzer/typeUtils.ts#L3607
 # * If a program is omitted, mypy drops its type variables from the unions. pyright needs the
 #   default `_LEFT_OUT` to solve them as `Never`, or it infers `Any | Unknown` for untyped asks.
 # * For `*programs`, mypy infers a common base class instead of a union. So the first five programs
@@ -186,7 +191,8 @@ def race(*programs: Program[Any, Any, Any]) -> Program[Any, Any, Any]:
 
 
 # Programs without failures or without effects have their own overloads. Otherwise pyright would
-# infer Unknown for `Never | Never`.
+# infer Unknown for `Never | Never`. We can merge the overloads once it infers `Never`:
+# https://github.com/microsoft/pyright/blob/93a6550b2acc61d930edf54ad4621638cdc70777/packages/pyright-internal/src/analyzer/typeUtils.ts#L3607
 @overload
 def first_success(
     p: Program[A1],
@@ -244,7 +250,8 @@ def first_success(*programs: Program[Any, Any, Any]) -> Program[Any, BranchesFai
 
 
 # Programs without failures or without effects have their own overloads. Otherwise pyright would
-# infer Unknown for `Never | Never`.
+# infer Unknown for `Never | Never`. We can merge the overloads once it infers `Never`:
+# https://github.com/microsoft/pyright/blob/93a6550b2acc61d930edf54ad4621638cdc70777/packages/pyright-internal/src/analyzer/typeUtils.ts#L3607
 @overload
 def at_least(
     needed: int,

@@ -94,7 +94,7 @@ class SessionAttempt(Attempt):
             # If an earlier error has aborted the transaction, Postgres silently turns COMMIT into a
             # rollback. So send a dummy query, which raises in that case. We can remove the query if
             # Postgres ever makes that COMMIT fail. Other drivers have the same problem:
-            # https://github.com/pgjdbc/pgjdbc/pull/1729
+            # https://github.com/pgjdbc/pgjdbc/issues/1697
             self._connection.exec_driver_sql("SELECT 1")
 
     @override

@@ -12,7 +12,8 @@ from the chunks of FS2 (Chiusano and Pilquist, functional streams for Scala).
 
 # `Stream.refine` has optional parameters, each with its own type variable, as `Program.refine`
 # does. Both mypy and pyright drop the variable of an omitted argument, so this is safe, and we turn
-# off pyright's warning about it.
+# off pyright's warning about it. We can use `*defects` instead once mypy infers a union for it:
+# https://github.com/python/mypy/issues/12056
 # pyright: reportInvalidTypeVarUse=false
 
 from __future__ import annotations

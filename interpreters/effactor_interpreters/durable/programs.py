@@ -33,6 +33,8 @@ class AnyFunction(Protocol):
     """Matches any function, so that mypy accepts a list such as `[order, refund]`.
 
     If the functions have different parameters, mypy does not infer a `Callable` type for the items.
+    This protocol can be removed once it does. See `visit_callable_type` in:
+    https://github.com/python/mypy/blob/v2.4.1/mypy/join.py
     """
 
     @property

@@ -142,7 +142,8 @@ def _exit_after(loop_thread: Thread, grace_period: float) -> None:
     # `sys.exit` in a handler ends only the event loop's thread, and Ray does not notice. So we wait
     # for that thread, and then exit the process ourselves.
     # We have observed this with Ray 2.61. This function can be removed once Ray ends the actor
-    # itself.
+    # itself. Ray's own `exit_actor` avoids `SystemExit` for the same reason:
+    # https://github.com/ray-project/ray/blob/ray-2.61.0/python/ray/actor.py
     loop_thread.join()
     try:
         faulthandler.dump_traceback_later(grace_period, exit=True, file=sys.__stderr__ or 2)
@@ -192,7 +193,8 @@ class _RayActorHost(_PipeEnd):
     async def _watch(self) -> None:
         # Poll to find out whether the user has called `ray.shutdown()`. We have observed with Ray
         # 2.61 that calls in flight at that moment never finish. The polling can be removed once Ray
-        # makes those calls fail.
+        # makes those calls fail. See `shutdown`, which discards the worker that made them:
+        # https://github.com/ray-project/ray/blob/ray-2.61.0/python/ray/_private/worker.py
         while self._ray.is_initialized():  # noqa: ASYNC110 - Ray has no event for it
             await asyncio.sleep(1)
 

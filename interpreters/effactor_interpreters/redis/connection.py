@@ -233,7 +233,10 @@ class Connection:
         for _ in commands:
             try:
                 # On an error, we abort the connection ourselves in `close`. If redis-py
-                # disconnected, it would wait for the TLS shutdown, which can hang.
+                # disconnected, it would start a graceful close and drop its writer, so we could not
+                # abort a TLS shutdown that hangs. The argument can be removed once
+                # `disconnect(nowait=True)` aborts the transport:
+                # https://github.com/redis/redis-py/blob/v8.2.1/redis/asyncio/connection.py
                 replies.append(await connection.read_response(disconnect_on_error=False))
             except self._errors.ReadOnlyError:
                 # A failover has demoted this Redis server. Re-raise, so that we reconnect and find

@@ -70,7 +70,9 @@ END $$;
 # The SQL template that applies a migration. It tries repeatedly to lock the table, usually with a
 # short timeout. Every tenth attempt waits longer than one second, the default `deadlock_timeout`,
 # because only then does Postgres cancel an autovacuum that holds the lock. The long attempts can be
-# removed if Postgres starts to cancel autovacuum sooner.
+# removed if Postgres starts to cancel autovacuum sooner. A Postgres maintainer explains that the
+# deadlock check does the cancelling:
+# https://postgrespro.com/list/id/651.1422573242@sss.pgh.pa.us
 _APPLY: Final = """\
     IF {has_this} THEN
         RETURN;

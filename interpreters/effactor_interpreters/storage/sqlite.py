@@ -256,7 +256,9 @@ class SqliteDatabase:
             self._owner_lock.executescript("PRAGMA journal_mode = OFF; BEGIN EXCLUSIVE")
             # Force a write, which raises if the file is read-only. On a read-only database, BEGIN
             # EXCLUSIVE succeeds without taking the exclusive lock (observed in SQLite 3.54). This
-            # write can be removed if SQLite starts to report an error in that case.
+            # write can be removed if SQLite starts to report an error in that case. See
+            # `sqlite3BeginTransaction` in:
+            # https://github.com/sqlite/sqlite/blob/005a5862a5544331fa44bb75d43d5992e8a4049b/src/build.c
             self._owner_lock.execute("PRAGMA user_version = 0")
         except sqlite3.Error as error:
             self.disown()

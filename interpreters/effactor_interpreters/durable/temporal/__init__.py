@@ -36,7 +36,8 @@ flight, and leaves all later items in the inbox. `resume` and `fail` are sent as
 
 Rejected:
 
-* Running the state machine inside the workflow. A long replay exceeds Temporal's 2-second limit.
+* Running the state machine inside the workflow. A long replay exceeds Temporal's 2-second limit:
+  https://github.com/temporalio/sdk-python/blob/1.38.0/temporalio/worker/_workflow.py
 * A failing workflow task as the state "stuck". Temporal retries it ever more slowly, and its error
   text bypasses the payload codec.
 * Reading the progress for `status` with a query. That needs a worker, and a replay.

@@ -71,7 +71,10 @@ if TYPE_CHECKING:
 # The number of worker deaths during one step at which we mark the run as stuck.
 _MAX_LOSSES: Final = 5
 # Limits the total size of a run's pending steps. Temporal allows 2,000 pending activities, and 4
-# MiB of commands per workflow task.
+# MiB of commands per workflow task. We can raise this limit and the next if Temporal raises its
+# defaults:
+# https://docs.temporal.io/workflow-execution/limits
+# https://docs.temporal.io/troubleshooting/blob-size-limit-error
 _MAX_BYTES_IN_FLIGHT: Final = 1_800_000
 _MAX_CHILDREN: Final = 2_000  # Temporal's limit on a workflow's unfinished children
 # The maximum number of decisions for which we postpone a due timer, so that the program's new steps

@@ -16,7 +16,8 @@ from temporalio.common import RawValue
 from effactor_interpreters.durable.events import to_json
 
 # The maximum size of a payload, in bytes. This is a little below Temporal's limit of 2 MiB, to
-# leave room for a payload codec's overhead.
+# leave room for a payload codec's overhead. We can raise it if Temporal raises its default:
+# https://docs.temporal.io/troubleshooting/blob-size-limit-error
 LARGEST_PAYLOAD: Final = 2_000_000
 _JSON: Final = b"json/plain"
 _NULL: Final = b"binary/null"

@@ -55,7 +55,9 @@ HEARTBEAT_TIMEOUT: Final = timedelta(seconds=10)
 _MOMENT: Final = 0.001  # the shortest timer that we set, in seconds
 _FOREVER: Final = timedelta(days=3650)
 _SUMMARY_WIDTH: Final = 150
-# Half of Temporal's limits on the size of a history. We log a warning at this point.
+# Half of Temporal's limits on the size of a history. We log a warning at this point. Update these
+# numbers if Temporal's defaults change:
+# https://docs.temporal.io/workflow-execution/limits
 _HALF_EVENTS: Final = 25_600
 _HALF_BYTES: Final = 25 << 20
 # Retries an activity forever. `maximum_interval` bounds how long a stuck run waits after a worker

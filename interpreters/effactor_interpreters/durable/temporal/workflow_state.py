@@ -59,7 +59,8 @@ START: Final = "start"  # the id of the inbox item that starts a run
 IN_JOURNAL: Final = "journal"  # the `DecidedEvent.source` of an event that is already stored
 
 # The maximum number of signal deduplication keys that a run keeps when it restarts with `Again`.
-# This equals Temporal's limit on signals per workflow.
+# This equals Temporal's limit on signals per workflow. Update it if that default changes:
+# https://github.com/temporalio/temporal/pull/4326
 _CARRIED_KEYS: Final = 10_000
 _KEY_DIGEST_BYTES: Final = 10
 # The maximum length of a signal's tracing link. We ignore longer links, because any client can send

@@ -56,7 +56,9 @@ _DELETE: Final = "DELETE FROM {{table}} WHERE journal = :journal AND key IN ({ke
 
 _LOCK_OF_STEP: Final = "hashtextextended(CAST(:journal AS text) || CAST(:key AS text), 0)"
 # Kills the Postgres session that holds a step's advisory lock. `pg_locks` shows a 64-bit lock key
-# in two halves, `classid` and `objid`, with `objsubid` set to 1.
+# in two halves, `classid` and `objid`, with `objsubid` set to 1. We must join the halves as long as
+# the view has no column for the whole key. See `SET_LOCKTAG_INT64` in:
+# https://github.com/postgres/postgres/blob/020794ee42a3413b416898e7931a8a3a5b43e9ab/src/backend/utils/adt/lockfuncs.c
 _END_HOLDER: Final = f"""
     SELECT pg_terminate_backend(pid) FROM pg_locks JOIN pg_stat_activity USING (pid)
     WHERE locktype = 'advisory' AND granted AND objsubid = 1

@@ -25,7 +25,9 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.state.system_messages import DeathNotice
 
 
-# pyright cannot infer the type of `field(default_factory=dict)`.
+# pyright cannot infer the type of `field(default_factory=dict)`. We can turn this check back on
+# once it can:
+# https://github.com/microsoft/pyright/issues/10283
 # pyright: reportUnknownVariableType=false
 
 

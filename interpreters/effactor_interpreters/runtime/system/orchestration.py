@@ -211,7 +211,8 @@ class _AskBuilder:
         """Return a coroutine that runs *program* on behalf of the actor."""
         running = run_as_actor(cell, program)
         # Python's "never awaited" warning shows this name. The cast is needed because mypy does not
-        # know the attribute.
+        # know the attribute. It can be removed if the stub of `Coroutine` declares `__qualname__`:
+        # https://github.com/python/mypy/blob/v2.4.1/mypy/typeshed/stdlib/typing.pyi
         cast("Any", running).__qualname__ = f"ActorContext.{self._where}"
         return running
 

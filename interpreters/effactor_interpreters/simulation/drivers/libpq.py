@@ -322,7 +322,8 @@ def _poll_interval(operation: _Operation, options: dict[str, Any]) -> float | No
     """Return the interval at which to resume *operation* even if no data arrives, or None.
 
     Only psycopg's `notifies` needs polling, and only before version 3.3. This function can be
-    removed when we require 3.3.
+    removed when we require a version whose `notifies` passes a `timeout` to `wait`, as here:
+    https://github.com/psycopg/psycopg/blob/3.3.11/psycopg/psycopg/connection.py
     """
     polls = getattr(operation, "__name__", "") == "notifies" and "timeout" not in options
     return options.get("interval") if polls else None

@@ -31,8 +31,9 @@ _WRONG_THREAD: Final = re.compile(
 )
 """Matches the errors that `sqlite3`, `signal` and `asyncio` raise when used in the wrong thread.
 
-We must match the messages until these errors get exception classes of their own. We observed the
-texts of `sqlite3` and `signal` in Python 3.11. The text of `asyncio` comes from:
+We must match the messages until these errors get exception classes of their own. They come from:
+https://github.com/python/cpython/blob/001ef4600f5ab2e1d7825ddbc0f253377c234d7e/Modules/_sqlite/connection.c
+https://github.com/python/cpython/blob/00aac7d603d06563e1605d7a9b21fc8f580f068f/Modules/signalmodule.c
 https://github.com/python/cpython/blob/v3.11.17/Lib/asyncio/events.py
 """
 

@@ -190,7 +190,8 @@ def _struct(cls: Any, fields: dict[str, object]) -> object:
     `object.__new__` rejects struct classes (observed in msgspec 0.23), so we must call a
     constructor. We construct a subclass whose `__post_init__` does nothing, and then change the
     instance's class. This workaround can be removed if msgspec offers a way to skip
-    `__post_init__`.
+    `__post_init__`. The constructor is `Struct_vectorcall` in:
+    https://github.com/msgspec/msgspec/blob/3b2543b838a01dfac23e0b8d8746ebb273254e2d/src/msgspec/_core.c
     """
     if not hasattr(cls, "__post_init__"):
         return cls(**fields)

@@ -21,7 +21,9 @@ if TYPE_CHECKING:
 # The profile hook gets the same "return" event when a coroutine is suspended as when it returns. We
 # recognize a suspension by the frame's current opcode, which we observed to be `YIELD_VALUE`, or
 # `RESUME` since Python 3.13. This check can be removed once we require Python 3.12 and use
-# `sys.monitoring`, which has a separate event for suspensions.
+# `sys.monitoring`, which has a separate event for suspensions. `setup_profile` merges the two
+# events for profile hooks:
+# https://github.com/python/cpython/blob/051bfbbdc036546725909c18c04db0468347d522/Python/legacy_tracing.c
 _SUSPENDED: Final = frozenset({opmap["YIELD_VALUE"], opmap["RESUME"]})
 _RETURNED: Final = frozenset(opmap[name] for name in opmap if name.startswith("RETURN_"))
 
