@@ -1,6 +1,6 @@
 """Brokers, which carry published messages.
 
-Each is behind the interface `effactor.topics.Broker`.
+Each broker implements the interface `effactor.topics.Broker`.
 
 * `memory`: `MemoryBroker`, the default: what it keeps for groups, and what a full topic does
 * `memory_changelog`: the changelog of a table in that broker

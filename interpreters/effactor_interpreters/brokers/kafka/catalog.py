@@ -155,7 +155,7 @@ class TopicCatalog:
 
 
 def check_name(topic: Topic[Any]) -> None:
-    """Refuse a name that `Topic` allows, and Kafka does not."""
+    """Raise if the topic's name is valid for `Topic`, but not for Kafka."""
     name = topic.name
     if ":" in name or "=" in name or name in {".", ".."}:
         allowed = "letters, digits or any of . _ -"
