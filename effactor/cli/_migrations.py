@@ -9,7 +9,11 @@ import click
 from effactor.cli._console import WrongInput, document
 from effactor_interpreters.durable.transactions.records import COLUMNS, TABLE
 from effactor_interpreters.storage.postgres_migrations import script_for_any_store
-from effactor_interpreters.storage.postgres_schema import DEFAULT_SCHEMA, SCHEMA_NAME, creation_in
+from effactor_interpreters.storage.postgres_schema import (
+    DEFAULT_SCHEMA,
+    SCHEMA_NAME,
+    create_table_sql,
+)
 from effactor_interpreters.storage.schema import this_release
 
 
@@ -33,7 +37,7 @@ def migrations(schema: str) -> None:
             "--schema must be a name of up to 63 letters, digits, underscores and hyphens, such as "
             "billing_runs"
         )
-    records_table = dedent(creation_in(schema, TABLE, COLUMNS)).strip()
+    records_table = dedent(create_table_sql(schema, TABLE, COLUMNS)).strip()
     lines = [
         f"-- The tables of {this_release()}. Do not run this script inside a transaction.",
         "-- Afterwards, give the role of your service its rights:",

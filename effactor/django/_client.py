@@ -34,7 +34,7 @@ from effactor.programs._again import Again
 from effactor.programs._program import Program
 from effactor.programs._structure import require_program
 from effactor_interpreters.durable.client import ClientTarget, DurableClient
-from effactor_interpreters.durable.engine import RunStatus, receives_no_signal
+from effactor_interpreters.durable.engine import RunStatus, run_ended_error
 from effactor_interpreters.durable.interpreter import (
     Durable,
     listed_status,
@@ -174,7 +174,7 @@ class ProjectClient(DurableClient):
         ):
             _note(_Uncommitted(run, is_start=False, store=store))
         elif not self._has_had_key(run, key):
-            raise receives_no_signal(run)
+            raise run_ended_error(run)
 
     def _round_after_commit(
         self, run: str, key: str | None, store: Callable[..., None], start: object
@@ -183,10 +183,10 @@ class ProjectClient(DurableClient):
         stored = self._on_loop("signal", lambda each: stored_start("signal", each, start, run))
         status = self._committed_status(run)
         if status is not None and not status.rounds:
-            raise rounds.runs_only_once(run, status.program)
+            raise rounds.no_rounds_error(run, status.program)
         earlier = _first_pending_start(run)
         if earlier is not None and earlier.call is not None and earlier.is_start:
-            raise rounds.runs_only_once(run, earlier.call.text)
+            raise rounds.no_rounds_error(run, earlier.call.text)
         if self._has_had_key(run, key):
             return
         begins_round = status is None or status.state not in _UNFINISHED

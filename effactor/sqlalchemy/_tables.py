@@ -27,7 +27,7 @@ from effactor_interpreters.durable.transactions.records import (
     Records,
     SqliteRecords,
 )
-from effactor_interpreters.storage.postgres_schema import creation_in
+from effactor_interpreters.storage.postgres_schema import create_table_sql
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
@@ -79,7 +79,7 @@ class _OnPostgres(RecordTable):
             # https://github.com/sqlalchemy/sqlalchemy/blob/rel_2_1_10/lib/sqlalchemy/engine/default.py
             if not is_in_autocommit(connection):
                 connection.execution_options(isolation_level="AUTOCOMMIT")
-            connection.exec_driver_sql(creation_in(self._journal.schema, TABLE, COLUMNS))
+            connection.exec_driver_sql(create_table_sql(self._journal.schema, TABLE, COLUMNS))
         self._exists = True
 
     @override

@@ -532,7 +532,7 @@ async def test_a_reader_receives_each_record_once_while_its_topics_change(site: 
     site.stack.push_async_callback(reader.close)
     await reader.follow(other)
     await reader.follow(site.name)
-    await reader.reach(site.name)
+    await reader.read_to_end(site.name)
     assert received == list(range(5000))
 
 

@@ -103,7 +103,7 @@ def plain_or_late(number: int) -> Do[Any, Any]:
 async def test_a_timeout_waits_for_a_step_that_waits_for_its_turn(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(step_turns, "_BLOCKED", 0)  # so each step is followed by a pause
+    monkeypatch.setattr(step_turns, "_BLOCKING_THRESHOLD", 0)  # so each step is followed by a pause
     monkeypatch.setattr(step_turns, "_PAUSE_PER_SECOND", 100)
     async with process(plain_or_late, path=tmp_path / "shop.db") as durable:
         assert await durable.run(plain_or_late(-7), id="r") == [7, 7, 7]

@@ -176,10 +176,10 @@ async def test_a_worker_stops_if_a_living_one_of_its_queue_has_another_store(
         await ticking(durable.run(passer(), id="second"))
         await asyncio.sleep(0.2)
         assert "another store" not in caplog.text
-    monkeypatch.setattr(same_store, "_LOOKS", 0)  # as for a worker that has run for long
+    monkeypatch.setattr(same_store, "_MAX_CHECKS", 0)  # as for a worker that has run for long
     async with engine.process(passer) as durable:
         await ticking(durable.run(passer(), id="third"))
-        monkeypatch.setattr(same_store, "_LOOKS", 1000)
+        monkeypatch.setattr(same_store, "_MAX_CHECKS", 1000)
         async with other.process(passer, holder) as stopping:
             for number in range(50):
                 await ticking(durable.run(passer(), id=f"run {number}"))

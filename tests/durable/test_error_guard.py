@@ -59,7 +59,7 @@ class Run:
     def pass_point(self) -> None:
         self.error_guard.pass_point(self.fiber)
 
-    def ask_copy(self, question: CatchQuestion) -> bool:
+    def is_caught_in_replay(self, question: CatchQuestion) -> bool:
         self.questions.append(question)
         return self.answers.pop(0)
 
@@ -70,7 +70,7 @@ class Run:
     def refuse_program(self, fiber: Fiber, refusal: WorkflowRefused) -> None:
         raise AssertionError(refusal)
 
-    def is_of_step(self, error: object) -> bool:
+    def is_step_error(self, error: object) -> bool:
         return error is self.error_of_step
 
     def dumps_error(self, outcome: FailedWith[Any] | Died) -> str:

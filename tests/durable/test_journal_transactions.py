@@ -280,7 +280,7 @@ def test_an_answer_changes_only_the_event_at_which_the_run_is_stuck(
     later = stuck._replace(number=2)
     tables.write(journal.write_events("r", [stuck, later]))
     tables.write(journal.answer("r", HELD, answer))
-    assert events_of(tables) == [START, HELD.answered(stuck, answer), later]
+    assert events_of(tables) == [START, HELD.apply_command(stuck, answer), later]
 
 
 def test_an_answer_does_not_change_a_settled_event(tables: DirectTables) -> None:

@@ -155,7 +155,7 @@ async def test_a_larger_limit_holds_when_the_replica_with_the_old_code_has_left(
             new = limited_by(Limit("api", 3), DAY)
             with pytest.MonkeyPatch.context() as patch:  # the old replica claims the woken run
                 joined = await new_replica.enter_async_context(process(new, path=server))
-                patch.setattr(engine_of(joined).replica, "_arriving", replica.MAX_RUNS)
+                patch.setattr(engine_of(joined).replica, "_pending_creations", replica.MAX_RUNS)
                 engine_of(durable).database.hints.send(DUE)
                 await asyncio.sleep(10)
             assert len(STARTS) == 1

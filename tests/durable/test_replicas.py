@@ -339,7 +339,7 @@ async def test_a_refused_run_is_stuck_when_the_replica_that_might_fit_has_left(
         await asyncio.sleep(2)
     async with process(new, path=SERVER) as misfit:
         async with process(old, path=SERVER) as busy:
-            monkeypatch.setattr(engine_of(busy).replica, "_arriving", replica.MAX_RUNS)
+            monkeypatch.setattr(engine_of(busy).replica, "_pending_creations", replica.MAX_RUNS)
             result = asyncio.ensure_future(misfit.result("r"))
             await asyncio.sleep(10)
             assert not result.done()

@@ -174,7 +174,7 @@ def test_prune_stays_at_an_id_until_its_old_keys_are_gone(
 ) -> None:
     send(tables, "b")
     end(tables)
-    monkeypatch.setattr(rounds, "_PRUNED_AT_ONCE", 1)
+    monkeypatch.setattr(rounds, "_PRUNE_BATCH_SIZE", 1)
     assert [tables.write(rounds.prune_keys(9.0, after)) for after in ("", "", "r")] == [
         "",
         "r",

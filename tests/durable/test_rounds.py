@@ -528,7 +528,7 @@ async def test_prune_visits_all_ids_and_deletes_those_without_waiting_signals() 
         for run in "abc":
             await durable.signal(run, "wanted", 1, key="new", start=gated())
         with pytest.MonkeyPatch.context() as patch:
-            patch.setattr(rounds, "_PRUNED_AT_ONCE", 1)
+            patch.setattr(rounds, "_PRUNE_BATCH_SIZE", 1)
             assert await durable.prune(0) == 1
         assert await column(durable, KEYS) == ["new"] * 3
         await send(durable, drain(), 1)

@@ -222,7 +222,7 @@ async def test_or_defect_makes_a_defect_of_a_failure(system: ActorSystem) -> Non
 
 
 def test_the_usual_try_and_refine_cost_no_replay(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(Machine, "ask_copy", None)
+    monkeypatch.setattr(Machine, "is_caught_in_replay", None)
     provider = Provider()
 
     @program

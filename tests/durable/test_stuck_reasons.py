@@ -14,7 +14,7 @@ from effactor_interpreters.durable.held_exceptions import (
     HeldException,
     RunRaised,
     StoredState,
-    waiting_for_stuck,
+    stuck_descendants_error,
 )
 from effactor_interpreters.durable.stuck_reasons import EndedStep
 from effactor_interpreters.durable.uncaught import Uncaught
@@ -82,7 +82,7 @@ def answer_to(verb: str, stored: StoredState) -> str:
     try:
         if verb == "cancel":
             stored.check_can_be_cancelled()
-            stored.check_cancellation_acts()
+            stored.check_cancellation_not_blocked()
         else:
             stored.check_repair("resume" if verb == "resume" else "fail")
     except (ValueError, RunStuck) as error:
@@ -132,7 +132,9 @@ def test_each_verb_acts_or_says_why_not(
     [(2, "'0', '1';"), (5, "'0', '1', '2', '3', '4';"), (7, "'0', '1', '2', '3', '4', 2 more;")],
 )
 def test_a_parent_names_its_first_stuck_descendants(count: int, names: str) -> None:
-    error = waiting_for_stuck("r", [RunRaised(str(number), AT_STEP) for number in range(count)])
+    error = stuck_descendants_error(
+        "r", [RunRaised(str(number), AT_STEP) for number in range(count)]
+    )
     assert (error.id, error.position) == ("r", "")
     assert error.reason == (
         f"it waits for the stuck runs {names} the first is stuck: cause; way; "

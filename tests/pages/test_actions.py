@@ -6,6 +6,7 @@ import asyncio
 from typing import TYPE_CHECKING
 
 import pytest
+from lives import engine_of
 from ui_clients import (
     OWN_ORIGIN,
     Ledger,
@@ -21,6 +22,8 @@ from ui_clients import (
 from effactor import ActorSystem
 from effactor.errors import RunCancelled, RunStuck, StoreFailed
 from effactor.interpreters import Durable
+from effactor_interpreters.durable.pages import actions
+from effactor_interpreters.durable.pages.one_run import read_record
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator
@@ -190,6 +193,19 @@ async def test_a_form_for_another_run_is_no_double_click(
     form = await signal_form(durable, web)
     assert (await post(web, "signal?id=a", form)).status_code == 303
     assert (await post(web, "signal?id=unknown", form)).status_code == 404
+
+
+async def test_a_refusal_does_not_begin_with_the_name_of_a_method(durable: Durable) -> None:
+    database = engine_of(durable).database
+    await durable.start(approval(), id="a")
+    with pytest.raises(actions.ActionRefused, match=r"^the run 'a' is running, and not stuck"):
+        await actions.apply(durable, database, "resume", "a")
+    await durable.terminate("a")
+    form = {"position": actions.version_token_for_signals(await read_record(database, "a"))}
+    with pytest.raises(actions.ActionRefused, match=r"^name must not begin with a tab"):
+        await actions.perform(durable, database, "signal", "a", form | {"name": "\tgo"})
+    with pytest.raises(actions.ActionRefused, match=r"^the run 'a' has ended, and receives no"):
+        await actions.perform(durable, database, "signal", "a", form | {"name": "go"})
 
 
 async def test_a_huge_form_is_refused(web: httpx.AsyncClient) -> None:

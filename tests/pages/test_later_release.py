@@ -9,7 +9,7 @@ from lives import as_main, engine_of, outsider, process, waits
 from ui_clients import mounted
 
 from effactor import free_signal
-from effactor_interpreters.durable.pages.actions import VERBS, read_forecasts
+from effactor_interpreters.durable.pages.actions import VERBS, read_previews
 from effactor_interpreters.durable.pages.causes import read_causes
 from effactor_interpreters.storage.transactions import execute
 
@@ -34,7 +34,7 @@ async def test_only_cancel_is_offered_and_the_rest_names_the_format(where: str, 
         database = engine_of(durable).database
         [group] = await read_causes(database, "")
         for verb in VERBS:
-            [forecast] = await read_forecasts(database, verb, group.runs)
+            [forecast] = await read_previews(database, verb, group.runs)
             if verb == "cancel":
                 assert forecast.waits_for_worker
             else:

@@ -31,7 +31,7 @@ def _shorten_pauses(patch: pytest.MonkeyPatch) -> None:
     from effactor_interpreters.durable.temporal import engine, limits, workflow
 
     soon = RetryPolicy(timedelta(seconds=0.01), 1.8, maximum_interval=timedelta(seconds=1))
-    patch.setattr(workflow, "_UNTIL_IT_WORKS", soon)
+    patch.setattr(workflow, "_RETRY_FOREVER", soon)
     patch.setattr(engine, "_FIRST_POLL_INTERVAL", 0.2)
     patch.setattr(limits, "_FIRST_INTERVAL", 0.1)
     patch.setattr(limits, "_MAX_INTERVAL", 0.4)

@@ -85,15 +85,15 @@ def sweep(subject: Any, check: Any = is_paid_only_if_sold, **more: Any) -> Any:
 def resumed(monkeypatch: pytest.MonkeyPatch) -> list[str]:
     """The id and the cause of each stuck run that the sweep resumes."""
     found: list[str] = []
-    answers_resume = TrialHistory.answers_resume
+    should_resume = TrialHistory.should_resume
 
     def noting(history: TrialHistory, raised: RunRaised) -> bool:
-        is_resumed = answers_resume(history, raised)
+        is_resumed = should_resume(history, raised)
         if is_resumed:
             found.append(f"{raised.id}: {raised.held.cause}")
         return is_resumed
 
-    monkeypatch.setattr(TrialHistory, "answers_resume", noting)
+    monkeypatch.setattr(TrialHistory, "should_resume", noting)
     return found
 
 

@@ -10,7 +10,7 @@ from typing_extensions import override
 from effactor._internal.quoting import quoted
 from effactor.programs._errors import RunStuck
 from effactor.topics._errors import Undecodable
-from effactor_interpreters.durable.engine import check_open_steps, take_turns
+from effactor_interpreters.durable.engine import check_open_steps, replay_cooperatively
 from effactor_interpreters.durable.formats import (
     RunTooNew,
     needs_later_release,
@@ -106,7 +106,7 @@ async def _check_run(
     """
     machine = Machine(run, environment, snapshot.journal, is_silent=True)
     try:
-        await take_turns(machine.replay(), asyncio.Lock())
+        await replay_cooperatively(machine.replay(), asyncio.Lock())
         unread_signals = [event.body for event in machine.unread_signals()]
         for body in [*unread_signals, *snapshot.signals]:
             environment.programs.values.loads(body)

@@ -59,7 +59,7 @@ class CheckpointTable(Protocol):
     another process has taken over the step, and propagates to the engine.
     """
 
-    async def listed(self, work: str) -> list[ListedCheckpoint]:
+    async def list_checkpoints(self, work: str) -> list[ListedCheckpoint]:
         """List the checkpoints stored under *work*, the key of a step or of a message."""
         ...
 
@@ -215,7 +215,7 @@ class StepCheckpoints:
         try:
             body = self.values.dumps_exit(outcome, max_bytes=_MAX_BYTES)
         except Unencodable as refusal:
-            self._stop(OutcomeUnstorable.of(self._described(checkpoint), refusal))
+            self._stop(OutcomeUnstorable.of(self._describe(checkpoint), refusal))
         await self.flush_progress()
         stored = self._stored[work]
         now = self._system.world.now().timestamp()
@@ -270,7 +270,9 @@ class StepCheckpoints:
 
     async def _list(self, work: str) -> None:
         if work not in self._stored:
-            listed = await self._retrying(partial(self._table.listed, self.step.record_name(work)))
+            listed = await self._retrying(
+                partial(self._table.list_checkpoints, self.step.record_name(work))
+            )
             # Keep an existing entry: while we waited, another task of this step may have listed the
             # checkpoints and added new ones.
             self._stored.setdefault(work, {each.path: each for each in listed})
@@ -285,14 +287,14 @@ class StepCheckpoints:
             if not checkpoint.within or checkpoint.within in self._called
         ]
 
-    def _described(self, checkpoint: CheckpointId) -> str:
+    def _describe(self, checkpoint: CheckpointId) -> str:
         return f"the checkpoint {quoted(checkpoint.name)} of the step `{self.step.text}`"
 
     def _decoded(self, checkpoint: CheckpointId, body: str) -> Exit[Any, Any]:
         try:
             return self.values.loads_exit(body)
         except Undecodable as error:
-            self._stop(StepStuck(f"{self._described(checkpoint)} cannot be read: {error}"))
+            self._stop(StepStuck(f"{self._describe(checkpoint)} cannot be read: {error}"))
 
     async def _retrying(self, action: Callable[[], Awaitable[A]]) -> A:
         is_first = True

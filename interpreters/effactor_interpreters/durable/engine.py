@@ -150,7 +150,7 @@ class RunFilter(NamedTuple):
 class RunObserver(Protocol):
     """Hooks that let a crash test watch the SQL engine's runs, and inject faults into them."""
 
-    def reacted(self, machine: Machine, event: JournalEvent) -> None:
+    def on_reaction(self, machine: Machine, event: JournalEvent) -> None:
         """Called after the program has reacted to *event*, and before the event is stored."""
 
     async def before_step(self, run: str, step: DurableStep) -> None:
@@ -165,11 +165,11 @@ class RunObserver(Protocol):
         """
         ...
 
-    def answers_fail(self, raised: RunRaised) -> bool:
+    def should_fail(self, raised: RunRaised) -> bool:
         """Return True to let an uncaught exception fail the run, instead of making it stuck."""
         ...
 
-    def answers_resume(self, raised: RunRaised) -> bool:
+    def should_resume(self, raised: RunRaised) -> bool:
         """Return True to resume a run immediately when an uncaught exception makes it stuck.
 
         The run is resumed in the same transaction that would have stored it as stuck.
@@ -383,7 +383,7 @@ class Engine(Protocol):
         ...
 
 
-async def take_turns(slices: Iterator[None], turn: asyncio.Lock) -> None:
+async def replay_cooperatively(slices: Iterator[None], turn: asyncio.Lock) -> None:
     """Run a replay to its end, and yield to the event loop after each slice of work.
 
     Replays that share the lock *turn* alternate, so that only one slice runs per loop iteration.
@@ -426,7 +426,7 @@ def decode_progress(body: str | None, values: Values) -> object:
         return shown(body)
 
 
-def not_open(where: str) -> RuntimeError:
+def not_open_error(where: str) -> RuntimeError:
     """Make the error for a call that needs an open `Durable`."""
     return RuntimeError(
         f'{where}: this Durable is not open; call it inside of "async with ActorSystem() as '
@@ -467,9 +467,13 @@ def report_repetition(run: str, step_text: str, key: str) -> None:
     LOG.info(text, quoted(run), step_text, key)
 
 
-def receives_no_signal(run: str) -> LookupError:
+def run_ended_error(run: str) -> LookupError:
     """Return the error for sending a signal (without `start=`) to a run that has ended."""
-    return LookupError(f"signal: the run {quoted(run)} has ended, and receives no signal")
+    return LookupError(f"signal: {receives_no_signal_text(run)}")
+
+
+def receives_no_signal_text(run: str) -> str:
+    return f"the run {quoted(run)} has ended, and receives no signal"
 
 
 def report_unread(run: str, signals: Sequence[str]) -> None:

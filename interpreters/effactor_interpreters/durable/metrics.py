@@ -120,7 +120,7 @@ class RunMetrics(Part):
         """Count a run that has stopped at an exception."""
         self._count(_STUCK, 1, {_PROGRAM: program})
 
-    def taken_over(self) -> None:
+    def count_takeover(self) -> None:
         """Count a run that we took over from a crashed or unreachable process.
 
         On Temporal we count steps instead of runs.

@@ -218,7 +218,7 @@ class Performer:
 
     def why_not_performable(self, operation: Any) -> str | None:
         """Return why the current code cannot perform *operation*, or None if it can."""
-        if self._lacks_actor_class(operation) and not _brings_its_class(operation.ref):
+        if self._lacks_actor_class(operation) and not _needs_no_registration(operation.ref):
             return f"it needs the virtual actor {operation.ref.path}; name its class in actors="
         is_effect = class_of(operation) is Perform
         if is_effect and not isinstance(operation.effect, tuple(self._handlers)):
@@ -236,7 +236,7 @@ class Performer:
             name = f"perform {class_of(operation.effect).__name__}"
             # Call the effect handler inside the program, so that an exception from it becomes the
             # step's outcome.
-            return pure(operation.effect).bind(self._handled).named(name)
+            return pure(operation.effect).bind(self._call_handler).named(name)
         if isinstance(operation, AskEphemeral):
             options = with_default_id(operation.options, step.key)
             return AskEphemeral(operation.actor, operation.message, operation.time_limit, options)
@@ -250,15 +250,15 @@ class Performer:
             return Ask(operation.ref, operation.message, operation.time_limit, options)
         return cast("Program[Any, Any]", operation)
 
-    def _handled(self, effect: Any) -> Program[Any, Any]:
+    def _call_handler(self, effect: Any) -> Program[Any, Any]:
         for kind, function in self._handlers.items():
             if isinstance(effect, kind):
                 answer = function(effect)
-                return answer if is_program(answer) else free_call(_returning, answer)
+                return answer if is_program(answer) else free_call(_identity, answer)
         raise UnhandledEffect(effect)
 
 
-def _returning(answer: object) -> object:
+def _identity(answer: object) -> object:
     """Return *answer* unchanged.
 
     We run this function through `free_call`, which awaits the answer if it is awaitable.
@@ -266,7 +266,7 @@ def _returning(answer: object) -> object:
     return answer
 
 
-def _brings_its_class(ref: ActorRef[Any]) -> bool:
+def _needs_no_registration(ref: ActorRef[Any]) -> bool:
     """Return whether the system can create the virtual actor without a registered class.
 
     That is possible if *ref* carries the class, and the constructor needs no arguments.

@@ -138,7 +138,7 @@ class _Generator(NamedTuple):
 
 
 # The cache key includes the file name, because code objects from different files can compare equal.
-_FOUND: Final[dict[tuple[str, CodeType], CleanupStep | None]] = {}
+_CLEANUP_STEP_CACHE: Final[dict[tuple[str, CodeType], CleanupStep | None]] = {}
 """Caches the cleanup step (or None) that we found in each function that has a `try`.
 
 We must not read a source file again later, because a deployment may have replaced it.
@@ -222,9 +222,9 @@ def _has_try(code: CodeType) -> bool:
 
 def _first_cleanup_step(generator: _Generator) -> CleanupStep | None:
     key = generator.code.co_filename, generator.code
-    if key not in _FOUND:
-        _FOUND[key] = next(_cleanup_steps(generator), None)
-    return _FOUND[key]
+    if key not in _CLEANUP_STEP_CACHE:
+        _CLEANUP_STEP_CACHE[key] = next(_cleanup_steps(generator), None)
+    return _CLEANUP_STEP_CACHE[key]
 
 
 def _cleanup_steps(generator: _Generator) -> Iterator[CleanupStep]:
@@ -237,7 +237,7 @@ def _cleanup_steps(generator: _Generator) -> Iterator[CleanupStep]:
         for clause, error_name in *clauses, (statement.finalbody, None):
             is_finally = clause is statement.finalbody
             for step in _yielded_in(clause):
-                if _no_steps_in(generator, step):
+                if _step_free_calls_in(generator, step):
                     continue
                 if not is_finally and _called_by(generator, step) is programs.free_sleep:
                     advice = _USE_RETRY
@@ -354,7 +354,7 @@ def _reraises_all(generator: _Generator, handler: ast.ExceptHandler) -> bool:
         if not any(cls is Exception or cls is BaseException for cls in classes):
             return False
     for node in _nodes_of(handler.body):
-        if isinstance(node, ast.Raise) or programs.fail in _no_steps_in(generator, node):
+        if isinstance(node, ast.Raise) or programs.fail in _step_free_calls_in(generator, node):
             return True
     return False
 
@@ -366,7 +366,7 @@ def _classes_in(generator: _Generator, expression: ast.expr) -> list[object]:
     return list(cast("tuple[object, ...]", value)) if class_of(value) is tuple else [value]
 
 
-def _no_steps_in(
+def _step_free_calls_in(
     generator: _Generator, program: ast.AST, depth: int = _DEEPEST_HELPER
 ) -> list[object]:
     """Try to prove that the expression *program* performs no durable step.
@@ -376,18 +376,18 @@ def _no_steps_in(
     """
     match program:
         case ast.Call(func=ast.Attribute(value=first, attr="then"), args=[second]):
-            parts = [_no_steps_in(generator, part, depth) for part in (first, second)]
+            parts = [_step_free_calls_in(generator, part, depth) for part in (first, second)]
         case ast.IfExp(body=first, orelse=second):
-            parts = [_no_steps_in(generator, part, depth) for part in (first, second)]
+            parts = [_step_free_calls_in(generator, part, depth) for part in (first, second)]
         case _:
-            parts = _no_steps_of_call(_called_by(generator, program), depth)
+            parts = _step_free_calls_of_function(_called_by(generator, program), depth)
     return [function for part in parts for function in part] if all(parts) else []
 
 
-def _no_steps_of_call(called: Any, depth: int) -> list[list[object]]:
+def _step_free_calls_of_function(called: Any, depth: int) -> list[list[object]]:
     """Try to prove that calling the function *called* performs no durable step.
 
-    Return the result of `_no_steps_in` for each program that the function runs or returns.
+    Return the result of `_step_free_calls_in` for each program that the function runs or returns.
     """
     if any(called is no_step for no_step in _NO_STEPS):
         return [[called]]
@@ -398,7 +398,7 @@ def _no_steps_of_call(called: Any, depth: int) -> list[list[object]]:
     if helper.code.co_filename.startswith(OWN_FOLDERS):
         return []
     inner_programs = _programs_in(helper.code, _body_of(helper))
-    return [_no_steps_in(helper, program, depth - 1) for program in inner_programs]
+    return [_step_free_calls_in(helper, program, depth - 1) for program in inner_programs]
 
 
 def _called_by(generator: _Generator, node: ast.AST) -> object:

@@ -13,7 +13,7 @@ that is not among the `programs`. The outcome is `succeeded(values, id)`.
 
 * If the run is not awaited (`free_start`): start an independent run, unless the id exists.
 * If the run is awaited (`free_run`): start a child. If the id exists and this step did not create
-  it, the outcome is `died(values, id_exists(id))`. When the child ends, in whatever way and after
+  it, the outcome is `died(values, id_taken_error(id))`. When the child ends, in whatever way and after
   any number of `Again`s, send the signal `exit_signal(id)` to the parent once. Its body is the
   child's encoded exit: `Ending.body`, or an encoded `Interrupted()` if the child was terminated.
   The signal may arrive before the step's outcome.
@@ -215,7 +215,7 @@ def run_to_start(step: DurableStep, programs: Programs) -> RunToStart:
     return RunToStart(start.id or default_id(step.key), call)
 
 
-def id_exists(child: str) -> ValueError:
+def id_taken_error(child: str) -> ValueError:
     """Return the error that `free_run` raises if the id *child* is already taken."""
     return ValueError(
         f"free_run: a run with the id {quoted(child)} exists; leave out id=, choose a new one, or "

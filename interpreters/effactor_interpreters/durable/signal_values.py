@@ -94,7 +94,7 @@ class SignalValues:
             LOG.error("the run %s has set aside the %s: %s", quoted(self._run), signal.what, reason)
         return self._set_aside(signal, reason)
 
-    def note_on(self, name: str) -> str:
+    def set_aside_note(self, name: str) -> str:
         """Return a suffix such as " (2 set aside; ...)" for the description of a signal wait.
 
         The suffix is empty if no signal named *name* was set aside.

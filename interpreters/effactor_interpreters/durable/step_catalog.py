@@ -48,7 +48,7 @@ _EFFACTOR: Final = frozenset({"effactor", "effactor_interpreters"})
 _ATOMS: Final = frozenset({str, bytes, int, float, bool, type(None)})
 _ABSENT: Final = object()
 # If an object in `shared=` has one of these types, we search it for more functions to allow.
-_SEARCHED: Final = (FunctionType, dict)
+_SEARCHED_TYPES: Final = (FunctionType, dict)
 _METHOD_KINDS: Final = (
     FunctionType,
     staticmethod,
@@ -85,7 +85,9 @@ class StepCatalog:
         self._packages = {name.partition(".")[0] for name in modules} - _EFFACTOR
         # The ids of the objects that the user passed in `shared=`, such as clients. We do not
         # search their attributes, and add only their public methods to the allowlist.
-        self._opaque_ids = {id(value) for value in shared.values() if type(value) not in _SEARCHED}
+        self._opaque_ids = {
+            id(value) for value in shared.values() if type(value) not in _SEARCHED_TYPES
+        }
         self._by_name: dict[str, object] = {}
         self._names: dict[object, str] = {}  # the keys come from `_identity(value)`
         self._user_classes: set[type[Any]] = set()
@@ -94,7 +96,7 @@ class StepCatalog:
         roots = list(bodies)
         for name, value in shared.items():
             self._add_methods(name, value)
-            roots.append(value if type(value) in _SEARCHED else type(value))
+            roots.append(value if type(value) in _SEARCHED_TYPES else type(value))
         for variables in modules.values():
             # Search all classes of the module, because a program may call a method on an argument
             # without ever naming the argument's class.
@@ -146,9 +148,9 @@ class StepCatalog:
                 self._add(f"topic {mention.target.name}", target)
         if id(target) not in self._searched:
             self._searched[id(target)] = target
-            self._pending += self._inside(target, mention.path)
+            self._pending += self._reachable_from(target, mention.path)
 
-    def _inside(self, target: Any, path: str | None) -> Iterator[_Mention]:
+    def _reachable_from(self, target: Any, path: str | None) -> Iterator[_Mention]:
         """Yield the objects that code can reach through *target*."""
         cls = class_of(target)
         if cls is FunctionType:
@@ -199,7 +201,7 @@ class StepCatalog:
                 continue
         module = importable_module(function.__globals__.get("__name__", ""))
         for read in global_reads(function.__code__):
-            yield from _resolved(read, module, function.__globals__)
+            yield from _resolve_read(read, module, function.__globals__)
 
     def _members_of(self, cls: type[Any]) -> Iterator[_Mention]:
         if not self._is_user_module(cls.__module__):
@@ -300,7 +302,9 @@ def _member(scope: Any, name: str) -> object:
     return member
 
 
-def _resolved(read: GlobalRead, module: str, variables: Mapping[str, object]) -> Iterator[_Mention]:
+def _resolve_read(
+    read: GlobalRead, module: str, variables: Mapping[str, object]
+) -> Iterator[_Mention]:
     """Yield the objects that an expression such as `billing.Cards.charge` refers to."""
     target = variables.get(read.variable)
     path = f"{module}:{read.variable}"

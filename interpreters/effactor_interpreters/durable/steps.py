@@ -143,7 +143,7 @@ def _signature(function: Any) -> inspect.Signature:
     return inspect.signature(function)
 
 
-def _bound(invocation: _Invocation) -> inspect.BoundArguments | None:
+def _bind_arguments(invocation: _Invocation) -> inspect.BoundArguments | None:
     """Bind the arguments to the function's parameters, or return None if that is impossible."""
     try:
         return _signature(invocation.function).bind(*invocation.args, **invocation.kwargs)
@@ -153,7 +153,7 @@ def _bound(invocation: _Invocation) -> inspect.BoundArguments | None:
 
 def _identify_invocation(verb: str, invocation: _Invocation, values: Values) -> Identity:
     function, args, kwargs = invocation
-    bound = _bound(invocation) if kwargs else None
+    bound = _bind_arguments(invocation) if kwargs else None
     if bound is not None:
         # Convert keyword arguments to positional arguments. Then `f(1)` and `f(x=1)` are the same
         # step, and renaming a parameter is safe.
@@ -258,7 +258,7 @@ def _named_arguments(operation: Any) -> dict[str, Any]:
     if kind is not Call:
         return {}
     invocation = _unwrapped(operation.function, operation.args, operation.kwargs)
-    if (bound := _bound(invocation)) is not None:
+    if (bound := _bind_arguments(invocation)) is not None:
         return bound.arguments
     positional = {str(index): argument for index, argument in enumerate(invocation.args)}
     return positional | invocation.kwargs

@@ -115,7 +115,7 @@ class EndedStep(NamedTuple):
         return is_call(self.step.operation) or not isinstance(self.outcome, Succeeded)
 
 
-def explained(
+def with_explanation(
     held: HeldException, uncaught: Uncaught, ended: EndedStep | None, error_guard: RunErrorGuard
 ) -> HeldException:
     """Return *held* with its cause, the advice, and the step that `resume` would repeat."""
@@ -135,8 +135,6 @@ def explained(
         way_out = f"{not_retried}; {way_out}"
     if held.is_in_cleanup:
         return held._replace(cause=f"in a cleanup, {held.cause}", way_out=way_out + _IN_CLEANUP)
-    if held.way_out in {_FIX_AND_RESUME, _DEPLOY}:
-        way_out += _OR_FAIL
     if uncaught.is_from_fork:
         way_out += FORK_BOUNDARY
     return held._replace(way_out=way_out)
@@ -146,14 +144,15 @@ def _with_cause(
     held: HeldException, uncaught: Uncaught, ended: EndedStep | None, error_guard: RunErrorGuard
 ) -> HeldException:
     error = uncaught.error
+    or_fail = "" if held.is_in_cleanup else _OR_FAIL
     if type(error) is WorkflowRefused:
         cause = text_of_refusal(uncaught.fiber, error)
-        return held._replace(cause=cause, way_out=_DEPLOY, is_resumable=False)
+        return held._replace(cause=cause, way_out=_DEPLOY + or_fail, is_resumable=False)
 
     # Unwrap `HandlerFailed`. Its text includes the actor message, which differs from run to run.
     shown = error_text(error.cause if isinstance(error, HandlerFailed) else error)
     raised = f"its code has raised {shown}"
-    held = held._replace(way_out=_FIX_AND_RESUME)
+    held = held._replace(way_out=_FIX_AND_RESUME + or_fail)
     if ended is not None and ended.has_raised(error):
         held = _repeating(held, ended, f"has raised {shown}")
         return held._replace(traceback=ended.traceback or held.traceback)
@@ -182,7 +181,7 @@ def _with_cause(
         return held._replace(
             cause=f"its code has failed with {shown}", way_out=_DECLARED_IN_CLEANUP
         )
-    return held._replace(way_out=_DEPLOY)
+    return held._replace(way_out=_DEPLOY + or_fail)
 
 
 def _repeating(held: HeldException, ended: EndedStep, what_happened: str) -> HeldException:

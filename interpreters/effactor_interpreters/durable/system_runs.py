@@ -82,7 +82,7 @@ class DurableRuns(Part):
         self._stores.of_durables.append(durable.store)
         self._metrics.add_programs(durable.programs.names())
 
-    def opened(self, durable: OpenDurable) -> None:
+    def on_opened(self, durable: OpenDurable) -> None:
         """Let persistent actors start runs through *durable*, whose engine is now open."""
         self._outbox.add_starter(durable)
 

@@ -151,7 +151,7 @@ class RunTrace:
         tracer = self._carrier.tracer
         return "" if tracer is None else tracer.trace_id(self.values()[tracer.variable])
 
-    def received(self, position: str, signal: JournalEvent) -> None:
+    def on_signal_received(self, position: str, signal: JournalEvent) -> None:
         """Remember a signal that was received at *position*, so that later steps link to it."""
         for earlier in list(self._signals):
             if earlier.has_step and comes_before(earlier.position, position):
@@ -160,7 +160,7 @@ class RunTrace:
         if link:
             self._signals.append(_ReceivedSignal(position, link))
 
-    def of_step(self, position: str) -> TraceHeaders:
+    def headers_for_step(self, position: str) -> TraceHeaders:
         """Return the headers for a new step, with links to the signals received before it."""
         causes = [signal for signal in self._signals if comes_before(signal.position, position)]
         for signal in causes:
@@ -168,7 +168,7 @@ class RunTrace:
         links = [signal.link for signal in causes[-_MAX_LINKS:]]
         return _with_links(self._carrier.headers(), links)
 
-    def of_again(self) -> TraceHeaders:
+    def headers_for_again(self) -> TraceHeaders:
         """Return the headers for the run after `Again`: a new trace that links to this trace."""
         links = [signal.link for signal in self._signals if not signal.has_step]
         own = _link_to(self._headers)

@@ -44,7 +44,7 @@ from effactor_interpreters.storage.postgres_schema import (
     in_schema,
     migrations_command,
 )
-from effactor_interpreters.storage.schema import check_format, missing_changes, not_migrated
+from effactor_interpreters.storage.schema import check_format, missing_changes, not_migrated_message
 from effactor_interpreters.storage.transactions import execute
 from effactor_interpreters.storage.user_connections import OfAsyncpg, UserConnection
 
@@ -324,7 +324,9 @@ class PostgresDatabase:
         return self._lacks_migrations and sqlstate in {NO_TABLE, _NO_COLUMN}
 
     def _migration_advice(self) -> str:
-        return f"{not_migrated()}, or apply the SQL from `{migrations_command(self.schema)}`"
+        return (
+            f"{not_migrated_message()}, or apply the SQL from `{migrations_command(self.schema)}`"
+        )
 
     # ------------------------------------------------------------ transactions
 

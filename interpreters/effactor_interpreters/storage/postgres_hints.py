@@ -96,12 +96,12 @@ class NotifyHints(Hints):
         connection = await self._pool.acquire(_CONNECT_TIMEOUT)
         try:
             connection.add_termination_listener(lambda _: is_closed.set())
-            await connection.add_listener(_CHANNEL, self._notified)
+            await connection.add_listener(_CHANNEL, self._on_notification)
             await is_closed.wait()
         finally:
             self._pool.abort(connection)
 
-    def _notified(self, _connection: object, _pid: int, _channel: str, payload: str) -> None:
+    def _on_notification(self, _connection: object, _pid: int, _channel: str, payload: str) -> None:
         sender, *topics = payload.split(" ")
         if sender != self._sender:
             for topic in topics:

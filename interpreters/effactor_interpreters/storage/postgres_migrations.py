@@ -19,7 +19,11 @@ from __future__ import annotations
 from textwrap import indent
 from typing import Final
 
-from effactor_interpreters.storage.postgres_schema import creation_in, in_schema, migrations_command
+from effactor_interpreters.storage.postgres_schema import (
+    create_table_sql,
+    in_schema,
+    migrations_command,
+)
 from effactor_interpreters.storage.schema import (
     FIRST_STORE_FORMAT,
     SchemaChange,
@@ -27,7 +31,7 @@ from effactor_interpreters.storage.schema import (
     creation_script,
     history_insert,
     latest_format,
-    too_old,
+    too_old_message,
 )
 
 TABLE_LOCK_TIMEOUT: Final = 60.0
@@ -112,7 +116,7 @@ def script_to_create(schema: str) -> str:
     body = _CREATE.format(
         schema=schema,
         table=FORMAT_TABLE,
-        create_format_table=creation_in(schema, FORMAT_TABLE, _FORMAT_COLUMNS).strip(),
+        create_format_table=create_table_sql(schema, FORMAT_TABLE, _FORMAT_COLUMNS).strip(),
         format=latest_format(),
         statements=indent(in_schema(schema, creation_script()), "    "),
     )
@@ -141,7 +145,7 @@ def script_for_any_store(schema: str) -> str:
     """Return the script that creates a store, or upgrades an existing one to this release."""
     parts = [
         f"-- A new store gets all tables at once.\n{script_to_create(schema)}",
-        _REFUSE_OLD.format(schema=schema, format=FIRST_STORE_FORMAT, reason=too_old("%")),
+        _REFUSE_OLD.format(schema=schema, format=FIRST_STORE_FORMAT, reason=too_old_message("%")),
     ]
     for change in all_changes():
         if change.migration > 1:  # every existing store was created with migration 1

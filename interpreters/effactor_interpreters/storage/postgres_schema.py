@@ -53,7 +53,7 @@ _CREATE_TABLE: Final = """
 """
 
 
-def creation_in(schema: str, table: str, columns: str) -> str:
+def create_table_sql(schema: str, table: str, columns: str) -> str:
     """Return one statement that creates a table and its schema, if they are missing.
 
     Many processes may run it concurrently. It needs no CREATE privilege for objects that already

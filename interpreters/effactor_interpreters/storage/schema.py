@@ -124,10 +124,10 @@ def check_format(path: str, stored_format: int) -> None:
             f"{latest_format()}; upgrade effactor",
         )
     if stored_format < FIRST_STORE_FORMAT:
-        raise StoreFailed(path, too_old(str(stored_format)))
+        raise StoreFailed(path, too_old_message(str(stored_format)))
 
 
-def too_old(stored_format: str) -> str:
+def too_old_message(stored_format: str) -> str:
     """Return the error message for a store that predates the first release."""
     return (
         f"it has format {stored_format}, from before the first release, which {this_release()} "
@@ -135,7 +135,7 @@ def too_old(stored_format: str) -> str:
     )
 
 
-def not_migrated() -> str:
+def not_migrated_message() -> str:
     """Return the error message for a table or column that a pending migration would add."""
     return f"its tables lack a migration of {this_release()}; start a worker of this release first"
 

@@ -42,7 +42,7 @@ from effactor_interpreters.storage.schema import (
     history_insert,
     latest_format,
     missing_changes,
-    not_migrated,
+    not_migrated_message,
 )
 from effactor_interpreters.storage.sqlite_files import (
     IN_MEMORY,
@@ -65,7 +65,7 @@ A = TypeVar("A")
 
 LOCK_TIMEOUT: Final = 30.0
 """Seconds to wait for a process that has locked the file."""
-_APPLICATION: Final = 0x45464143  # the SQLite `application_id` that marks the file as ours
+_APPLICATION_ID: Final = 0x45464143  # the SQLite `application_id` that marks the file as ours
 _ADVICE: Final = {
     sqlite3.SQLITE_BUSY: "another process has locked it for too long; end its transaction",
     sqlite3.SQLITE_FULL: "its disk is full; free some space, which even pruning needs",
@@ -130,9 +130,9 @@ class SqliteDatabase:
         # Whether the file's schema needs migrating. We check this each time we open the file.
         self._lacks_migrations = False
         try:
-            retry_while_locked(self._connected, LOCK_TIMEOUT)
+            retry_while_locked(self._ensure_connection, LOCK_TIMEOUT)
         except sqlite3.Error as error:
-            raise self._explained(error) from None
+            raise self._translate_error(error) from None
         if self.is_file:
             # Keep the file closed until its first use, because a service may create its system at
             # import time and then fork.
@@ -170,7 +170,7 @@ class SqliteDatabase:
             self._connection.close()
             self._connection = None
 
-    def _connected(self) -> FileConnection:
+    def _ensure_connection(self) -> FileConnection:
         """Return the connection, and open it if need be."""
         if self._connection is None:
             connection = connect(self._location)
@@ -189,7 +189,7 @@ class SqliteDatabase:
         """
         application, version, tables = connection.execute(_READ_HEADER).fetchone()
         is_new = not application and not tables
-        if not is_new and application != _APPLICATION:
+        if not is_new and application != _APPLICATION_ID:
             raise StoreFailed(self.path, _ADVICE[sqlite3.SQLITE_NOTADB])
         if not is_new:
             check_format(self.path, version)
@@ -204,12 +204,12 @@ class SqliteDatabase:
             # release.
             self._prepare(connection)
 
-    def _explained(self, error: Exception) -> Exception:
+    def _translate_error(self, error: Exception) -> Exception:
         """Convert a SQLite error to a `StoreFailed` that says how to fix the problem."""
         if not isinstance(error, sqlite3.Error):
             return error
         if self._lacks_migrations and _MISSING_NAME.search(str(error)):
-            return StoreFailed(self.path, not_migrated())
+            return StoreFailed(self.path, not_migrated_message())
         return StoreFailed(self.path, _ADVICE.get(error_code(error), f"SQLite reports: {error}"))
 
     # ------------------------------------------------------------ exclusive ownership of runs
@@ -264,7 +264,7 @@ class SqliteDatabase:
             self.disown()
             if is_locked(error):
                 return False
-            raise self._explained(error) from None
+            raise self._translate_error(error) from None
         return True
 
     # ------------------------------------------------------------ transactions
@@ -309,7 +309,7 @@ class SqliteDatabase:
     def apply(self, function: Callable[[sqlite3.Connection], A]) -> A:
         """Call *function* immediately, inside a savepoint that is rolled back if it raises."""
         refuse_if_inherited(self._location)
-        connection = self._connected()
+        connection = self._ensure_connection()
         connection.execute("SAVEPOINT one")
         try:
             return function(connection)
@@ -331,7 +331,7 @@ class SqliteDatabase:
             except Exception as error:
                 self._roll_back()
                 for transaction in batch:
-                    transaction.error = self._explained(error)
+                    transaction.error = self._translate_error(error)
             for transaction in batch:
                 transaction.settle()
 
@@ -365,7 +365,7 @@ class SqliteDatabase:
         deadline = time.monotonic() + LOCK_TIMEOUT
         while True:
             try:
-                connection = self._connected()
+                connection = self._ensure_connection()
                 # Begin a transaction, unless a cancelled writer task has left one open.
                 if not connection.in_transaction:
                     connection.execute("BEGIN IMMEDIATE" if writes else "BEGIN")
@@ -385,7 +385,7 @@ class SqliteDatabase:
 
 def _create_tables(connection: sqlite3.Connection) -> bool:
     """Give a new file its tables; return False if another process has done that meanwhile."""
-    header = f"PRAGMA application_id = {_APPLICATION}; PRAGMA user_version = {latest_format()};"
+    header = f"PRAGMA application_id = {_APPLICATION_ID}; PRAGMA user_version = {latest_format()};"
     script = f"BEGIN IMMEDIATE; {for_sqlite(creation_script())} {header} COMMIT"
     try:
         connection.executescript(script)

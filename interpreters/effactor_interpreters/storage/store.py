@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.storage.database import Database
     from effactor_interpreters.storage.transactions import Transaction
 
-PRUNED_AT_ONCE: Final = 5000
+PRUNE_BATCH_SIZE: Final = 5000
 """The most replies that one transaction deletes, so that other writers do not wait for long."""
 
 _LOAD: Final = """
@@ -214,7 +214,7 @@ class Store:
 
         Return False if there were none.
         """
-        delete = partial(execute, _PRUNE, until, PRUNED_AT_ONCE)
+        delete = partial(execute, _PRUNE, until, PRUNE_BATCH_SIZE)
         return bool(await self.database.write(delete, is_one_statement=True, is_repeatable=True))
 
 

@@ -101,17 +101,21 @@ def lock(name: str) -> Transaction[None]:
 @cache
 def for_postgres(sql: str) -> str:
     """Expand a statement's placeholders for Postgres."""
-    return _WORD.sub(lambda match: _filled(_SPELLINGS[match["word"]].postgres, match), sql)
+    return _WORD.sub(
+        lambda match: _expand_placeholders(_SPELLINGS[match["word"]].postgres, match), sql
+    )
 
 
 @cache
 def for_sqlite(sql: str) -> str:
     """Expand a statement's placeholders for SQLite, and drop the table name prefix."""
-    spelled = _WORD.sub(lambda match: _filled(_SPELLINGS[match["word"]].sqlite, match), sql)
+    spelled = _WORD.sub(
+        lambda match: _expand_placeholders(_SPELLINGS[match["word"]].sqlite, match), sql
+    )
     return spelled.replace("effactor_", "")
 
 
-def _filled(spelling: str, match: re.Match[str]) -> str:
+def _expand_placeholders(spelling: str, match: re.Match[str]) -> str:
     return spelling.replace("%", match["parameter"] or "")
 
 

@@ -83,7 +83,7 @@ def user_connection(where: str, connection: Any, caller: Executor | None = None)
         connection = connection()
     is_session = _is_instance(connection, "sqlalchemy.orm", "Session")
     if is_session or _is_instance(connection, "sqlalchemy.engine", "Connection"):
-        return OfSqlAlchemy(partial(_with_blocking, caller, connection))
+        return OfSqlAlchemy(partial(_run_blocking, caller, connection))
     if is_django_connection(connection):
         _check_postgres(connection.vendor)
         unwrapped = driver_connection_of(connection)
@@ -93,7 +93,7 @@ def user_connection(where: str, connection: Any, caller: Executor | None = None)
     ):
         _check_transaction(connection)
         return OfPsycopg(connection, caller, nullcontext())
-    on_loop = _asynchronous(connection)
+    on_loop = _wrap_async_connection(connection)
     if on_loop is None:
         raise TypeError(
             f"{where}: connection must be a session or a connection of SQLAlchemy, or a connection "
@@ -108,7 +108,7 @@ def user_connection(where: str, connection: Any, caller: Executor | None = None)
     return on_loop
 
 
-def _asynchronous(connection: Any) -> UserConnection | None:
+def _wrap_async_connection(connection: Any) -> UserConnection | None:
     is_of_asyncpg = type(connection).__module__.partition(".")[0] == "asyncpg"
     if is_of_asyncpg and hasattr(connection, "transaction"):  # excludes asyncpg's pools
         return OfAsyncpg(connection)
@@ -138,7 +138,7 @@ def _check_postgres(vendor: str) -> None:
         )
 
 
-async def _with_blocking(caller: Executor | None, given: object, function: Callable[[Any], A]) -> A:
+async def _run_blocking(caller: Executor | None, given: object, function: Callable[[Any], A]) -> A:
     """Run the blocking call `function(given)` on the *caller* executor, or in a new thread."""
     # Use a dedicated thread, because both alternatives can deadlock. On the event loop, the call
     # could block on a database lock that another task holds. A shared thread pool could fill up
@@ -314,7 +314,7 @@ class OfPsycopg:
     async def run(self, schema: str, transaction: Transaction[A]) -> A:
         """Run *transaction* in a savepoint of the user's transaction."""
         in_savepoint = partial(self._in_savepoint, _queries(schema, transaction))
-        return await _with_blocking(self._caller, self._connection, in_savepoint)
+        return await _run_blocking(self._caller, self._connection, in_savepoint)
 
     def _in_savepoint(self, queries: Generator[_Query, Sequence[Row], A], connection: Foreign) -> A:
         with self._errors, _cursor_of(connection) as cursor:

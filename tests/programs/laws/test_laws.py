@@ -43,7 +43,7 @@ def within(world: World) -> Interpreter:
 class AnswersFail:
     """The operator of a run whose fork has raised. It answers at once, so there is no replay."""
 
-    def reacted(self, machine: object, event: object) -> None:
+    def on_reaction(self, machine: object, event: object) -> None:
         pass
 
     async def before_step(self, run: str, step: object) -> None:
@@ -52,10 +52,10 @@ class AnswersFail:
     async def perform(self, machine: object, step: object, attempt: Any) -> Any:
         return await attempt()
 
-    def answers_fail(self, raised: object) -> bool:
+    def should_fail(self, raised: object) -> bool:
         return True
 
-    def answers_resume(self, raised: object) -> bool:
+    def should_resume(self, raised: object) -> bool:
         return False
 
 

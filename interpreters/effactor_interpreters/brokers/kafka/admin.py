@@ -25,7 +25,12 @@ from concurrent.futures import Future
 from time import monotonic
 from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, final
 
-from effactor_interpreters.brokers.kafka.clients import TICK, kafka, kafka_admin, topic_partitions
+from effactor_interpreters.brokers.kafka.clients import (
+    POLL_TIMEOUT,
+    kafka,
+    kafka_admin,
+    topic_partitions,
+)
 from effactor_interpreters.brokers.kafka.errors import Permission
 
 if TYPE_CHECKING:
@@ -42,7 +47,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.brokers.kafka.creation import TopicPlan
     from effactor_interpreters.brokers.kafka.errors import ErrorTranslator
 
-_PROPAGATION: Final = 3  # seconds that we allow for all servers to learn of a new topic
+_PROPAGATION_SECONDS: Final = 3  # seconds that we allow for all servers to learn of a new topic
 
 
 class TopicLayout(NamedTuple):
@@ -95,11 +100,11 @@ class KafkaAdmin:
         now = monotonic()
         self._new_until = {name: end for name, end in self._new_until.items() if end > now}
         if self._has_several_servers:
-            self._new_until[name] = now + _PROPAGATION
+            self._new_until[name] = now + _PROPAGATION_SECONDS
 
     def list_topics(self) -> dict[str, int]:
         """Return the partition count of every topic that this process may see. This blocks."""
-        with self._errors.explained("cannot list the topics"):
+        with self._errors.translating("cannot list the topics"):
             topics = self._client.list_topics(timeout=self._timeout).topics
         return {name: len(topic.partitions) for name, topic in topics.items()}
 
@@ -212,7 +217,7 @@ class KafkaAdmin:
             except LookupError:
                 if monotonic() > self._new_until.get(permission.name, 0):
                     raise
-            await asyncio.sleep(TICK)
+            await asyncio.sleep(POLL_TIMEOUT)
 
     async def _request(
         self, what: str, method: str, argument: object = None, needs: Sequence[Permission] = ()
@@ -225,7 +230,7 @@ class KafkaAdmin:
         client = self._client
         arguments = [] if argument is None else [argument]
         try:
-            with self._errors.explained(what, *needs):
+            with self._errors.translating(what, *needs):
                 asked = getattr(client, method)(*arguments, request_timeout=self._timeout)
                 futures: list[Any] = [asked] if isinstance(asked, Future) else list(asked.values())
                 answers = await asyncio.gather(*map(asyncio.wrap_future, futures))

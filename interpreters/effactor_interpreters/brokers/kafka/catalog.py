@@ -16,7 +16,7 @@ from time import monotonic
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, final
 
 from effactor.topics._topic import is_reply_topic
-from effactor_interpreters.brokers.kafka.clients import TICK
+from effactor_interpreters.brokers.kafka.clients import POLL_TIMEOUT
 from effactor_interpreters.brokers.kafka.creation import (
     LARGEST_RECORD,
     Replication,
@@ -151,7 +151,7 @@ class TopicCatalog:
             except (LookupError, OSError):
                 if monotonic() > deadline:
                     raise
-            await asyncio.sleep(TICK)
+            await asyncio.sleep(POLL_TIMEOUT)
 
 
 def check_name(topic: Topic[Any]) -> None:

@@ -26,7 +26,7 @@ kafka_admin: Final[Any] = confluent_kafka.admin
 Client: TypeAlias = Any
 """A producer, a consumer or an admin client."""
 
-TICK: Final = 0.05
+POLL_TIMEOUT: Final = 0.05
 """The longest time, in seconds, that a polling thread blocks before it checks for other work."""
 
 
@@ -66,7 +66,9 @@ class ClientFactory:
             raise ValueError(f"KafkaBroker: config: {why}") from None
 
 
-def poll(consumer: Client, timeout: float = TICK) -> tuple[list[KafkaRecord], list[KafkaRecord]]:
+def poll(
+    consumer: Client, timeout: float = POLL_TIMEOUT
+) -> tuple[list[KafkaRecord], list[KafkaRecord]]:
     """Poll *consumer*, and return two lists: the records, and any error or EOF events."""
     found: list[KafkaRecord] = consumer.consume(2000, 0)
     if not found and (first := consumer.poll(timeout)) is not None:

@@ -85,7 +85,7 @@ class CommittedOffsets:
             return {}
         consumer = self._borrow(group)
         try:
-            with cluster.errors.explained(what, Permission("Describe", "group", group)):
+            with cluster.errors.translating(what, Permission("Describe", "group", group)):
                 answers = _ask(consumer, wanted, cluster.settings.request_timeout)
         except BaseException:
             consumer.close()
@@ -116,7 +116,7 @@ class CommittedOffsets:
                 return
         consumer.close()
 
-    def end_unused(self) -> None:
+    def close_idle(self) -> None:
         """Close the consumers that have not been needed for a while. This blocks."""
         with self._lock:
             unused = [
@@ -130,7 +130,7 @@ class CommittedOffsets:
     def close(self) -> None:
         """Close the idle consumers now, and the busy ones when they finish. This blocks."""
         self._is_closed = True
-        self.end_unused()
+        self.close_idle()
 
 
 def _ask(consumer: Client, wanted: list[TopicPartition], timeout: float) -> list[TopicPartition]:

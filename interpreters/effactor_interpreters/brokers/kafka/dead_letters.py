@@ -116,7 +116,7 @@ class DeadLetterTopics:
         try:
             if name not in self.reader.names:
                 await self.reader.follow(name)
-            await self.reader.reach(name)
+            await self.reader.read_to_end(name)
         except LookupError:  # the topic has just been deleted
             pass
         except PermissionError as error:

@@ -153,7 +153,7 @@ class ErrorTranslator:
         return _class_of(code)(f"{what}: {self.server} says: {why}")
 
     @contextmanager
-    def explained(self, what: str, *needs: Permission) -> Generator[None]:
+    def translating(self, what: str, *needs: Permission) -> Generator[None]:
         """Convert any `KafkaException` in the block to a readable error that begins with *what*."""
         try:
             yield

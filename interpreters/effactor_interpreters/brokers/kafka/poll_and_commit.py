@@ -22,7 +22,7 @@ from itertools import groupby
 from time import monotonic, sleep
 from typing import TYPE_CHECKING, Any, Final, TypeVar, final
 
-from effactor_interpreters.brokers.kafka.clients import TICK, kafka, poll, topic_partitions
+from effactor_interpreters.brokers.kafka.clients import POLL_TIMEOUT, kafka, poll, topic_partitions
 from effactor_interpreters.brokers.kafka.errors import Permission, log
 from effactor_interpreters.brokers.kafka.partitions import Checkpoint
 
@@ -71,7 +71,7 @@ class ConsumerSession:
         self._paused: set[int] = set()
         self._polled_at = 0.0
         self._active_at = monotonic()  # when this thread last had work to do
-        self._visited_at = monotonic()  # when our last call into the event loop returned
+        self._loop_responded_at = monotonic()  # when our last call into the event loop returned
         self._is_blocked = False
         self._is_closing = False
         config = self._cluster.settings.config
@@ -83,7 +83,9 @@ class ConsumerSession:
         client_id = self._cluster.clients.id + TOPIC_IN_CLIENT_ID + self._topic
         self._consumer = self._cluster.consumer(group.name, settings={"client.id": client_id})
         try:
-            with self._explained(f"cannot read the topic {self._topic!r} as {group.name!r}"):
+            with self._translating_errors(
+                f"cannot read the topic {self._topic!r} as {group.name!r}"
+            ):
                 if group.is_temporary:
                     starts = dict(group.starts)
                     self._assign({number: Checkpoint(offset) for number, offset in starts.items()})
@@ -116,11 +118,11 @@ class ConsumerSession:
             if not found and not errors:
                 return
 
-    def _explained(self, what: str) -> AbstractContextManager[None]:
+    def _translating_errors(self, what: str) -> AbstractContextManager[None]:
         group = self._group.name
         needs = self._cluster.permissions_to_read(self._topic, group)
         needs.append(Permission("Write", "transactional id", f"{group}-*"))
-        return self._cluster.errors.explained(what, *needs)
+        return self._cluster.errors.translating(what, *needs)
 
     def _consume(self) -> None:
         group = self._group
@@ -128,7 +130,11 @@ class ConsumerSession:
         commit_at = 0.0
         while group.keeps_polling:
             records = self._poll(full)
-            if not records and group.is_idle and monotonic() < self._visited_at + _IDLE_INTERVAL:
+            if (
+                not records
+                and group.is_idle
+                and monotonic() < self._loop_responded_at + _IDLE_INTERVAL
+            ):
                 continue
             positions = self._consumer.position(self._consumer.assignment())
             ends = {position.partition: position.offset for position in positions}
@@ -168,7 +174,7 @@ class ConsumerSession:
             return 0.005
         if self._group.is_idle and monotonic() > self._active_at + _IDLE_DELAY:
             return _IDLE_INTERVAL
-        return TICK
+        return POLL_TIMEOUT
 
     def _partitions(self, numbers: Iterable[int]) -> list[Any]:
         return [kafka.TopicPartition(self._topic, number) for number in numbers]
@@ -185,7 +191,7 @@ class ConsumerSession:
         if self._is_closing:
             return
         self._paused = set()
-        with self._explained(f"cannot look up the offsets of {self._group.name!r}"):
+        with self._translating_errors(f"cannot look up the offsets of {self._group.name!r}"):
             self._generation = consumer.consumer_group_metadata()
             self._assign(self._fetch_checkpoints(given))
             consumer.resume(given)
@@ -208,7 +214,7 @@ class ConsumerSession:
                 checkpoints[found.partition] = Checkpoint.parse(found.offset, found.metadata)
         starts = self._on_loop(self._group.first_offsets(missing))
         if starts:
-            self._commit_plainly(topic_partitions(self._topic, starts))
+            self._commit_without_transaction(topic_partitions(self._topic, starts))
         return checkpoints | {number: Checkpoint(offset) for number, offset in starts.items()}
 
     def _assign(self, checkpoints: dict[int, Checkpoint]) -> None:
@@ -239,14 +245,14 @@ class ConsumerSession:
         offsets = self._offsets(commit.checkpoints)
         ends: PartitionEnds = {}
         what = f"cannot commit what {group.name!r} has read of {self._topic!r}"
-        with self._explained(what):
+        with self._translating_errors(what):
             if commit.acknowledgements:
                 ends = self._transact(commit, offsets)
             elif offsets:
-                self._commit_plainly(offsets)
+                self._commit_without_transaction(offsets)
         for partition, checkpoint in commit.checkpoints.items():
             partition.committed = checkpoint
-            group.flagged.pop(partition.number, None)
+            group.suspect_checkpoints.pop(partition.number, None)
         self._on_loop(group.on_committed(commit, ends))
 
     def _offsets(self, checkpoints: Mapping[AssignedPartition, Checkpoint]) -> list[Any]:
@@ -257,7 +263,7 @@ class ConsumerSession:
             for partition, checkpoint in checkpoints.items()
         ]
 
-    def _commit_plainly(self, offsets: list[Any]) -> None:
+    def _commit_without_transaction(self, offsets: list[Any]) -> None:
         # Refuse to commit if our group membership has changed since we were assigned these
         # partitions. Kafka does not always catch this: a consumer that has dropped out sends the
         # generation number -1, which Kafka accepts if the group is empty. This check can be removed
@@ -293,7 +299,7 @@ class ConsumerSession:
         try:
             return self._cluster.tasks.on_loop(work, while_waiting=self._check_event_loop)
         finally:
-            self._visited_at = monotonic()
+            self._loop_responded_at = monotonic()
             self._is_blocked = False
 
     def _check_event_loop(self) -> None:
@@ -301,16 +307,16 @@ class ConsumerSession:
 
         We do this after half of `max.poll.interval.ms`, while we still own our partitions.
         """
-        seconds = monotonic() - self._visited_at
+        seconds = monotonic() - self._loop_responded_at
         if self._is_blocked or seconds < self._poll_interval / 2:
             return
         self._is_blocked = True
-        flagged: dict[AssignedPartition, Checkpoint] = {}
+        suspect_checkpoints: dict[AssignedPartition, Checkpoint] = {}
         for partition in self._group.partitions:
             if checkpoint := self._cluster.suspects.flag_suspects(partition):
-                flagged[partition] = checkpoint
-                self._group.flagged[partition.number] = checkpoint
-        if not flagged:
+                suspect_checkpoints[partition] = checkpoint
+                self._group.suspect_checkpoints[partition.number] = checkpoint
+        if not suspect_checkpoints:
             return
         log.warning(
             "the event loop has not answered for %.0f s, and the group %s loses its partitions of "
@@ -323,8 +329,8 @@ class ConsumerSession:
         if self._generation is not None:
             # Record in Kafka which records we suspect of having a handler that blocks the event
             # loop. If this commit fails, other processes will not know the suspects, but this
-            # process still has them in `LocalGroup.flagged`.
+            # process still has them in `LocalGroup.suspect_checkpoints`.
             with suppress(kafka.KafkaException):
-                self._commit_plainly(self._offsets(flagged))
-                for partition, checkpoint in flagged.items():
+                self._commit_without_transaction(self._offsets(suspect_checkpoints))
+                for partition, checkpoint in suspect_checkpoints.items():
                     partition.committed = checkpoint

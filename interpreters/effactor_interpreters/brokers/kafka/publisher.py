@@ -54,9 +54,9 @@ class Publisher:
         stored: asyncio.Future[None] = cluster.loop.create_future()
         self.unfinished.add(stored)
         stored.add_done_callback(self.unfinished.discard)
-        must_wait = cluster.tasks.turns or record.topic.name not in cluster.topics.known
+        must_wait = cluster.tasks.queued or record.topic.name not in cluster.topics.known
         if must_wait or not self._try_enqueue(record, stored):
-            queueing = cluster.tasks.in_turn(self._queue_later, record, stored)
+            queueing = cluster.tasks.enqueue(self._queue_later, record, stored)
             queueing.add_done_callback(partial(_pass_error, stored))
         return stored
 

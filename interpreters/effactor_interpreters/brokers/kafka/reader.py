@@ -70,7 +70,7 @@ class TopicReader:
         if self._task is not None:
             await asyncio.wait([self._task], timeout=self._cluster.settings.request_timeout)
 
-    async def reach(self, name: str) -> None:
+    async def read_to_end(self, name: str) -> None:
         """Wait until we have read the topic up to its current end, or have stopped reading it."""
         topic = self._topics.get(name)
         if topic is None:
@@ -102,7 +102,10 @@ class TopicReader:
     def _read(self) -> None:
         cluster = self._cluster
         visit_at = 0.0
-        with cluster.errors.explained("cannot read"), cluster.reader(self._first_topic) as consumer:
+        with (
+            cluster.errors.translating("cannot read"),
+            cluster.reader(self._first_topic) as consumer,
+        ):
             while True:
                 if self._has_changed:
                     assignment = cluster.tasks.on_loop(self._assignment())

@@ -29,7 +29,7 @@ _FETCH_BYTES: Final = 2**18
 _QUEUED_RECORDS: Final = 10_000
 # How often, in seconds, we call `receive` for a partition without new records, so that the caller
 # can cancel the scan.
-_ASKING_INTERVAL: Final = 0.25
+_CANCEL_CHECK_INTERVAL: Final = 0.25
 
 
 @final
@@ -88,28 +88,28 @@ class TopicScan:
             settings["fetch.wait.max.ms"] = 10
         what = f"cannot read the topic {self._name!r}"
         with (
-            cluster.errors.explained(what),
+            cluster.errors.translating(what),
             cluster.reader(self._name, settings=settings) as consumer,
         ):
             consumer.assign(topic_partitions(self._name, starts))
             reading = set(starts)
             while reading:
                 records, events = poll(consumer)
-                if not records and not events and not self._is_time_to_ask():
+                if not records and not events and not self._is_cancel_check_due():
                     continue
                 unfinished = cluster.tasks.on_loop(self._deliver(records, events))
                 if finished := reading - unfinished:
                     consumer.pause(topic_partitions(self._name, dict.fromkeys(finished, 0)))
                 reading = unfinished
 
-    def _is_time_to_ask(self) -> bool:
-        return monotonic() > self._asked_at + _ASKING_INTERVAL
+    def _is_cancel_check_due(self) -> bool:
+        return monotonic() > self._asked_at + _CANCEL_CHECK_INTERVAL
 
     async def _deliver(self, records: list[KafkaRecord], events: list[KafkaRecord]) -> set[int]:
         """Deliver the polled records, and return the partitions that still have to be read."""
         self._check_events(events)
         pages: dict[int, list[KafkaRecord]] = {}
-        if self._is_time_to_ask():
+        if self._is_cancel_check_due():
             self._asked_at = monotonic()
             pages = {partition: [] for partition in self._unfinished}
         for partition, some in groupby(records, kafka.Message.partition):

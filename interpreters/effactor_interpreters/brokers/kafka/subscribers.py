@@ -62,7 +62,7 @@ class TopicSubscribers:
             self._topics[topic.name] = subscribed
             # Queue the first attempt to subscribe right now, so that it runs before anything that
             # the caller publishes next. The background task below only handles retries.
-            first_attempt = self._cluster.tasks.in_turn(self._begin, subscribed)
+            first_attempt = self._cluster.tasks.enqueue(self._begin, subscribed)
             _task = self._cluster.tasks.spawn(self._retry_to_begin(subscribed, first_attempt))
         subscribed.subscriptions += 1
         return partial(self._end, subscribed)
@@ -74,7 +74,7 @@ class TopicSubscribers:
 
         def attempt() -> Awaitable[None]:
             return (
-                started.pop() if started else self._cluster.tasks.in_turn(self._begin, subscribed)
+                started.pop() if started else self._cluster.tasks.enqueue(self._begin, subscribed)
             )
 
         await self._cluster.tasks.retry(attempt)
@@ -95,7 +95,7 @@ class TopicSubscribers:
         del self._topics[name]
         self.reader.drop(name)
         if subscribed.is_temporary and not self._is_closed:
-            _task = self._cluster.tasks.in_turn(self._delete, name)
+            _task = self._cluster.tasks.enqueue(self._delete, name)
 
     async def _delete(self, name: str) -> None:
         try:

@@ -1,6 +1,6 @@
 """`ConnectionTasks`: the tasks and threads of a connection, and the calls between them.
 
-- Work that must precede a publish is queued with `in_turn`: creating a topic, and recording where a
+- Work that must precede a publish is queued with `enqueue`: creating a topic, and recording where a
   subscriber begins. So a process receives what it publishes after it has subscribed.
 - Threads are daemons, and a thread that waits for the event loop exits when the loop is closed.
 """
@@ -15,7 +15,7 @@ from threading import Thread
 from time import monotonic
 from typing import TYPE_CHECKING, Any, Final, TypeVar, TypeVarTuple, final
 
-from effactor_interpreters.brokers.kafka.clients import TICK
+from effactor_interpreters.brokers.kafka.clients import POLL_TIMEOUT
 from effactor_interpreters.brokers.kafka.errors import log
 
 if TYPE_CHECKING:
@@ -37,16 +37,16 @@ class ConnectionTasks:
 
     Attributes:
         running: All tasks. They are cancelled when the connection closes.
-        turns: The tasks queued with `in_turn`. New publishes must wait for them.
+        queued: The tasks queued with `enqueue`. New publishes must wait for them.
     """
 
     def __init__(self, errors: ErrorTranslator, session_timeout: float) -> None:
         self.running: Final[set[asyncio.Task[Any]]] = set()
-        self.turns: Final[set[asyncio.Task[Any]]] = set()
+        self.queued: Final[set[asyncio.Task[Any]]] = set()
         self._loop = asyncio.get_running_loop()
         self._errors = errors
         self._session_timeout = session_timeout
-        self._turn = asyncio.Lock()
+        self._queue_lock = asyncio.Lock()
 
     def spawn(self, work: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
         """Start a task that is cancelled when the connection closes."""
@@ -55,21 +55,21 @@ class ConnectionTasks:
         task.add_done_callback(self.running.discard)
         return task
 
-    def in_turn(
+    def enqueue(
         self, function: Callable[[*Arguments], Awaitable[T]], *arguments: *Arguments
     ) -> asyncio.Task[T]:
         """Queue *function* to run after all earlier queued calls, and before any later publish."""
         deadline = self._loop.time() + 3 * self._session_timeout
 
         async def run() -> T:
-            async with self._turn:
+            async with self._queue_lock:
                 if self._loop.time() > deadline:
                     raise self._errors.error("earlier requests have taken too long")
                 return await function(*arguments)
 
         task = self.spawn(run())
-        self.turns.add(task)
-        task.add_done_callback(self.turns.discard)
+        self.queued.add(task)
+        task.add_done_callback(self.queued.discard)
         return task
 
     async def retry(
@@ -80,7 +80,7 @@ class ConnectionTasks:
         reports_again_at = 0.0
         while True:
             try:
-                with self._errors.explained("a client has failed"):
+                with self._errors.translating("a client has failed"):
                     await attempt()
                 return
             except Exception as error:
@@ -125,7 +125,7 @@ class ConnectionTasks:
         with suppress(RuntimeError):  # raised if the event loop is closed
             result = asyncio.run_coroutine_threadsafe(work, self._loop)
         while not self._loop.is_closed():
-            if wait([result], TICK).done:
+            if wait([result], POLL_TIMEOUT).done:
                 return result.result()
             while_waiting()
         work.close()

@@ -253,7 +253,7 @@ class TransactionalProducers:
         producer.init_transactions(timeout)
         return producer
 
-    def end_unused(self) -> None:
+    def close_idle(self) -> None:
         """Discard a producer that has been idle for too long, unless it is the only idle one."""
         with self._has_changed:
             if len(self._spare) > 1 and monotonic() > self._spare[0].since + _SPARE_LIFETIME:

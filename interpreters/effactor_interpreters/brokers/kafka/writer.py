@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias, final
 from effactor.topics._broker import no_partition
 from effactor.topics._errors import Unencodable
 from effactor_interpreters.brokers.kafka.catalog import check_name
-from effactor_interpreters.brokers.kafka.clients import TICK, kafka
+from effactor_interpreters.brokers.kafka.clients import POLL_TIMEOUT, kafka
 from effactor_interpreters.brokers.kafka.creation import LARGEST_RECORD
 from effactor_interpreters.brokers.kafka.errors import Permission
 
@@ -168,7 +168,7 @@ class RecordWriter:
                 self._flush(producer, failures)
                 alone = record
             while not failures and not self.try_enqueue(producer, record, partial(report, record)):
-                producer.poll(TICK)
+                producer.poll(POLL_TIMEOUT)
             if record is alone:
                 self._flush(producer, failures)
         self._flush(producer, failures)

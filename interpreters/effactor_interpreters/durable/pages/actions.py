@@ -25,8 +25,9 @@ from typing import TYPE_CHECKING, Final, Literal, NamedTuple, TypeAlias, get_arg
 
 from effactor._internal.quoting import quoted
 from effactor.programs._errors import RunStuck
-from effactor.programs._signals import is_reserved
+from effactor.programs._signals import is_reserved, reserved_name_text
 from effactor.topics._errors import Unencodable
+from effactor_interpreters.durable.engine import receives_no_signal_text
 from effactor_interpreters.durable.formats import (
     RunTooNew,
 )
@@ -90,19 +91,19 @@ class ActionPreview(NamedTuple):
     waits_for_worker: bool = False
 
 
-def refusal_of(verb: Verb, stored: StoredState) -> str:
-    """Return why `Durable` would reject the action *verb*, or "" if it would accept it."""
+def refusal_of(verb: Verb, stored: StoredState, *, with_reason: bool = True) -> str:
+    """Return why `Durable` would reject the action *verb*, or "" if it would accept it.
+
+    With *with_reason*, the explanation may end with the reason why the run is stuck.
+    """
     if stored.later_format is not None and verb != "cancel":
         return str(RunTooNew(stored.run, stored.later_format))
-    try:
-        if verb == "resume" or verb == "fail":  # noqa: PLR1714 - mypy narrows only this form
-            stored.check_repair(verb)
-        elif stored.state not in {"running", "stuck"}:
-            return _has_ended(stored.run, stored.state)
-        elif verb == "cancel":
-            stored.check_can_be_cancelled()
-    except (ValueError, RunStuck) as error:
-        return str(error).removeprefix(f"{verb}: ")
+    if verb == "resume" or verb == "fail":  # noqa: PLR1714 - mypy narrows only this form
+        return stored.why_not_repairable(verb, with_reason=with_reason)
+    if stored.state not in {"running", "stuck"}:
+        return _has_ended(stored.run, stored.state)
+    if verb == "cancel":
+        return stored.why_not_cancellable(with_reason=with_reason)
     return ""
 
 
@@ -112,7 +113,7 @@ def _has_ended(run: str, state: str) -> str:
 
 def _cancellation_has_to_wait(stored: StoredState) -> bool:
     try:
-        stored.check_cancellation_acts()
+        stored.check_cancellation_not_blocked()
     except RunStuck:
         return True
     return False
@@ -137,7 +138,7 @@ def _skipped_cleanups(verb: Verb, stored: StoredState) -> Transaction[str]:
     return f"the run {quoted(stored.run)} {'; it '.join(losses)}" if losses else ""
 
 
-def _position_for_verb(verb: Verb, run: RunRow | RunInList) -> Transaction[str]:
+def _version_token(verb: Verb, run: RunRow | RunInList) -> Transaction[str]:
     """Return a version token that changes when the action *verb* is applied to *run*.
 
     It includes the start time, to distinguish the run from a pruned run with the same id.
@@ -148,10 +149,10 @@ def _position_for_verb(verb: Verb, run: RunRow | RunInList) -> Transaction[str]:
     return f"{run.started!r}/{run.state}/{run.state_changed!r}/{cancellations}"
 
 
-def _forecasts(verb: Verb, runs: Iterable[RunRow | RunInList]) -> Transaction[list[ActionPreview]]:
+def _previews(verb: Verb, runs: Iterable[RunRow | RunInList]) -> Transaction[list[ActionPreview]]:
     forecasts: list[ActionPreview] = []
     for run in runs:
-        position = yield from _position_for_verb(verb, run)
+        position = yield from _version_token(verb, run)
         try:
             found = yield from stored_state(run.id)
         except UnknownRun:  # the run was pruned just now
@@ -178,7 +179,7 @@ def _with_rounds_and_workers(verb: Verb, forecast: ActionPreview) -> Transaction
     return forecast._replace(is_round=bool(is_round), waits_for_worker=waits_for_worker)
 
 
-async def read_forecasts(
+async def read_previews(
     database: Database, verb: Verb, runs: Sequence[RunRow | RunInList]
 ) -> list[ActionPreview]:
     """Preview what the action *verb* would do to each run.
@@ -186,7 +187,7 @@ async def read_forecasts(
     Each preview carries a token that identifies the run's version, as given in *runs*. If the run
     has changed since *runs* was read, `perform` rejects the token.
     """
-    return await database.read(partial(_forecasts, verb, runs))
+    return await database.read(partial(_previews, verb, runs))
 
 
 def _states(runs: Iterable[str]) -> Transaction[list[StoredState]]:
@@ -203,7 +204,7 @@ async def read_states(database: Database, runs: Sequence[str]) -> list[StoredSta
     return await database.read(partial(_states, runs))
 
 
-def position_for_signals(record: RunRow) -> str:
+def version_token_for_signals(record: RunRow) -> str:
     """Return a string that changes whenever the run gets a new event.
 
     The form for sending a signal includes this string, so that we can detect an outdated form.
@@ -234,16 +235,24 @@ async def apply(durable: Durable, database: Database, verb: Verb, run: str) -> s
         # that the cancellation is stored but must wait. It can also mean a refusal, because the run
         # was started by a cleanup. This check rules out the second meaning. There is no race,
         # because a run's origin never changes.
-        for stored in await read_states(database, [run]):
-            if refusal := refusal_of(verb, stored):
-                raise ActionRefused(refusal)
+        if refusal := await _read_refusal(database, verb, run):
+            raise ActionRefused(refusal)
         if not await (durable.cancel(run) if verb == "cancel" else durable.terminate(run)):
             raise ActionRefused(_has_ended(run, (await durable.status(run)).state))
-    except (LookupError, ValueError, RunTooNew) as error:
-        raise ActionRefused(str(error).removeprefix(f"{verb}: ")) from None
+    except ValueError as error:
+        # Prefer the preview's wording, because the error begins with the name of a Python method.
+        refusal = await _read_refusal(database, verb, run)
+        raise ActionRefused(refusal or str(error)) from None
+    except (LookupError, RunTooNew) as error:
+        raise ActionRefused(str(error)) from None
     except RunStuck as error:
         return str(error)
     return ""
+
+
+async def _read_refusal(database: Database, verb: Verb, run: str) -> str:
+    states = await read_states(database, [run])
+    return refusal_of(verb, states[0]) if states else ""
 
 
 async def perform(
@@ -260,12 +269,12 @@ async def perform(
     try:
         record = await read_record(database, run, of_any_format=action == "cancel")
         if action == "signal":
-            _check_position(form, position_for_signals(record))
+            _check_position(form, version_token_for_signals(record))
             await _signal(durable, run, form)
             return ""
-        _check_position(form, await database.read(partial(_position_for_verb, action, record)))
+        _check_position(form, await database.read(partial(_version_token, action, record)))
     except (LookupError, ValueError, Unencodable, RunTooNew) as error:
-        raise ActionRefused(str(error).removeprefix(f"{action}: ")) from None
+        raise ActionRefused(str(error)) from None
     return await apply(durable, database, action, run)
 
 
@@ -283,4 +292,12 @@ async def _signal(durable: Durable, run: str, form: Mapping[str, str]) -> None:
     except (ValueError, RecursionError):
         raise ActionRefused('the value must be JSON, such as "paid", 450 or true') from None
     digest = blake2b(repr(sorted(form.items())).encode(), digest_size=16).hexdigest()
-    await durable.signal(run, form.get("name", ""), value, key=f"effactor ui {digest}")
+    name = form.get("name", "")
+    if is_reserved(name):
+        raise ActionRefused(reserved_name_text(name))
+    try:
+        await durable.signal(run, name, value, key=f"effactor ui {digest}")
+    except UnknownRun:
+        raise
+    except LookupError:
+        raise ActionRefused(receives_no_signal_text(run)) from None

@@ -96,7 +96,7 @@ class RunsApp:
         self._allow = allow
         self._redact = redact
         # We hold this lock from checking that a run is unchanged until the action is stored.
-        self._acting = asyncio.Lock()
+        self._action_lock = asyncio.Lock()
         # The responses to recent successful form submissions, keyed by a hash of the form. If a
         # form is submitted twice, we repeat the response instead of the action.
         self._answers: dict[bytes, Response] = {}
@@ -268,7 +268,7 @@ class RunsApp:
 
     # ------------------------------------------------------------ actions
 
-    async def _once(
+    async def _act_once(
         self, request: Request, user: str, act: Callable[[_Form], Awaitable[Response]]
     ) -> Response:
         """Call *act* on a posted form, but only once.
@@ -279,7 +279,7 @@ class RunsApp:
             raise HTTPException(403, "this request comes from another site")
         form = await _form_of(request)
         digest = blake2b(repr((user, str(request.url), form)).encode()).digest()
-        async with self._acting:
+        async with self._action_lock:
             if digest not in self._answers:
                 self._answers[digest] = await act(form)
                 if len(self._answers) > _REMEMBERED_FORMS:
@@ -303,7 +303,7 @@ class RunsApp:
             return RedirectResponse(address("run", id=run), 303, HEADERS)
 
         try:
-            return await self._once(request, user, act)
+            return await self._act_once(request, user, act)
         except actions.ActionRefused as refusal:
             return await self._confirmation(action, run, fields, str(refusal))
 
@@ -321,9 +321,9 @@ class RunsApp:
         view = await read_run(self._database, run, self._engine.now(), _LARGEST_NUMBER)
         if action == "signal":
             refusal = "" if view.record.is_unfinished else "the run has ended"
-            forecast = ActionPreview(run, actions.position_for_signals(view.record), refusal)
+            forecast = ActionPreview(run, actions.version_token_for_signals(view.record), refusal)
         else:
-            [forecast] = await actions.read_forecasts(self._database, action, [view.record])
+            [forecast] = await actions.read_previews(self._database, action, [view.record])
         return await self._page(
             "confirm",
             409 if problem else 200,
@@ -339,7 +339,7 @@ class RunsApp:
         user = await self._require(request, verb)
         if request.method != "POST":
             group = await self._group_of(request)
-            forecasts = await actions.read_forecasts(self._database, verb, group.runs)
+            forecasts = await actions.read_previews(self._database, verb, group.runs)
             if all(each.refusal for each in forecasts):
                 raise HTTPException(409, f"{verb} fits none of these runs: {forecasts[0].refusal}")
             return await self._page("confirm_all", verb=verb, group=group, forecasts=forecasts)
@@ -358,7 +358,7 @@ class RunsApp:
                 except StoreFailed as error:
                     so_far = f"{verb} was applied to at least {done:,} of {len(form):,} runs"
                     way_out = "send this form again, which acts on no run twice"
-                    # Raise instead of returning a response, so that `_once` does not cache it and
+                    # Raise instead of returning a response, so that `_act_once` does not cache it and
                     # the user can retry.
                     raise HTTPException(503, redacted(f"{error}; {so_far}; {way_out}")) from None
                 else:
@@ -369,7 +369,7 @@ class RunsApp:
                 "applied", verb=verb, done=done, waiting=waiting, refusals=refusals
             )
 
-        return await self._once(request, user, act)
+        return await self._act_once(request, user, act)
 
 
 def _verbs_that_can_act(states: list[StoredState]) -> list[Verb]:
@@ -386,11 +386,9 @@ def _refusals_to_explain(states: list[StoredState], possible: list[Verb]) -> dic
         return {}
     stored = states[0]
     expected: dict[str, tuple[Verb, ...]] = {"stuck": VERBS, "running": ("cancel", "terminate")}
-    # The page already shows why the run is stuck, so strip that reason from the end of each
-    # explanation.
-    reason = stored.misfit or ("" if stored.held is None else stored.held.reason)
+    # The page already shows why the run is stuck.
     return {
-        verb: actions.refusal_of(verb, stored).removesuffix(f": {reason}")
+        verb: actions.refusal_of(verb, stored, with_reason=False)
         for verb in expected.get(stored.state, ())
         if verb not in possible
     }

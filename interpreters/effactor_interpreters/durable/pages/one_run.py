@@ -17,12 +17,12 @@ from effactor_interpreters.durable.damage import (
     waits_in,
 )
 from effactor_interpreters.durable.engine import State
-from effactor_interpreters.durable.events import JournalEvent, RunWait
+from effactor_interpreters.durable.events import JournalEvent, RunWait, error_tag
 from effactor_interpreters.durable.formats import (
     RunTooNew,
 )
 from effactor_interpreters.durable.held_exceptions import HeldException
-from effactor_interpreters.durable.journal_comparison import BEGINS_STEP
+from effactor_interpreters.durable.journal_comparison import words_of_phrase
 from effactor_interpreters.durable.pages import timeline
 from effactor_interpreters.durable.pages.queries import select
 from effactor_interpreters.durable.pages.rounds import read_rounds
@@ -52,7 +52,7 @@ _SEARCH_DEPTHS: Final = (20, 500)
 # there because a large `gather` starts its steps early and finishes them much later.
 _FIRST_EVENTS: Final = 20
 _COMPARED_WORDS: Final = 500  # how many words we compare to highlight a code difference
-_LISTED: Final = 20  # how many inbox items and permits the page lists at most
+_MAX_LISTED_ITEMS: Final = 20  # how many inbox items and permits the page lists at most
 
 _READ_RUN: Final = f"""
     SELECT id, program, state, started, state_changed, generation, reason, difference, exception,
@@ -321,11 +321,11 @@ async def read_run(
             builder.mark_unread(unread)
         if not builder.lacks_beginnings:
             break
-    failed_row = _failed_row(rows, record, waits)
+    failed_row = _failed_row(rows, record, end, waits)
     shown_rows = timeline.fold(rows)
     axis_start = min((row.began for row in rows), default=ends[0].at)
     latest = await database.read(partial(checkpoints.read_latest, run, EVENTS_PER_PAGE))
-    tickets = await select(database, _READ_TICKETS, run, _LISTED)
+    tickets = await select(database, _READ_TICKETS, run, _MAX_LISTED_ITEMS)
     without_worker = await select(database, _READ_WITHOUT_WORKER, run)
     return RunView(
         record=record,
@@ -354,7 +354,7 @@ async def read_run(
 
 async def _read_inbox(database: Database, run: str) -> list[WaitingItem]:
     items: list[WaitingItem] = []
-    for row in await select(database, _READ_INBOX, run, _LISTED, _LONGEST_BODY):
+    for row in await select(database, _READ_INBOX, run, _MAX_LISTED_ITEMS, _LONGEST_BODY):
         at, kind, key, body = readable(_InboxRow(*row))
         text = "cancellation" if kind == "cancel" else signal_text(key)
         value = stored_tree(body) if body and not is_reserved(key) else None
@@ -387,13 +387,8 @@ def _difference_of(record: RunRow) -> CodeDifference | None:
     if record.state != "stuck" or difference is None or not difference.stored:
         return None
     # Redact before we split into words, because a pattern may span several words.
-    stored = redacted(difference.stored).replace("`", "").split(" ")[:_COMPARED_WORDS]
-    found = (
-        redacted(difference.found)
-        .removeprefix(BEGINS_STEP)
-        .replace("`", "")
-        .split(" ")[:_COMPARED_WORDS]
-    )
+    stored = words_of_phrase(redacted(difference.stored))[:_COMPARED_WORDS]
+    found = words_of_phrase(redacted(difference.found))[:_COMPARED_WORDS]
     return CodeDifference(
         difference.position,
         [MarkedWord(word, word not in found) for word in stored],
@@ -401,22 +396,20 @@ def _difference_of(record: RunRow) -> CodeDifference | None:
     )
 
 
-def _failed_row(rows: list[TimelineRow], run: RunRow, waits: list[RunWait]) -> TimelineRow | None:
+def _failed_row(
+    rows: list[TimelineRow], run: RunRow, end: JournalEvent | None, waits: list[RunWait]
+) -> TimelineRow | None:
     if run.state == "failed":
         # The last failed step may belong to a compensation, so look for the step whose error class
         # matches the run's error.
-        failed = [row for row in rows if row.has_failed and row.value is not None]
-        error_class = run.reason.partition(":")[0]
-        return next((row for row in reversed(failed) if _is_of_class(row, error_class)), None)
+        tag = "" if end is None else error_tag(end.body)
+        failed = [row for row in rows if row.has_failed and row.error_tag == tag]
+        return failed[-1] if tag and failed else None
     if any(PAUSE in wait.position for wait in waits):
         outcomes = [row for row in rows if row.value is not None and row.kind != "signal"]
         if outcomes and outcomes[-1].has_failed:
             return outcomes[-1]
     return None
-
-
-def _is_of_class(row: TimelineRow, error_class: str) -> bool:
-    return row.value is not None and row.value.first_line.startswith(error_class)
 
 
 def _attempts(rows: list[TimelineRow], failed: TimelineRow | None) -> int:

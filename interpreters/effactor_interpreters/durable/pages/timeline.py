@@ -28,7 +28,10 @@ from effactor_interpreters.durable.events import (
     JournalEntry,
     Reaction,
     TimeoutRank,
+    duration_in_description,
+    error_tag,
     is_success,
+    name_in_description,
 )
 from effactor_interpreters.durable.pages.value_trees import ValueTree, stored_tree, text_tree
 
@@ -38,11 +41,15 @@ if TYPE_CHECKING:
     from effactor_interpreters.durable.events import JournalEvent, RunWait
     from effactor_interpreters.durable.sql.marks import Mark
 
-_SHADED_FROM: Final = 2.0  # an idle period of at least this many seconds is shaded
+_MIN_SHADED_SECONDS: Final = 2.0  # an idle period of at least this many seconds is shaded
 _GAP_UNIT: Final = 0.02  # the width of a gap on the axis is log(1 + seconds / _GAP_UNIT)
 _THINNEST_BAR: Final = 0.8  # The minimum width of a bar, as a percentage of the time axis.
-_FOLDED_FROM: Final = 4  # a pattern of rows is collapsed if it repeats at least this often
-_LONGEST_ROUND: Final = 8  # The length, in rows, of the longest repeating pattern that we collapse.
+_MIN_FOLDED_REPETITIONS: Final = (
+    4  # a pattern of rows is collapsed if it repeats at least this often
+)
+_MAX_PATTERN_ROWS: Final = (
+    8  # The length, in rows, of the longest repeating pattern that we collapse.
+)
 _LISTED_CANCELLED: Final = 20  # how many cancelled steps and waits we show per event
 _LISTED_RETRIES: Final = 20  # how many new retry attempts we show per event
 
@@ -81,6 +88,7 @@ class TimelineRow:
     value: ValueTree | None = None
     note: str = ""
     has_failed: bool = False
+    error_tag: str = ""
     is_open: bool = False
     is_long: bool = False
     is_different: bool = False
@@ -166,7 +174,7 @@ class TimelineBuilder:
             if row.kind == "signal" and row.name in names and not row.position and not row.note:
                 row.note = "unread: no wait has received it"
 
-    def _begun_row(self, position: str, text: str, ended: float) -> TimelineRow:
+    def _row_at(self, position: str, text: str, ended: float) -> TimelineRow:
         """Create the row for the step or wait at *position*.
 
         If we have not seen its start, take its name from *text*.
@@ -174,13 +182,13 @@ class TimelineBuilder:
         beginning = self._beginnings.get(position)
         if beginning is None:
             self.lacks_beginnings = True
-            beginning = _Beginning(JournalEntry(position, "step", text.partition("(")[0]), ended)
+            beginning = _Beginning(JournalEntry(position, "step", name_in_description(text)), ended)
         return _row_of_entry(beginning.entry, beginning.at, ended)
 
     def _add_event(self, event: JournalEvent, reaction: Reaction) -> None:
         row = self._row_of_event(event)
         losers = [
-            self._begun_row(position, "step", event.at)
+            self._row_at(position, "step", event.at)
             for position in reaction.cancelled[:_LISTED_CANCELLED]
         ]
         if row is not None:
@@ -211,7 +219,7 @@ class TimelineBuilder:
             case "set aside" if event.is_resumed_step:
                 return self._row_of_resumed_step(event)
             case "timer":
-                row = self._begun_row(event.key, "timer", event.at)
+                row = self._row_at(event.key, "timer", event.at)
                 row.kind = "timer"
                 if event.detail == CRON_CHANGED:
                     row.note = "replaced by a new expression"
@@ -221,10 +229,9 @@ class TimelineBuilder:
                 seconds = 0 if rank is None else rank.seconds
                 return TimelineRow("timeout", "", event.at - seconds, event.at)
             case "continued" if event.detail == RESUMED:
-                # This timeout fired, and an operator then resumed the run. Resuming overwrote the
-                # timeout's duration in `event.detail`, so we read the duration from `event.what`.
+                # This timeout fired, and an operator then resumed the run.
                 row = TimelineRow(
-                    "timeout", event.what.removeprefix("timeout "), event.at, event.at
+                    "timeout", duration_in_description(event.what), event.at, event.at
                 )
                 row.note = "has passed, and was resumed"
                 return row
@@ -236,7 +243,7 @@ class TimelineBuilder:
                 return None
 
     def _row_of_step(self, event: JournalEvent) -> TimelineRow | None:
-        row = self._begun_row(event.key, event.what, event.at)
+        row = self._row_at(event.key, event.what, event.at)
         row.has_failed = event.detail != SUCCEEDED and not is_success(event.body)
         _set_value(row, event.body)
         if row.has_failed or event.key == self._different_position:
@@ -251,7 +258,7 @@ class TimelineBuilder:
         return row
 
     def _row_of_resumed_step(self, event: JournalEvent) -> TimelineRow:
-        row = self._begun_row(event.key, event.what, event.at)
+        row = self._row_at(event.key, event.what, event.at)
         _set_value(row, event.body)
         if is_success(event.body):
             row.note = "was rejected, and was resumed"
@@ -286,7 +293,7 @@ class TimelineBuilder:
             if str(number) in self._signals:
                 row = self._signals[str(number)]
                 row.position = position
-                row.began = min(row.began, self._begun_row(position, "signal", event.at).began)
+                row.began = min(row.began, self._row_at(position, "signal", event.at).began)
         for key, reason in reaction.set_aside.items():
             if key in self._signals:
                 self._signals[key].note = f"set aside: {reason}"
@@ -301,7 +308,7 @@ class TimelineBuilder:
         if is_timeout:
             row = TimelineRow("timer", "", last_at if beginning is None else beginning.at, now)
         else:
-            row = self._begun_row(wait.position, wait.text, now)
+            row = self._row_at(wait.position, wait.text, now)
         row.is_open = True
         row.due = wait.due
         self._rows.append(row)
@@ -333,6 +340,7 @@ def _row_of_entry(entry: JournalEntry, began: float, ended: float) -> TimelineRo
 def _set_value(row: TimelineRow, body: str) -> None:
     if body:
         row.value = stored_tree(body)
+        row.error_tag = error_tag(body)
     else:
         row.is_long = True
 
@@ -346,8 +354,8 @@ def fold(rows: Sequence[TimelineRow]) -> list[TimelineRow]:
     shown: list[TimelineRow] = []
     first = 0
     while first < len(rows):
-        size, rounds = _rounds_at(looks, first)
-        if rounds < _FOLDED_FROM or rows[first].is_open:
+        size, rounds = _repeating_pattern_at(looks, first)
+        if rounds < _MIN_FOLDED_REPETITIONS or rows[first].is_open:
             shown.append(rows[first])
             first += 1
             continue
@@ -361,17 +369,17 @@ def fold(rows: Sequence[TimelineRow]) -> list[TimelineRow]:
     return shown
 
 
-def _rounds_at(looks: Sequence[object], first: int) -> tuple[int, int]:
+def _repeating_pattern_at(looks: Sequence[object], first: int) -> tuple[int, int]:
     """Find the shortest pattern at index *first* that repeats often enough to collapse.
 
     Return its length and its number of repetitions, or (1, 1) if there is none.
     """
-    for size in range(1, _LONGEST_ROUND + 1):
+    for size in range(1, _MAX_PATTERN_ROWS + 1):
         one_round = looks[first : first + size]
         rounds = 1
         while looks[first + rounds * size : first + (rounds + 1) * size] == one_round:
             rounds += 1
-        if rounds >= _FOLDED_FROM:
+        if rounds >= _MIN_FOLDED_REPETITIONS:
             return size, rounds
     return 1, 1
 
@@ -385,7 +393,7 @@ def place(rows: Sequence[TimelineRow], start: float) -> list[ShadedGap]:
     gaps: list[ShadedGap] = []
     for weight, (earlier, later) in zip(weights, pairwise(moments), strict=True):
         width = 100 * weight / total
-        if later - earlier >= _SHADED_FROM:
+        if later - earlier >= _MIN_SHADED_SECONDS:
             gaps.append(ShadedGap(places[-1], width, later - earlier))
         places.append(places[-1] + width)
 

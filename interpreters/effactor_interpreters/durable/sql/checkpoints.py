@@ -74,7 +74,7 @@ class SqlCheckpoints:
         self._generation = generation
         self._driver = driver
 
-    async def listed(self, work: str) -> list[ListedCheckpoint]:
+    async def list_checkpoints(self, work: str) -> list[ListedCheckpoint]:
         read = partial(checkpoints.list_of_work, self._run, work)
         return await self._database.read(partial(self._as_owner, read))
 

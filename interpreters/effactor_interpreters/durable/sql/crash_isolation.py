@@ -62,7 +62,7 @@ class CrashIsolator:
         self._has_waiting = asyncio.Event()
         # The most recently resumed group of runs, minus those that have since made progress. If the
         # process crashes now, we blame these runs.
-        self._in_turn: dict[str, None] = {}
+        self._current_group: dict[str, None] = {}
         self._turn_is_empty = asyncio.Event()
         # The `world.clock()` time at which we may resume the next group of suspect runs.
         self._turn_ends = 0.0
@@ -85,8 +85,8 @@ class CrashIsolator:
 
     def clear_suspicion(self, run: str) -> None:
         """Stop watching *run*, because it has made progress or has left memory."""
-        self._in_turn.pop(run, None)
-        if not self._in_turn:
+        self._current_group.pop(run, None)
+        if not self._current_group:
             self._turn_is_empty.set()
 
     async def resume_suspects(self) -> None:
@@ -106,15 +106,15 @@ class CrashIsolator:
                 await self._begin_turn(group)
 
     async def _end_turn(self) -> None:
-        if self._in_turn:
+        if self._current_group:
             # We avoid `asyncio.wait_for`, which can swallow a cancellation in Python 3.11. That
             # reason goes away once we require Python 3.12.
             # https://github.com/python/cpython/issues/86296
             seconds = self._turn_ends - self._world.clock()
             await wait_for_event(self._turn_is_empty, seconds, self._world, "turn of suspects")
-        if self._in_turn:
+        if self._current_group:
             clear = partial(
-                run_ownership.reset_attributed_crashes, self._replica, list(self._in_turn)
+                run_ownership.reset_attributed_crashes, self._replica, list(self._current_group)
             )
             # Ignore a failure to reset these runs' crash counts. The only harm is that we would
             # suspect these runs first after the next crash.
@@ -127,7 +127,7 @@ class CrashIsolator:
         with suppress(StoreFailed):
             count = partial(run_ownership.attribute_crash, self._replica, runs)
             await self._database.write(count, is_one_statement=True)
-        self._in_turn = dict.fromkeys(runs)
+        self._current_group = dict.fromkeys(runs)
         self._turn_is_empty.clear()
         crashes = max(suspect.claim.crashes for suspect in group)
         self._turn_ends = self._world.clock() + _length_of_turn(crashes)

@@ -31,7 +31,7 @@ from effactor_interpreters.durable.run_steps import (
     ReturnPermit,
     StartRun,
     died,
-    id_exists,
+    id_taken_error,
     permit_body,
     permit_signal,
     run_to_start,
@@ -223,7 +223,7 @@ class EngineSteps:
         have_started = yield from children.start_all(starts, now)
         for start in starts:
             if start.is_awaited and start.step not in have_started:
-                outcomes[start.step] = died(self._values, id_exists(start.new.id))
+                outcomes[start.step] = died(self._values, id_taken_error(start.new.id))
             else:
                 outcomes[start.step] = succeeded(self._values, start.new.id)
         to_cancel: list[str] = []

@@ -32,7 +32,7 @@ from effactor_interpreters.durable.sql import inbox, marks, progress_log
 from effactor_interpreters.durable.sql.inbox import UnknownRun, read_items
 from effactor_interpreters.durable.sql.run_formats import (
     LATER_FORMAT,
-    raise_format,
+    upgrade_format,
 )
 from effactor_interpreters.durable.sql.run_ownership import AS_NEW_RUN, LostRun, fence
 from effactor_interpreters.storage import checkpoints
@@ -286,13 +286,13 @@ def answer(run: str, held: HeldException, answer: Repair | Literal["cancel"]) ->
     """
     page = yield from read_page(run, held.event - 1, limit=1)
     for event in page.events:
-        yield from change_unsettled(run, held.answered(event, answer))
+        yield from change_unsettled(run, held.apply_command(event, answer))
 
 
 def change_unsettled(run: str, event: JournalEvent) -> Transaction[None]:
     """Update a stored event's kind, detail and reaction, unless its `is_settled` flag is set."""
     yield from execute(_CHANGE_EVENT, run, event.number, event.kind, event.detail, event.reaction)
-    yield from raise_format(run, [event])
+    yield from upgrade_format(run, [event])
 
 
 def continue_as_new(
@@ -419,7 +419,7 @@ def write_events(run: str, events: Sequence[JournalEvent], waits: str = "[]") ->
     rows = [_row(run, event, waits if event is events[-1] else "[]") for event in events]
     if len((yield from execute_many(_WRITE_EVENT, rows))) < len(rows):
         raise LostRun(run)
-    yield from raise_format(run, events)
+    yield from upgrade_format(run, events)
 
 
 def write_starts(calls: Mapping[str, ProgramCall], now: float) -> Transaction[None]:
@@ -430,7 +430,7 @@ def write_starts(calls: Mapping[str, ProgramCall], now: float) -> Transaction[No
 def _write_one_for_each(events: Mapping[str, JournalEvent]) -> Transaction[None]:
     yield from execute_many(_WRITE_EVENT, [_row(run, event, "[]") for run, event in events.items()])
     for run, event in events.items():
-        yield from raise_format(run, [event])
+        yield from upgrade_format(run, [event])
 
 
 def _row(run: str, event: JournalEvent, waits: str) -> tuple[object, ...]:

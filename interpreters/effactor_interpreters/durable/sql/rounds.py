@@ -51,7 +51,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.durable.state_machine import Ending
     from effactor_interpreters.storage.transactions import Transaction
 
-_PRUNED_AT_ONCE: Final = 5000  # how many signal keys one transaction deletes
+_PRUNE_BATCH_SIZE: Final = 5000  # how many signal keys one transaction deletes
 
 _LOCK_RUN: Final = """
     SELECT call, state IN ('running', 'stuck'), next_round, inbox_count FROM effactor_runs
@@ -138,7 +138,7 @@ def _lock(run: str) -> Transaction[_LockedRun | None]:
     return readable(_LockedRun(*rows[0])) if rows else None
 
 
-def runs_only_once(run: str, call_text: str) -> ValueError:
+def no_rounds_error(run: str, call_text: str) -> ValueError:
     """Return the error for using `start=` on a run that was created without it."""
     return ValueError(
         f"signal: the id {quoted(run)} belongs to {call_text}, which was started without start= "
@@ -157,7 +157,7 @@ def deliver(
     call = start.with_seed(seed)
     found = yield from _lock_or_create(run, call, now)
     if found is not None and found.next_round is None:
-        raise runs_only_once(run, found.call)
+        raise no_rounds_error(run, found.call)
     number = 1 if found is None else found.inbox_count + 1
     if key is not None and not (yield from inbox.add_key(item, number, key, now)):
         return DeliveryOutcome(is_stored=True)
@@ -309,8 +309,10 @@ def prune_keys(before: float, after: str) -> Transaction[str | None]:
         The value to pass as *after* in the next call; None if no id is left.
     """
     for [run] in (yield from execute(_FIND_OLD_KEY, after, before)):
-        keys = [key for [key] in (yield from execute(_READ_OLD_KEYS, run, before, _PRUNED_AT_ONCE))]
+        keys = [
+            key for [key] in (yield from execute(_READ_OLD_KEYS, run, before, _PRUNE_BATCH_SIZE))
+        ]
         sql = "DELETE FROM effactor_signal_keys WHERE run = $1 AND key {IN $2} AND at <= $3"
         yield from execute(sql, run, keys, before)
-        return after if len(keys) == _PRUNED_AT_ONCE else str(run)
+        return after if len(keys) == _PRUNE_BATCH_SIZE else str(run)
     return None

@@ -36,7 +36,7 @@ LATER_FORMAT: Final = f"CASE WHEN {IS_READABLE} THEN NULL ELSE format END"
 """An SQL expression that is NULL if this release can read the run, and its format otherwise."""
 
 
-def raise_format(run: str, events: Iterable[JournalEvent]) -> Transaction[None]:
+def upgrade_format(run: str, events: Iterable[JournalEvent]) -> Transaction[None]:
     """Increase the run's format number if *events* need a newer format.
 
     Call this in the transaction that stores the events.

@@ -74,7 +74,7 @@ Users never see it.
 """
 
 # The name of a lock that serializes the transactions that depend on the set of live replicas.
-_REPLICAS: Final = "replicas"
+_REPLICAS_LOCK: Final = "replicas"
 
 _INSERT_REPLICA: Final = """
     INSERT INTO effactor_replicas (name, expires, programs, only_programs, latest_format)
@@ -135,7 +135,7 @@ _WAKE_STUCK: Final = f"""
 """  # noqa: S608 - of constants
 # SQL that wakes the first run in the queue of each `Limit`. The code may now declare a different
 # size for the limit, and replaying that run stores the new size.
-_WAKE_FIRST_IN_LINES: Final = """
+_WAKE_LIMIT_QUEUE_HEADS: Final = """
     WITH firsts AS MATERIALIZED (
         SELECT id FROM effactor_runs WHERE owner IS NULL AND id IN (
             SELECT (
@@ -352,7 +352,7 @@ def join(
     name: str, seconds: float, workflows: Workflows = ALL_WORKFLOWS, *, is_alone: bool
 ) -> Transaction[None]:
     """Register a replica with a lease. With *is_alone*, treat all other replicas as dead."""
-    yield from lock(_REPLICAS)
+    yield from lock(_REPLICAS_LOCK)
     if is_alone:
         yield from execute("DELETE FROM effactor_replicas")
     yield from execute(_INSERT_REPLICA, name, seconds, *workflows.as_columns(), FORMAT)
@@ -369,7 +369,7 @@ def join(
     yield from execute(_WAKE_WITHOUT_TIME, LATEST_TIME)
     # Retry the stuck runs, because the new replica may have fixed code.
     yield from execute(_WAKE_STUCK, name)
-    yield from execute(_WAKE_FIRST_IN_LINES)
+    yield from execute(_WAKE_LIMIT_QUEUE_HEADS)
 
 
 class Renewal(NamedTuple):
@@ -402,10 +402,10 @@ def take_over(now: float) -> Transaction[list[RunStuck]]:
 
     Return the errors of the runs that are now stuck, for `report_stuck`.
     """
-    yield from lock(_REPLICAS)
+    yield from lock(_REPLICAS_LOCK)
     yield from execute(_DELETE_EXPIRED)
     yield from execute(_FREE_ORPHANS)
-    yield from execute(_WAKE_FIRST_IN_LINES)
+    yield from execute(_WAKE_LIMIT_QUEUE_HEADS)
     return (yield from _mark_stuck(now))
 
 
@@ -415,12 +415,12 @@ def leave(name: str, now: float, *, is_orderly: bool) -> Transaction[list[RunStu
     If *is_orderly* is false, count a crash for each run. Return the errors of the runs that are now
     stuck, for `report_stuck`.
     """
-    yield from lock(_REPLICAS)
+    yield from lock(_REPLICAS_LOCK)
     if is_orderly:
         yield from execute(_HAND_OVER, name)
     yield from execute("DELETE FROM effactor_replicas WHERE name = $1", name)
     yield from execute(_FREE_ORPHANS)
-    yield from execute(_WAKE_FIRST_IN_LINES)
+    yield from execute(_WAKE_LIMIT_QUEUE_HEADS)
     return (yield from _mark_stuck(now))
 
 
@@ -570,7 +570,7 @@ def refuse(
     *is_suspect* means that the run keeps crashing processes. It then keeps its crash count, so that
     other replicas do not try it either.
     """
-    yield from lock(_REPLICAS)
+    yield from lock(_REPLICAS_LOCK)
     yield from fence(ownership)
     [row] = yield from execute(_READ_REFUSALS, ownership.run)
     state, refused_by, inbox_count, exception, earlier_difference = row
@@ -580,7 +580,7 @@ def refuse(
     is_stuck = refusers == living
     held = error.held if isinstance(error, RunRaised) else None
     stored = HeldException.loads(exception)
-    is_new_exception = held is not None and not held.is_like(stored)
+    is_new_exception = held is not None and not held.is_same_problem(stored)
     if held is not None and not is_new_exception:
         held = stored  # keep the stored exception, which has the step's original traceback
     elif held is None and stored is not None and len(living) > 1:
@@ -591,7 +591,7 @@ def refuse(
         held = stored if is_still_there else None
     if is_stuck or held is not None:
         state = "stuck"
-    difference = _with_misfit(earlier_difference, error, ownership.owner, living)
+    difference = _with_mismatch(earlier_difference, error, ownership.owner, living)
     if held is None:
         difference = difference._replace(
             position=error.position, stored=error.stored, found=error.found
@@ -618,7 +618,7 @@ def refuse(
     return Refusal(is_stuck, is_new_exception)
 
 
-def _with_misfit(
+def _with_mismatch(
     column: object, error: RunStuck, replica: str, living: set[str]
 ) -> StoredDifference:
     """Return an updated record of the replicas whose code does not match the run's journal.

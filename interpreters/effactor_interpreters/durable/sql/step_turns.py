@@ -30,7 +30,7 @@ from effactor.programs._call import Call, is_async
 _OTHER_STEPS: Final = 10
 # If one iteration of the event loop takes longer than this many seconds, we pause before starting
 # more steps.
-_BLOCKED: Final = 0.02
+_BLOCKING_THRESHOLD: Final = 0.02
 _PAUSE_PER_SECOND: Final = 0.1
 # The maximum number of seconds for which we delay new steps after the event loop was blocked.
 _LONGEST_PAUSE: Final = 0.1
@@ -75,9 +75,9 @@ class StepTurns:
         await semaphore.acquire()
         self._acquired.append(semaphore)
         if len(self._acquired) == 1:
-            asyncio.get_running_loop().call_soon(self._in_next_turn, time.monotonic())
+            asyncio.get_running_loop().call_soon(self._on_next_iteration, time.monotonic())
 
-    def _in_next_turn(self, began: float) -> None:
+    def _on_next_iteration(self, began: float) -> None:
         if self._other_steps in self._acquired:
             # Wait one more loop iteration before we check how long the steps have blocked the loop.
             # An `async def` step runs in a new task, which has not had its turn yet.
@@ -87,7 +87,7 @@ class StepTurns:
 
     def _pause_if_blocked(self, began: float) -> None:
         seconds = time.monotonic() - began
-        if seconds > _BLOCKED:
+        if seconds > _BLOCKING_THRESHOLD:
             pause = min(seconds * _PAUSE_PER_SECOND, _LONGEST_PAUSE)
             asyncio.get_running_loop().call_later(pause, self._release)
         else:

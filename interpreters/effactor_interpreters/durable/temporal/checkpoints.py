@@ -56,7 +56,7 @@ class TemporalCheckpoints:
         self._run = _prefix(connection) + run
         self._token = token
 
-    async def listed(self, work: str) -> list[ListedCheckpoint]:
+    async def list_checkpoints(self, work: str) -> list[ListedCheckpoint]:
         if self._database is None:
             _warn_once(self._connection.path)
             return []

@@ -22,7 +22,7 @@ from temporalio import exceptions
 from effactor._internal.quoting import quoted
 from effactor.programs._exits import Died, Interrupted
 from effactor_interpreters.durable.formats import FIRST_FORMAT
-from effactor_interpreters.durable.run_steps import died, id_exists, succeeded
+from effactor_interpreters.durable.run_steps import died, id_taken_error, succeeded
 from effactor_interpreters.storage.values import Values
 
 if TYPE_CHECKING:
@@ -65,7 +65,7 @@ class ChildOrder(NamedTuple):
             defect = RuntimeError(f"Temporal has refused to start the run {quoted(self.id)}")
             return died(values, defect).body
         if answer == "exists" and self.is_awaited:
-            return died(values, id_exists(self.id)).body
+            return died(values, id_taken_error(self.id)).body
         return succeeded(values, self.id).body
 
 

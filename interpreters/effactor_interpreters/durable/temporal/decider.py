@@ -22,7 +22,7 @@ from effactor.programs._errors import RunStuck
 from effactor.programs._exits import Died
 from effactor.programs._signals import is_reserved
 from effactor.topics._errors import Unencodable
-from effactor_interpreters.durable.engine import report_repetition, take_turns
+from effactor_interpreters.durable.engine import replay_cooperatively, report_repetition
 from effactor_interpreters.durable.events import LISTED_UNREAD, JournalEvent, Reaction, is_success
 from effactor_interpreters.durable.formats import format_of
 from effactor_interpreters.durable.held_exceptions import RunRaised
@@ -105,7 +105,7 @@ class WorkerState:
         refused: The keys of the steps that this code cannot perform.
         errors: Recent exceptions by step key. We keep them because tracebacks cannot be stored.
         stuck: For each run known to be stuck at an exception, how many `Limit` permits it holds.
-        replaying: A lock that lets only one replay advance in each iteration of the event loop.
+        replay_lock: A lock that lets only one replay advance in each iteration of the event loop.
     """
 
     environment: Environment
@@ -117,7 +117,7 @@ class WorkerState:
     refused: set[str] = field(default_factory=set[str])
     errors: dict[str, BaseException] = field(default_factory=dict[str, BaseException])
     stuck: dict[str, int] = field(default_factory=dict[str, int])
-    replaying: asyncio.Lock = field(default_factory=asyncio.Lock)
+    replay_lock: asyncio.Lock = field(default_factory=asyncio.Lock)
 
     def remember_error(self, key: str, error: BaseException) -> None:
         """Keep a step's exception, so that the program can later get it with its traceback.
@@ -215,7 +215,7 @@ class Decider:
         self._sources = {}
         self._fed = []
         if machine is None or not self._is_up_to_date(state):
-            machine = await self._replayed(state, now)
+            machine = await self._replay(state, now)
         for item_id, item in state.inbox.items():
             number = machine.next_number
             self._sources[number] = item_id
@@ -241,11 +241,11 @@ class Decider:
             return False
         return state.decisions == self._decisions and state.last.at == self._decided_at
 
-    async def _replayed(self, state: WorkflowState, now: float) -> Machine:
+    async def _replay(self, state: WorkflowState, now: float) -> Machine:
         self.close()
         self._steps = {}
         self._stopping = []
-        journal = _answered_journal(state)
+        journal = _journal_with_commands(state)
         start = state.inbox.get(START)
         if isinstance(start, StartItem):
             journal = [JournalEvent(0, now, "start", start.name, body=start.body)]
@@ -254,7 +254,7 @@ class Decider:
         environment = self._worker.environment
         # Assign the machine before the replay, because `_hold` needs it if the replay raises.
         self.machine = Machine(self.run, environment, journal, is_silent=self._is_silent)
-        await take_turns(self.machine.replay(), self._worker.replaying)
+        await replay_cooperatively(self.machine.replay(), self._worker.replay_lock)
         self._update_steps(self.machine)
         return self.machine
 
@@ -372,7 +372,7 @@ class Decider:
         return WorkflowDecision(
             at=now,
             taken=list(state.inbox),
-            events=[self._decided(event, state) for event in events],
+            events=[self._decided_event(event, state) for event in events],
             cancelled=cancelled,
             started=orders.steps,
             children=list(orders.children.values()),
@@ -399,8 +399,8 @@ class Decider:
         if state.is_awaited:
             raised = raised.of_child_run()
         held = raised.held
-        is_repaired = isinstance(state.first_answer(), RepairItem)
-        if state.held is not None and held.is_like(state.held) and not is_repaired:
+        is_repaired = isinstance(state.first_command(), RepairItem)
+        if state.held is not None and held.is_same_problem(state.held) and not is_repaired:
             held = state.held  # keep the stored exception, which has the step's original traceback
         else:
             self.raised = raised
@@ -426,7 +426,7 @@ class Decider:
         return WorkflowDecision(
             at=now,
             taken=[item_id for item_id in state.inbox if item_id not in left],
-            events=[self._decided(event, state) for event in events],
+            events=[self._decided_event(event, state) for event in events],
             cancelled=cancelled,
             started=[],
             children=[],
@@ -568,7 +568,7 @@ class Decider:
         unstorable_at = item.at if item.fate == "unstorable" else 0.0
         return order._replace(losses=_losses(state, item), unstorable_at=unstorable_at)
 
-    def _decided(self, event: JournalEvent, state: WorkflowState) -> DecidedEvent:
+    def _decided_event(self, event: JournalEvent, state: WorkflowState) -> DecidedEvent:
         source = self._sources.get(event.number, "")
         if event.number < len(state.journal):
             source = IN_JOURNAL
@@ -585,15 +585,15 @@ class Decider:
         return DecidedEvent(source, event._replace(body=body, reaction=reaction.dumps()))
 
 
-def _answered_journal(state: WorkflowState) -> list[JournalEvent]:
+def _journal_with_commands(state: WorkflowState) -> list[JournalEvent]:
     """Return the journal, with any pending `resume`, `fail` or `cancel` applied to it."""
     held = state.held
-    answer = state.first_answer()
+    answer = state.first_command()
     if held is None or answer is None:
         return state.journal
     journal = list(state.journal)
     verb = answer.repair if isinstance(answer, RepairItem) else "cancel"
-    journal[held.event] = held.answered(journal[held.event], verb)
+    journal[held.event] = held.apply_command(journal[held.event], verb)
     return journal
 
 

@@ -39,7 +39,7 @@ from effactor_interpreters.durable.held_exceptions import (
     CodeMismatch,
     RunRaised,
     StoredState,
-    waiting_for_stuck,
+    stuck_descendants_error,
 )
 from effactor_interpreters.durable.performer import LOG
 from effactor_interpreters.durable.permits import LimitWaits
@@ -112,7 +112,7 @@ _REPAIR_POLL_INTERVAL: Final = 0.1
 _POLLS_FOR_A_DECISION: Final = 150
 _LISTING_DELAY: Final = 2.0  # how many seconds a new run may need to appear in Temporal's lists
 # How many stuck runs we recheck each time the metrics are read. Each run costs two requests.
-_REVIEWED_STUCK: Final = 100
+_MAX_RECHECKED_STUCK_RUNS: Final = 100
 
 
 @final
@@ -307,7 +307,7 @@ class TemporalEngine:
                     raise RunSuspended(run)
                 errors = await self._stuck_runs_under(run)
                 if errors:
-                    raise errors[0] if errors[0].id == run else waiting_for_stuck(run, errors)
+                    raise errors[0] if errors[0].id == run else stuck_descendants_error(run, errors)
                 pause = min(pause * _POLL_BACKOFF, _MAX_POLL_INTERVAL)
         finally:
             self._awaited[run] -= 1
@@ -321,15 +321,15 @@ class TemporalEngine:
             async with self._connection.workflow(run, seconds=None) as handle:
                 result = await handle.result()
         except WorkflowFailureError as error:
-            await self._readable(run)
+            await self._checked_reader(run)
             return exit_after(run, error.cause)
         # Check that this release can read the run's format. Look in the result's metadata first,
         # because that usually saves a request to the server.
         if not is_readable(label_of(result).get("format", BEFORE_FORMATS)):
-            await self._readable(run)
+            await self._checked_reader(run)
         return text_in(result)
 
-    async def _readable(self, run: str) -> WorkflowReader:
+    async def _checked_reader(self, run: str) -> WorkflowReader:
         """Return a reader for the run's latest workflow. Raise if we cannot read its format."""
         reader = await WorkflowReader.of(self._connection, run)
         await reader.check_format()
@@ -341,7 +341,7 @@ class TemporalEngine:
         If the run itself is stuck, return its own error. If it is waiting only for stuck
         descendants, return their errors.
         """
-        reader = await self._readable(run)
+        reader = await self._checked_reader(run)
         error = await reader.stuck_error()
         if error is not None:
             if self._worker is not None and not reader.has_failing_task:
@@ -355,10 +355,10 @@ class TemporalEngine:
             return []
         latest = await reader.latest_decision()
         if latest.held is not None:
-            return [RunRaised(run, latest.held)] if await self._stays_held(reader) else []
+            return [RunRaised(run, latest.held)] if await self._stays_stuck(reader) else []
         return await self._stuck_descendants(reader) if latest.waits_only_for_children else []
 
-    async def _stays_held(self, reader: WorkflowReader) -> bool:
+    async def _stays_stuck(self, reader: WorkflowReader) -> bool:
         """Return whether a stuck run would still be stuck if our worker replayed it.
 
         If our worker's code would behave differently, wake the run and return False.
@@ -432,7 +432,7 @@ class TemporalEngine:
                 await handle.cancel()
         except LookupError:  # the run has ended meanwhile
             return False
-        stored.check_cancellation_acts()
+        stored.check_cancellation_not_blocked()
         return True
 
     async def _state_with_descendants(self, reader: WorkflowReader) -> StoredState:
@@ -443,7 +443,7 @@ class TemporalEngine:
 
     async def repair(self, run: str, repair: Repair) -> None:
         """Resume or fail a stuck run."""
-        reader = await self._readable(run)
+        reader = await self._checked_reader(run)
         stored = await self._state_with_descendants(reader)
         held = stored.held
         needs_fix = held is not None and not held.is_resumable and not stored.misfit
@@ -482,7 +482,7 @@ class TemporalEngine:
                 return True
             decision = (await reader.latest_decision()).decision
             if decision is not None and decision.at != before.at:
-                return not before.held.is_like(decision.held)
+                return not before.held.is_same_problem(decision.held)
             await asyncio.sleep(_REPAIR_POLL_INTERVAL)
         return False  # No new decision arrived in time, so assume that no worker is running.
 
@@ -493,7 +493,7 @@ class TemporalEngine:
         """
         # Poll, because Temporal keeps new signals out of the history while a workflow task is
         # running.
-        while (counts := await reader.counts(repair)) is None:
+        while (counts := await reader.takes_effect(repair)) is None:
             if reader.description.close_time is not None:
                 return False
             await asyncio.sleep(_REPAIR_POLL_INTERVAL)
@@ -602,7 +602,7 @@ class TemporalEngine:
         if self._state is None:
             return {}
         stuck = self._state.stuck
-        for run in list(islice(stuck, _REVIEWED_STUCK)):
+        for run in list(islice(stuck, _MAX_RECHECKED_STUCK_RUNS)):
             status = None
             # These errors mean that the run was deleted, or that a newer release of effactor has
             # continued it.
@@ -819,7 +819,7 @@ async def _would_decide_otherwise(run: str, workflow: WorkflowState, worker: Wor
     try:
         machine = await decider.feed(workflow, time.time())
     except RunRaised as raised:
-        return not raised.held.is_like(workflow.held)
+        return not raised.held.is_same_problem(workflow.held)
     except RunStuck:
         return True
     else:

@@ -60,7 +60,7 @@ STUCK: Final = "RunStuck"
 # removed once the Python SDK exports the name.
 # https://docs.rs/crate/temporalio-common/0.3.0/source/src/protos/constants.rs
 _LOCAL_ACTIVITY: Final = "core_local_activity"
-_EVENTS_AT_ONCE: Final = 200  # we yield to the event loop after this many events
+_EVENTS_PER_YIELD: Final = 200  # we yield to the event loop after this many events
 _LATEST_EVENTS: Final = 30  # the page size for reading a history backwards
 # How many workflow tasks may fail before the run counts as stuck. We tolerate a few failures,
 # because the worker may just be slow.
@@ -219,11 +219,11 @@ class WorkflowReader:
                     state = await self._first_state(event)
                 else:
                     await self._add(event, state, scheduled)
-                if event.event_id % _EVENTS_AT_ONCE == 0:
+                if event.event_id % _EVENTS_PER_YIELD == 0:
                     await asyncio.sleep(0)
                 yield state
 
-    async def counts(self, repair: RepairItem) -> bool | None:
+    async def takes_effect(self, repair: RepairItem) -> bool | None:
         """Return whether the operator's command *repair* takes effect.
 
         If several `resume`, `fail` or `cancel` commands reach a stuck run, only the first one
@@ -232,7 +232,7 @@ class WorkflowReader:
         counts = None
         async for state in self.workflow_states():
             if counts is None and repair in state.inbox.values():
-                counts = state.first_answer() == repair
+                counts = state.first_command() == repair
         return counts
 
     async def _first_state(self, event: HistoryEvent) -> WorkflowState:

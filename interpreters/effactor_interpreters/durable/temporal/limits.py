@@ -65,7 +65,7 @@ def run_of(key: str) -> str:
     return key.rsplit("/", 2)[0]
 
 
-def no_store(step: PermitStep) -> StepStuck:
+def no_store_error(step: PermitStep) -> StepStuck:
     """Return the error for using a `Limit` on a worker without a `store=`."""
     return StepStuck(
         f"it uses {step.limit!r}, whose permits Temporal cannot keep; give the Durable of each "
@@ -176,7 +176,7 @@ class StoredLimits:
             is_ours = grant.limit_name.startswith(self._scope)
             if is_ours and run_of(grant.ticket) in ended_runs:
                 await self._revoke(grant)
-        while await self._database.write(partial(permits.forget_idle, time.time())):
+        while await self._database.write(partial(permits.delete_idle, time.time())):
             pass
 
     async def _repair_all(self) -> None:

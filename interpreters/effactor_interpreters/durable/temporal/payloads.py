@@ -25,7 +25,7 @@ _ZLIB: Final = b"binary/effactor-zlib"
 _LABEL: Final = "effactor"
 # The size in bytes from which payloads are compressed. Smaller payloads stay uncompressed, so that
 # Temporal's tools can show them.
-_COMPRESSED_FROM: Final = 50_000
+_COMPRESSION_THRESHOLD: Final = 50_000
 _LARGEST_TEXT: Final = 100_000_000  # bounds the decompressed size of a forged payload, in bytes
 
 
@@ -62,7 +62,7 @@ def label_of(value: RawValue) -> dict[str, Any]:
 def packed(data: object) -> RawValue:
     """Encode plain data, such as a named tuple, as a payload. Compress it if it is large."""
     text = to_json(data)
-    if len(text) < _COMPRESSED_FROM:
+    if len(text) < _COMPRESSION_THRESHOLD:
         return payload_of(text)
     compressed = zlib.compress(text.encode(), zlib.Z_BEST_SPEED)
     return RawValue(Payload(metadata={"encoding": _ZLIB}, data=compressed))

@@ -34,7 +34,7 @@ _MARK: Final = " with the store "
 _INTERVAL: Final = 2.0  # seconds between two checks
 # How many times we check for other workers. The checks span three minutes, in which even an idle
 # worker polls the task queue at least twice.
-_LOOKS: Final = 90
+_MAX_CHECKS: Final = 90
 _MARK_BYTES: Final = 8
 
 
@@ -50,7 +50,7 @@ async def worker_with_another_store(connection: TemporalConnection, mark: str) -
     Each worker's name ends with a hash of its store. *mark* is that suffix for our own store.
     """
     first_polls: dict[str, int] = {}
-    for _ in range(_LOOKS):
+    for _ in range(_MAX_CHECKS):
         await asyncio.sleep(_INTERVAL)
         # Ignore server outages, because our Temporal worker already reports them.
         with suppress(StoreFailed):

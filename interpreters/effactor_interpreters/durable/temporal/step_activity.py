@@ -36,7 +36,7 @@ from effactor_interpreters.durable.run_steps import PermitStep
 from effactor_interpreters.durable.step_errors import OutcomeUnstorable, StepStuck
 from effactor_interpreters.durable.steps import DurableStep
 from effactor_interpreters.durable.temporal.checkpoints import ActivityEnded, TemporalCheckpoints
-from effactor_interpreters.durable.temporal.limits import no_store, run_of
+from effactor_interpreters.durable.temporal.limits import no_store_error, run_of
 from effactor_interpreters.durable.temporal.payloads import label_of, payload_of, text_in
 from effactor_interpreters.durable.temporal.run_format import (
     format_in_label,
@@ -70,7 +70,7 @@ _LONGEST_DELAY: Final = timedelta(seconds=5)
 _SUSPECT_LOSSES: Final = 2
 # Steps that are suspected of crashing workers start one at a time. This is how many seconds we wait
 # for one such step to finish before we start another anyway.
-_SUSPECT_TURN: Final = 2.0
+_SUSPECT_TIMEOUT: Final = 2.0
 
 
 class _Performed(NamedTuple):
@@ -95,7 +95,7 @@ def retry_later(why: str, delay: timedelta = _RETRY_DELAY) -> ApplicationError:
     )
 
 
-def left_to_later_release(run_format: int) -> ApplicationError:
+def later_release_error(run_format: int) -> ApplicationError:
     """Return the error for an activity that only a newer effactor release can perform.
 
     The error makes Temporal retry the activity later.
@@ -134,7 +134,7 @@ class StepActivity:
         began = time.monotonic()
         run_format = format_in_label(label)
         if is_too_new(run_format):
-            raise left_to_later_release(run_format)
+            raise later_release_error(run_format)
         if run_of(key) != info.workflow_id:
             raise ApplicationError("this is not a step of its workflow", non_retryable=True)
         if self._worker.opened_at <= label.get("unstorable_at", 0):
@@ -200,7 +200,7 @@ class StepActivity:
             if not turn.cancel():
                 self._suspects_turn.release()
             raise
-        alone = asyncio.create_task(asyncio.wait([loop_call.result], timeout=_SUSPECT_TURN))
+        alone = asyncio.create_task(asyncio.wait([loop_call.result], timeout=_SUSPECT_TIMEOUT))
         alone.add_done_callback(lambda _: self._suspects_turn.release())
         return loop_call
 
@@ -259,7 +259,7 @@ class StepActivity:
         if not isinstance(step.operation, PermitStep):
             return await self._worker.environment.performer.perform(step, checkpoints)
         if self._worker.limits is None:
-            raise no_store(step.operation)
+            raise no_store_error(step.operation)
         return await self._worker.limits.perform(step.operation, step.key)
 
     def _step(self, key: str, operation: RawValue) -> DurableStep:

@@ -15,10 +15,12 @@ if TYPE_CHECKING:
 
 A = TypeVar("A")
 
-_SOON: Final = 0.05  # How many seconds the event loop has to respond before we consider it blocked.
+_PING_TIMEOUT: Final = (
+    0.05  # How many seconds the event loop has to respond before we consider it blocked.
+)
 # If the loop has not started a coroutine after this many seconds, we cancel the coroutine, so that
 # Temporal can retry its activity on another worker.
-_OVERDUE: Final = 5.0
+_START_TIMEOUT: Final = 5.0
 
 
 @final
@@ -54,7 +56,7 @@ class SystemLoop:
             answer: Future[None] = Future()
             self._answer = asyncio.wrap_future(answer)
             self.call_soon(partial(self._reply, answer))
-        answered, _ = await asyncio.wait([self._answer], timeout=_SOON)
+        answered, _ = await asyncio.wait([self._answer], timeout=_PING_TIMEOUT)
         return 0.0 if answered else time.monotonic() - self._answered_at
 
     def _reply(self, answer: Future[None]) -> None:
@@ -87,7 +89,7 @@ class LoopCall(Generic[A]):
 
     def cancel_if_overdue(self) -> bool:
         """Cancel the coroutine if it has waited too long to start. Return whether we did."""
-        return time.monotonic() - self._made_at > _OVERDUE and self._cancel_if_unstarted()
+        return time.monotonic() - self._made_at > _START_TIMEOUT and self._cancel_if_unstarted()
 
     def _cancel_if_unstarted(self) -> bool:
         with self._lock:

@@ -54,7 +54,7 @@ from effactor_interpreters.durable.temporal.step_activity import (
     FIRST_HEARTBEAT,
     HEARTBEAT_INTERVAL,
     StepActivity,
-    left_to_later_release,
+    later_release_error,
     retry_later,
 )
 from effactor_interpreters.durable.temporal.system_loop import LoopCall, SystemLoop
@@ -72,7 +72,7 @@ A = TypeVar("A")
 # unreachable.
 SHUTDOWN_TIMEOUT: Final = 15.0
 # During a shutdown, we stop polling once we have made no decision for this many seconds.
-_QUIET: Final = 0.15
+_QUIET_PERIOD: Final = 0.15
 _QUIET_ATTEMPTS: Final = 6
 # Cached workflows per concurrent workflow task. Temporal's defaults have the same ratio.
 _CACHED_FOR_EACH_TASK: Final = 10
@@ -255,7 +255,7 @@ class TemporalWorker:
                 return await self._decide_locally(*unpacked(request))
             run_format = format_in_label(label_of(request))
             if is_too_new(run_format):
-                raise left_to_later_release(run_format)
+                raise later_release_error(run_format)
             return await self._answer(self._decide_from_history)
 
         breakpoint_hook = sys.breakpointhook
@@ -307,7 +307,7 @@ class TemporalWorker:
         """
         for _ in range(_QUIET_ATTEMPTS):
             self._was_busy = False
-            await asyncio.sleep(_QUIET)
+            await asyncio.sleep(_QUIET_PERIOD)
             if not self._was_busy:
                 return
 
@@ -338,7 +338,7 @@ class TemporalWorker:
 
     def count_loss(self) -> None:
         """Count in the metrics that a worker has died during a step."""
-        self._decision_loop.call_soon(self._metrics.taken_over)
+        self._decision_loop.call_soon(self._metrics.count_takeover)
 
     def _forget(self, handle: int) -> None:
         if (cached := self._cached.pop(handle, None)) is not None:
@@ -390,7 +390,7 @@ class TemporalWorker:
         except ApplicationError:
             raise
         except RunTooNew as error:
-            raise left_to_later_release(error.format) from None
+            raise later_release_error(error.format) from None
         except StoreFailed:
             raise retry_later("this worker cannot read the history") from None
         except RunStuck as error:

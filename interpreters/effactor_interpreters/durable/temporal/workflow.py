@@ -52,7 +52,7 @@ from effactor_interpreters.durable.temporal.workflow_state import (
 
 # Temporal considers a worker dead if it sends no heartbeat for this long.
 HEARTBEAT_TIMEOUT: Final = timedelta(seconds=10)
-_MOMENT: Final = 0.001  # the shortest timer that we set, in seconds
+_SHORTEST_TIMER: Final = 0.001  # the shortest timer that we set, in seconds
 _FOREVER: Final = timedelta(days=3650)
 _SUMMARY_WIDTH: Final = 150
 # Half of Temporal's limits on the size of a history. We log a warning at this point. Update these
@@ -62,13 +62,13 @@ _HALF_EVENTS: Final = 25_600
 _HALF_BYTES: Final = 25 << 20
 # Retries an activity forever. `maximum_interval` bounds how long a stuck run waits after a worker
 # with fixed code has started.
-_UNTIL_IT_WORKS: Final = RetryPolicy(
+_RETRY_FOREVER: Final = RetryPolicy(
     timedelta(seconds=0.1), backoff_coefficient=1.3, maximum_interval=timedelta(seconds=5)
 )
 # The retry policy for a step's activity. Temporal must not retry the activity if its worker has
 # died. Instead, `Decider` counts the crash, checks that the code still matches the run, and then
 # restarts the step.
-_UNLESS_LOST: Final = RetryPolicy(
+_RETRY_UNLESS_WORKER_DIED: Final = RetryPolicy(
     maximum_interval=timedelta(seconds=10), non_retryable_error_types=["TemporalTimeout:Heartbeat"]
 )
 
@@ -164,7 +164,7 @@ class RunWorkflow:
                     # Sleep briefly, so that the next decision goes into a new workflow task.
                     # Temporal limits the size of a task. Also, if one task both started and
                     # cancelled a step, the step would never appear in the history.
-                    await self._finished(asyncio.create_task(workflow.sleep(_MOMENT)))
+                    await self._wait_for_task(asyncio.create_task(workflow.sleep(_SHORTEST_TIMER)))
                 await self._wait(self._needs_decision)
         finally:
             self.host.release(handle)
@@ -183,7 +183,7 @@ class RunWorkflow:
                 self._is_cancelled = True
                 self._state.receive_cancellation()
 
-    async def _finished(self, task: asyncio.Task[RawValue] | asyncio.Task[None]) -> None:
+    async def _wait_for_task(self, task: asyncio.Task[RawValue] | asyncio.Task[None]) -> None:
         await self._wait(task.done)
 
     # ------------------------------------------------------------ decisions
@@ -201,7 +201,7 @@ class RunWorkflow:
             start_to_close_timeout=_FOREVER,
             retry_policy=RetryPolicy(maximum_attempts=1),
         )
-        await self._finished(local)
+        await self._wait_for_task(local)
         decision = None
         if not local.cancelled() and local.exception() is None:
             decision = WorkflowDecision.of_result(self._run, local.result())
@@ -227,9 +227,9 @@ class RunWorkflow:
                 activity_id=name,
                 start_to_close_timeout=_FOREVER,
                 heartbeat_timeout=HEARTBEAT_TIMEOUT,
-                retry_policy=_UNTIL_IT_WORKS,
+                retry_policy=_RETRY_FOREVER,
             )
-            await self._finished(remote)
+            await self._wait_for_task(remote)
             # The activity can fail if an operator fails it by hand. The loop then starts it again.
             if remote.exception() is None:
                 result: RawValue = remote.result()
@@ -294,7 +294,7 @@ class RunWorkflow:
             summary=escaped_text[:_SUMMARY_WIDTH],
             start_to_close_timeout=_FOREVER,
             heartbeat_timeout=HEARTBEAT_TIMEOUT,
-            retry_policy=_UNLESS_LOST,
+            retry_policy=_RETRY_UNLESS_WORKER_DIED,
             cancellation_type=workflow.ActivityCancellationType.WAIT_CANCELLATION_COMPLETED,
         )
         activity.add_done_callback(partial(self._step_ended, order.position))
@@ -323,7 +323,9 @@ class RunWorkflow:
         self._alarm = None if due is None else asyncio.create_task(self._wake_at(due))
 
     async def _wake_at(self, due: float) -> None:
-        await workflow.sleep(min(max(due - workflow.time(), _MOMENT), _FOREVER.total_seconds()))
+        await workflow.sleep(
+            min(max(due - workflow.time(), _SHORTEST_TIMER), _FOREVER.total_seconds())
+        )
         self._alarm_due = None
         self._is_woken = True
 

@@ -477,7 +477,7 @@ class WorkflowState:
         """The exception at which the run is stuck according to the last decision, or None."""
         return None if self.last is None else self.last.held
 
-    def first_answer(self) -> RepairItem | CancelItem | None:
+    def first_command(self) -> RepairItem | CancelItem | None:
         """Return the first `resume`, `fail` or `cancel` command that applies to the stuck run.
 
         Only this command resolves the exception at which the run is stuck.

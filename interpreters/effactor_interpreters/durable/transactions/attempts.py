@@ -26,7 +26,7 @@ from effactor._internal.fields import fields
 from effactor.programs._exits import Succeeded
 from effactor.topics._errors import Undecodable, Unencodable
 from effactor_interpreters.storage.postgres import sqlstate_of
-from effactor_interpreters.storage.values.writing import is_mapped, why_not_mapped
+from effactor_interpreters.storage.values.writing import is_mapped, orm_object_message
 
 if TYPE_CHECKING:
     from collections.abc import Generator, Iterable
@@ -282,7 +282,7 @@ class Attempt(ABC):
         self._flush()
         mapped = _mapped_class_in(result)
         if mapped is not None:
-            raise self._unstorable(why_not_mapped(mapped))
+            raise self._unstorable(orm_object_message(mapped))
         if self._call is None or self._records is None:
             return result
         values = self._call.step.values

@@ -92,7 +92,7 @@ class TransactionStep:
         self.__qualname__: str = function.__qualname__
         self._decorator = decorator
         self._function = function
-        self._counting = threading.Lock()
+        self._key_lock = threading.Lock()
 
     def decorated(self) -> Callable[..., Program[Any]]:
         """Return the function that replaces the user's. Calling it returns a one-step program."""
@@ -149,7 +149,7 @@ class TransactionStep:
         if getattr(step.operation, "function", None) is not self:
             # This transaction runs inside another step, through a handler or `run_free`. That step
             # may run several transactions, so each needs its own key.
-            with self._counting:
+            with self._key_lock:
                 key = step.record_name(self._inner_key(scope, use))
             # Store the transaction's `step_progress` entries under a different key than the outer
             # step's entries. When the outer step is repeated, readers discard its earlier entries.

@@ -22,11 +22,15 @@ if TYPE_CHECKING:
 class DurableRunName(AnnotatedText):
     """The name under which reports show a durable run's steps, such as `/run order-1`."""
 
-    __slots__ = ()
+    __slots__ = ("run",)
+
+    run: str
 
     @classmethod
     def of(cls, run: str) -> DurableRunName:
-        return cls(f"/run {run}")
+        name = cls(f"/run {run}")
+        name.run = run
+        return name
 
 
 class Clients:
@@ -123,7 +127,7 @@ class Participants:
         task = current_tasks.get(self._loop)
         if isinstance(task, Cell):
             return task.ref.path
-        sender = self._acting()
+        sender = self._action_lock()
         if isinstance(sender, Cell):
             return sender.ref.path
         if isinstance(sender, ProgramRun):
@@ -135,7 +139,7 @@ class Participants:
             return self._path_of(sender)  # pyright: ignore[reportUnknownArgumentType]
         return SCENARIO
 
-    def _acting(self) -> object:
+    def _action_lock(self) -> object:
         """Return the running actor, program or task from any actor system, or None."""
         if self.system is None:
             return None
@@ -149,7 +153,7 @@ class Participants:
     def current_actor(self) -> Cell | None:
         """Return the actor whose handler or program is running, or None."""
         task = self.current_task()
-        acting = task if isinstance(task, Cell) else self._acting()
+        acting = task if isinstance(task, Cell) else self._action_lock()
         return acting if isinstance(acting, Cell) else None
 
     def acting(self) -> str:
@@ -163,7 +167,7 @@ class Participants:
     @property
     def is_in_program(self) -> bool:
         """Whether the running code is an actor or a program, and not a plain task or callback."""
-        return isinstance(self._acting(), Cell | ProgramRun)
+        return isinstance(self._action_lock(), Cell | ProgramRun)
 
     @property
     def is_outside_of_tasks(self) -> bool:

@@ -211,7 +211,7 @@ class ValueWriter:
         if issubclass(cls, Enum):
             return {self._key_of(cls): self.write(member_name(value))}
         if is_mapped(cls):
-            raise RefusedPart(why_not_mapped(cls))
+            raise RefusedPart(orm_object_message(cls))
         layout = layout_of(cls)
         if layout is not None:
             if issubclass(cls, BaseException):
@@ -223,7 +223,7 @@ class ValueWriter:
             return {self._key_of(cls): {"!value": data, "!repr": self.write(quoted(value))}}
         plain = plain_equal(value)
         if plain is None:
-            raise RefusedPart(why_no_value(cls))
+            raise RefusedPart(unsupported_type_message(cls))
         return self.write(plain)
 
     def _key_of(self, cls: type[Any]) -> str:
@@ -239,7 +239,7 @@ def is_mapped(cls: type[Any]) -> bool:
     return "__mapper__" in vars(cls) or is_model_or_queryset(cls)
 
 
-def why_not_mapped(cls: type[Any]) -> str:
+def orm_object_message(cls: type[Any]) -> str:
     """Return the error message for an attempt to store an ORM object."""
     if is_model_or_queryset(cls):
         what = "belongs to Django's ORM, so its rows may change"
@@ -251,7 +251,7 @@ def why_not_mapped(cls: type[Any]) -> str:
     )
 
 
-def why_no_value(cls: type[Any]) -> str:
+def unsupported_type_message(cls: type[Any]) -> str:
     """Return the error message for an attempt to store an unsupported type."""
     if issubclass(cls, Program):
         return (

@@ -146,7 +146,7 @@ class TrialHistory:
         assert self._world is not None
         return self._world.disk.latest_round(run)
 
-    def reacted(self, machine: Machine, event: JournalEvent) -> None:
+    def on_reaction(self, machine: Machine, event: JournalEvent) -> None:
         """Add *event* to our copy of the journal.
 
         If the copy already has events from this number on, a crash has lost them, so we drop them.
@@ -238,7 +238,7 @@ class TrialHistory:
             self._outages.begin_to_lose(machine, step, loss)
         self.retried_answers.append(RetriedAnswer(step.text, self._leads_to_cleanup(machine, step)))
 
-    def answers_fail(self, raised: RunRaised) -> bool:
+    def should_fail(self, raised: RunRaised) -> bool:
         """Return whether an uncaught exception should fail its run, as it would in `run_free`.
 
         A `WorkflowRefused` makes the run stuck instead. So does an error in a cleanup, because
@@ -252,7 +252,7 @@ class TrialHistory:
         self._raised.setdefault(self._latest_round(raised.id), raised)
         return True
 
-    def answers_resume(self, raised: RunRaised) -> bool:
+    def should_resume(self, raised: RunRaised) -> bool:
         """Return whether to resume a stuck run.
 
         We resume a run only if it is stuck because of a fault that we injected. Any other stuck run
