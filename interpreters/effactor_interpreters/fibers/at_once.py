@@ -35,9 +35,8 @@ class NoReplyYet:
 
 
 LATER: Final = NoReplyYet(None)
-"""The fast path's result if it has not started the ask, because others must run first.
-
-The others are fibers or actors.
+"""The fast path's result if it has not started the ask, because other fibers or actors must run
+first.
 """
 
 NEEDS_FIBER: Final = NoReplyYet(None)

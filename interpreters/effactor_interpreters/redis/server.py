@@ -39,7 +39,7 @@ class Entry(NamedTuple):
 
     @property
     def is_ask(self) -> bool:
-        """Whether its sender wants a reply."""
+        """Whether the entry's sender wants a reply."""
         return bool(self.fields.get(b"reply_to"))
 
 
@@ -92,7 +92,7 @@ class Reader(Protocol):
         ...
 
     async def renew(self, entry: Entry) -> bool:
-        """Renew our claim and store `entry.attempt`. Return False if the claim was lost."""
+        """Renew our claim, and store `entry.attempt`. Return False if we lost the claim."""
         ...
 
     def acknowledge(self, entry: Entry, reply: StoredReply | None) -> None:

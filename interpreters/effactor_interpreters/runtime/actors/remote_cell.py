@@ -109,7 +109,7 @@ class RemoteCell(ActorCell):
 
     @override
     def tell_nowait(self, message: Any, options: SendOptions | None = None) -> None:
-        """Send a message. If the mailbox has no room for it, it is a dead letter."""
+        """Send a message. If the mailbox is full, the message becomes a dead letter."""
         if options is not None:
             check_options("tell_nowait", options)
         if is_held(self, message, options):

@@ -4,8 +4,8 @@ Invariants:
 
 * An entry is deleted only when its message is handled, its broker has it, or its run is stored.
 * The next entry is sent only when the one before is delivered or set aside.
-* An entry that has failed `MAX_ATTEMPTS` times, in any processes, is set aside, and reported. So is
-  an entry if `MAX_CRASHES` processes in a row have died while delivering it.
+* An entry that has failed `MAX_ATTEMPTS` times, counted across all processes, is set aside, and
+  reported. So is an entry if `MAX_CRASHES` processes in a row have died while delivering it.
 * An unavailable store or broker, or a full mailbox, does not count against the entry. Then the
   attempts continue, with the same growing pauses.
 """

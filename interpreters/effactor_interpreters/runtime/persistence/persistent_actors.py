@@ -6,7 +6,7 @@ time share the load and the commit: see `shared_commit.py`.
 
 Invariants:
 
-* Between two turns the object has a state that is stored, or the one that it began with.
+* Between turns, the instance has either a stored state or its initial state.
 * Each commit increments the version, even if the state is unchanged. So if a refund finds nothing
   to refund, a charge that is still being handled gets a write conflict.
 * No attempt begins after the sender has stopped waiting: it might be stored after its own

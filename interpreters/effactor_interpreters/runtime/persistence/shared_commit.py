@@ -1,6 +1,6 @@
 """`SharedCommit`: stores the results of several messages to a persistent actor in one commit.
 
-Their handlers run one after the other, each on the state that the one before has left, and their
+Their handlers run one after the other, each starting from the previous handler's state, and their
 replies are held. A task stores all that was handled as soon as the event loop gets a turn: after
 the last handler, or when a handler waits. So no reply waits for a later handler, which may need it.
 

@@ -902,8 +902,8 @@ def inbox_at_server(cell: Cell) -> Inbox | None:
 # -------------------------------------------- cancelled and expired asks
 
 _ITEMS_FOR_EACH_CANCELLED: Final = 32
-"""We purge a mailbox of cancelled asks once it has one for every this many items. A purge scans the
-whole mailbox, so this threshold keeps the average cost per cancellation constant.
+"""We purge a mailbox when its ratio of items to cancelled asks drops to this number. A purge scans
+the whole mailbox, so this threshold keeps the average cost per cancellation constant.
 """
 
 

@@ -1,7 +1,7 @@
 """`save_state` and `load_state`: save the states of all actors of a system, and load them.
 
-Each actor gets a system message for it, and handles that between two other messages. So no
-handler is in the middle of a change.
+Each actor gets a system message, which it handles between two other messages. So no handler is in
+the middle of a change.
 """
 
 from __future__ import annotations
