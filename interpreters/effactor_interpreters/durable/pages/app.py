@@ -358,8 +358,8 @@ class RunsApp:
                 except StoreFailed as error:
                     so_far = f"{verb} was applied to at least {done:,} of {len(form):,} runs"
                     way_out = "send this form again, which acts on no run twice"
-                    # Raise instead of returning a response, so that `_act_once` does not cache it and
-                    # the user can retry.
+                    # Raise instead of returning a response, so that `_act_once` does not cache it
+                    # and the user can retry.
                     raise HTTPException(503, redacted(f"{error}; {so_far}; {way_out}")) from None
                 else:
                     done += 1

@@ -44,12 +44,10 @@ if TYPE_CHECKING:
 _MIN_SHADED_SECONDS: Final = 2.0  # an idle period of at least this many seconds is shaded
 _GAP_UNIT: Final = 0.02  # the width of a gap on the axis is log(1 + seconds / _GAP_UNIT)
 _THINNEST_BAR: Final = 0.8  # The minimum width of a bar, as a percentage of the time axis.
-_MIN_FOLDED_REPETITIONS: Final = (
-    4  # a pattern of rows is collapsed if it repeats at least this often
-)
-_MAX_PATTERN_ROWS: Final = (
-    8  # The length, in rows, of the longest repeating pattern that we collapse.
-)
+# A pattern of rows is collapsed if it repeats at least this often.
+_MIN_FOLDED_REPETITIONS: Final = 4
+# The length, in rows, of the longest repeating pattern that we collapse.
+_MAX_PATTERN_ROWS: Final = 8
 _LISTED_CANCELLED: Final = 20  # how many cancelled steps and waits we show per event
 _LISTED_RETRIES: Final = 20  # how many new retry attempts we show per event
 

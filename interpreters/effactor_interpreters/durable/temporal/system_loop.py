@@ -15,9 +15,8 @@ if TYPE_CHECKING:
 
 A = TypeVar("A")
 
-_PING_TIMEOUT: Final = (
-    0.05  # How many seconds the event loop has to respond before we consider it blocked.
-)
+# How many seconds the event loop has to respond before we consider it blocked.
+_PING_TIMEOUT: Final = 0.05
 # If the loop has not started a coroutine after this many seconds, we cancel the coroutine, so that
 # Temporal can retry its activity on another worker.
 _START_TIMEOUT: Final = 5.0
