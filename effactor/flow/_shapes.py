@@ -185,7 +185,7 @@ class _ShapeBuilder:
 
 
 def _framed(row: ShapeRow, caption: str) -> ShapeRow:
-    """Put a frame around a row; if it has one already, add to the caption of that frame."""
+    """Draw a frame around *row*. If the row is already framed, extend that frame's caption."""
     if len(row) == 1 and isinstance(row[0], FrameShape):
         frame = row[0]
         return [FrameShape(f"{frame.caption}, {caption}", frame.row)]

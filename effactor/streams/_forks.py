@@ -87,8 +87,8 @@ class Forks:
             case Died(defect):
                 raise defect
             case _:
-                # unreachable: only an interrupted fiber could get here, and `stop` removes such
-                # fibers.
+                # This is unreachable: only an interrupted fiber could get here, and `stop` removes
+                # the fibers that it interrupts.
                 raise AssertionError(end)
 
     @program

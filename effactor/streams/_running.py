@@ -29,7 +29,7 @@ def _acknowledge_nothing() -> None:
 def unacknowledged() -> Acknowledge:
     """Return an acknowledgement callback that does nothing.
 
-    A stream that has no messages to acknowledge sets `Running.taken` to `unacknowledged`.
+    A stream that has no messages to acknowledge uses this function as its `Running.taken`.
     """
     return _acknowledge_nothing
 

@@ -104,7 +104,7 @@ class ConsumerGroup(Generic[M]):
         return ceil(len(self._partitions) / max(1, len(self.members)))
 
     def _held(self, member: M, now: float) -> int:
-        """Count the partitions for which a member has a lease that has not ended."""
+        """Count the partitions on which *member* holds an unexpired lease."""
         return sum(
             1
             for partition in self._partitions

@@ -32,7 +32,7 @@ if TYPE_CHECKING:
 
 
 class Wake:
-    """A message that does nothing. Its reply says that the agent has been built."""
+    """A message that does nothing. Its reply shows that the agent has been built."""
 
 
 class AgentHost(Actor[Delivery | Wake]):
@@ -162,7 +162,7 @@ class AgentActors:
         return actors.start_plain(agent_id, partial(AgentHost, *arguments), HANDLING, agent_id)
 
     async def agent(self, agent_id: AgentId) -> Agent:
-        """Return an agent, built if need be."""
+        """Return the agent with this id, building it first if necessary."""
         self._agents.check("engine", agent_id.type)
         if self._agents.find_nowait(agent_id) is None:
             await self.find(agent_id).ask(Wake())

@@ -152,7 +152,7 @@ def check_kind(data: Data, kind: type) -> None:
 
 
 def with_floats(data: Data) -> Data:
-    """Replace each `Decimal` of parsed data by a float, for code that expects ordinary JSON."""
+    """Convert each `Decimal` in parsed JSON to a float, for code that expects ordinary JSON."""
     kind = kind_of(data)
     if kind is list:
         return [with_floats(item) for item in data]
