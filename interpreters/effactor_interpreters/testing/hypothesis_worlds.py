@@ -316,8 +316,8 @@ def worlds(
         faults: The faults to inject.
         delivery: The order of messages, see `explore`.
         order: The order of ready tasks and callbacks: `"any"`, or exactly that of `"asyncio"`.
-        max_delay: By how many seconds in all sleeps, packets, messages and replies may be late,
-            see `explore`.
+        max_delay: The limit on the total delay of sleeps, packets, messages and replies, in
+            seconds. See `explore`.
         max_steps: Number of steps after which a run continues in production's order. If it has
             not ended after as many steps again, it is a livelock.
 

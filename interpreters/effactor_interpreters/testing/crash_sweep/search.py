@@ -81,7 +81,7 @@ class ProgramSearch:
         self._first_of_their_kinds: set[Trial] = set()
 
     def __len__(self) -> int:
-        """Count the trials that are known to be left."""
+        """Return the number of queued trials. More may be added later."""
         has_begun_cancellations = self._trials is self._cancellations
         return len(self._trials) + (0 if has_begun_cancellations else len(self._cancellations))
 
@@ -270,7 +270,7 @@ class OutageSearch:
         self._failures: dict[str, _Candidate] = {}
 
     def __len__(self) -> int:
-        """Count the trials that are known to be left."""
+        """Return the number of queued trials. More may be added later."""
         return len(self._losses) + len(self._failures)
 
     def trials(self) -> Iterator[Trial]:
