@@ -35,12 +35,12 @@ def binding_in_current_system(where: str, ref: object) -> Any:
 
     *where* names the calling function in error messages.
     """
-    return _loaded("runtime.system.current_system").binding_here(where, ref)
+    return _loaded("runtime.system.current_system").resolve_in_current_system(where, ref)
 
 
 def items_in_current_system(stream: object) -> Any:
     """Implement `async for item in stream`, using the caller's actor system."""
-    return _loaded("runtime.system.actor_system").items_here(stream)
+    return _loaded("runtime.system.actor_system").iterate_in_current_system(stream)
 
 
 def process_hosts() -> Any:

@@ -13,7 +13,7 @@ from typing import Final
 import click
 
 from effactor.errors import EffactorError
-from effactor_interpreters.fibers.source_lines import OWN_FOLDERS, is_users
+from effactor_interpreters.fibers.source_lines import OWN_FOLDERS, is_user_file
 
 _LIBRARY_PATHS: Final = (
     *OWN_FOLDERS,
@@ -45,7 +45,7 @@ def users_line(error: BaseException) -> str:
         lines = [(error.filename or "?", error.lineno)]
     else:
         frames = extract_tb(error.__traceback__)
-        lines = [(frame.filename, frame.lineno) for frame in frames if is_users(frame.filename)]
+        lines = [(frame.filename, frame.lineno) for frame in frames if is_user_file(frame.filename)]
     for file, number in reversed(lines):
         if not _is_library(file):
             relative_file = file.removeprefix(f"{Path.cwd()}{os.sep}")

@@ -56,8 +56,8 @@ class Run:
     def decide(self, error: object, kind: int = DEFECT) -> ErrorAction:
         return self.error_guard.decide(self.fiber, kind, error)
 
-    def pass_point(self) -> None:
-        self.error_guard.pass_point(self.fiber)
+    def advance_error_point(self) -> None:
+        self.error_guard.advance_error_point(self.fiber)
 
     def is_caught_in_replay(self, question: CatchQuestion) -> bool:
         self.questions.append(question)
@@ -80,7 +80,7 @@ class Run:
         return Died(OSError(body))
 
     def catch(self, error: object) -> None:
-        self.error_guard.caught(error, is_defect=False)
+        self.error_guard.on_caught(error, is_defect=False)
 
 
 @pytest.fixture
@@ -158,9 +158,9 @@ def test_a_defect_of_a_retry_is_held_back_with_its_position() -> None:
     defect = Failed("no")
     for later_events, position in (0, "3"), (1, ""):
         run = Run()
-        run.error_guard.made_defect(run.fiber, defect, "2")
+        run.error_guard.on_defect_created(run.fiber, defect, "2")
         run.error_guard.let_propagate(defect)
-        run.error_guard.made_defect(run.fiber, defect, "3")
+        run.error_guard.on_defect_created(run.fiber, defect, "3")
         if later_events:
             run.react(later_events)
         assert run.decide(defect) == "hold"
@@ -212,7 +212,7 @@ def test_each_fail_lets_one_exception_go_and_its_point_is_stored() -> None:
     run = Run()
     for event in 1, 2:
         found = run.react(event, raises=2)
-        run.pass_point()
+        run.advance_error_point()
         assert [run.decide(OSError(text)) for text in ("first", "second")] == ["pass", "pass"]
         assert found == Reaction(
             raises=2, unwindings={"0": [Unwinding(2, "first"), Unwinding(3, "second")]}
@@ -287,12 +287,12 @@ def test_a_cancellation_reaches_a_branch_that_has_lost_its_race() -> None:
 def test_fixed_code_is_cancelled_at_the_same_point() -> None:
     run = Run()
     run.react(1, is_settled=True, interrupts=True, unwindings=at(2, ""))
-    run.pass_point()
+    run.advance_error_point()
     with pytest.raises(StoredError) as raised:
-        run.pass_point()
+        run.advance_error_point()
     assert run.decide(raised.value.error) == "interrupt"
     assert run.root.interrupted
-    run.pass_point()
+    run.advance_error_point()
     run.react(2, is_settled=True, interrupts=True, unwindings=at(1, ""))
     assert run.decide("declared", FAILURE) == "interrupt"
 
@@ -301,13 +301,13 @@ def test_each_branch_counts_its_own_points() -> None:
     run = Run()
     branch = bare_fiber(run.root, "0.1.")
     found = run.react(1, raises=1)
-    run.pass_point()
+    run.advance_error_point()
     run.error_guard.decide(branch, DEFECT, OSError("stored"))
     assert found == Reaction(raises=1, unwindings=at(1, "stored", "0.1.0"))
     run.react(1, is_settled=True, raises=1, unwindings=at(1, "stored", "0.1.0"))
-    run.pass_point()
+    run.advance_error_point()
     with pytest.raises(StoredError, match="stored"):
-        run.error_guard.pass_point(branch)
+        run.error_guard.advance_error_point(branch)
 
 
 def test_fixed_code_fails_at_the_same_point_with_the_stored_exception() -> None:
@@ -316,9 +316,9 @@ def test_fixed_code_fails_at_the_same_point_with_the_stored_exception() -> None:
     found = run.react(1, is_settled=True, raises=2, unwindings=unwindings)
     for text in "first", "second":
         with pytest.raises(StoredError, match=text) as raised:
-            run.pass_point()
+            run.advance_error_point()
         assert run.decide(raised.value.error) == "pass"
-        run.pass_point()
+        run.advance_error_point()
     assert found == Reaction(raises=2, unwindings=unwindings)
     assert not run.root.interrupted
     run.react(2)
@@ -330,7 +330,7 @@ def test_code_that_raises_at_or_before_the_stored_point_unwinds_once(point: int)
     run = Run()
     run.react(1, is_settled=True, raises=1, unwindings=at(point, "stored"))
     assert run.decide(OSError()) == "pass"
-    run.pass_point()
+    run.advance_error_point()
 
 
 @pytest.mark.parametrize("is_fixed", [False, True])
@@ -341,12 +341,12 @@ def test_a_stored_cancellation_is_met_once_and_the_next_bug_is_found_too(is_fixe
     error: object = OSError()
     if is_fixed:
         with pytest.raises(StoredError) as raised:
-            run.pass_point()
+            run.advance_error_point()
         error = raised.value.error
     assert run.decide(error) == "interrupt"
     for text in "second", "third":
         with pytest.raises(StoredError, match=text) as raised:
-            run.pass_point()
+            run.advance_error_point()
         assert run.decide(raised.value.error) == "pass"
 
 
@@ -383,7 +383,7 @@ def test_only_or_defect_in_a_cleanup_remembers_an_earlier_catch(
     error = OSError()
     run.catch(error)
     run.react(1)
-    run.error_guard.made_defect(run.fiber, error, position)
+    run.error_guard.on_defect_created(run.fiber, error, position)
     assert run.error_guard.was_caught_earlier(error) == is_remembered
     assert run.decide(error) == "hold"
     assert run.held[0].is_declared == bool(cleanup)
@@ -430,11 +430,11 @@ def test_of_the_caught_errors_only_the_new_bugs_of_the_workflow_are_stored() -> 
     new = OSError("new")
     for error in old, run.error_of_step:
         run.decide(error)
-        run.error_guard.caught(error, is_defect=True)
+        run.error_guard.on_caught(error, is_defect=True)
     run.decide("declared", FAILURE)
     run.decide(new)
     run.decide(new)
-    run.error_guard.caught(KeyError(), is_defect=True)
+    run.error_guard.on_caught(KeyError(), is_defect=True)
     run.decide("for the bug", FAILURE)
     run.decide("declared", FAILURE)
     assert found.unwindings == {"0": [Unwinding(4, "new"), Unwinding(6, "for the bug")]}

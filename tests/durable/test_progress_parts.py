@@ -98,7 +98,7 @@ def test_old_batches_are_deleted_from_time_to_time(
 
 
 def new_world() -> Mock:
-    return Mock(clock=Mock(return_value=0.0), is_here=Mock(return_value=True))
+    return Mock(clock=Mock(return_value=0.0), is_on_loop=Mock(return_value=True))
 
 
 def test_the_buffer_wakes_its_driver_at_once_and_then_by_one_timer() -> None:
@@ -130,7 +130,7 @@ def test_the_buffer_wakes_its_driver_at_once_and_then_by_one_timer() -> None:
     assert buffer.take() == []
     assert not buffer.is_due
     world.clock.return_value = 0.05
-    world.is_here.return_value = False
+    world.is_on_loop.return_value = False
     buffer.add("0", attempt)
     assert not buffer.is_due
     world.from_thread.call_args.args[1]()

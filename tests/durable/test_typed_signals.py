@@ -32,7 +32,7 @@ from effactor import (
 from effactor.errors import MissingAnswer, RunStuck
 from effactor.interpreters import Durable, crash_sweep, dry_run
 from effactor.programs import Signal
-from effactor_interpreters.fibers.signal_types import fitted
+from effactor_interpreters.fibers.signal_types import convert_signal_value
 
 
 class Verdict(Enum):
@@ -115,19 +115,19 @@ def test_json_is_converted_and_an_instance_stays(
 @pytest.mark.parametrize(("declared", "sent"), NOT_FITTING)
 def test_a_value_of_another_type_does_not_fit(declared: Any, sent: object) -> None:
     with pytest.raises(ValueError, match="it does not fit"):
-        fitted(Signal("go", declared), sent)
+        convert_signal_value(Signal("go", declared), sent)
 
 
 def test_the_reason_does_not_quote_the_input_of_a_model() -> None:
     with pytest.raises(ValueError, match="user Field required") as raised:
-        fitted(Signal("go", Login), {"password": "hunter2"})
+        convert_signal_value(Signal("go", Login), {"password": "hunter2"})
     assert "hunter2" not in str(raised.value)
 
 
 def test_a_type_in_quotes_is_shown_with_them() -> None:
     declared: Any = "str"
     with pytest.raises(TypeError, match="got 'str'"):
-        fitted(Signal("go", declared), "sent")
+        convert_signal_value(Signal("go", declared), "sent")
 
 
 @pytest.mark.parametrize("declared", [socket.socket, list[Connected], "Verdict", 5, Verdict.PAID])

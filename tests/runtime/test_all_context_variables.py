@@ -47,7 +47,7 @@ NEWS = topic("news", str)
 def run(world: World, body: Callable[[ActorSystem], Awaitable[None]], **options: Any) -> None:
     async def whole(outer: ActorSystem) -> None:
         async with ActorSystem("shop", **options) as system:
-            system_of(system).native = system_of(outer).native
+            system_of(system).cells_are_tasks = system_of(outer).cells_are_tasks
             await body(system)
 
     world.run(whole)

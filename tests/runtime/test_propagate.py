@@ -35,7 +35,7 @@ NEWS = topic("news", str)
 def run(world: World, body: Callable[[ActorSystem], Awaitable[None]]) -> None:
     async def whole(outer: ActorSystem) -> None:
         async with ActorSystem("shop", propagate=[REQUEST]) as system:
-            system_of(system).native = system_of(outer).native
+            system_of(system).cells_are_tasks = system_of(outer).cells_are_tasks
             await body(system)
 
     world.run(whole)

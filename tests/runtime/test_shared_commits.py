@@ -34,7 +34,7 @@ LIVE_WORLDS = [pytest.param(one, id=one.name, marks=marks_of(one)) for one in WO
 
 @pytest.fixture(autouse=True)
 def _share_without_a_time_limit(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(shared_commits, "_LONGEST_SHARING", 1e9)
+    monkeypatch.setattr(shared_commits, "_MAX_BATCH_SECONDS", 1e9)
 
 
 @pytest.fixture(params=LIVE_WORLDS)

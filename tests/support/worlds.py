@@ -130,7 +130,7 @@ class LiveInTasks(Live):
 
     def run(self, body: Callable[[ActorSystem], Awaitable[A]]) -> A:
         async def in_tasks(system: ActorSystem) -> A:
-            system_of(system).native = False
+            system_of(system).cells_are_tasks = False
             system_of(system).time_slice.disable()
             return await body(system)
 
@@ -211,7 +211,7 @@ class Placed(Simulated):
             return not any(value is member for member in of_library)
 
         with ExitStack() as patches:
-            patches.enter_context(mock.patch.object(pickling, "is_local_code", is_shared))
+            patches.enter_context(mock.patch.object(pickling, "is_unimportable_class", is_shared))
             for module in _modules_with(create, len(sys.modules)):
                 patches.enter_context(mock.patch.object(module, "create", on_a_host))
             return super().run(placed)

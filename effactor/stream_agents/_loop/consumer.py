@@ -59,7 +59,12 @@ from effactor.topics._consumer_group import MAX_BATCH_SIZE
 from effactor.topics._topic import Subscription
 from effactor_interpreters.fibers.context_variables import enter_values
 from effactor_interpreters.fibers.outcomes import DEFECT, INTERRUPT
-from effactor_interpreters.fibers.topic_spans import MAX_LINKS, of_batch, of_delivery, process_span
+from effactor_interpreters.fibers.topic_spans import (
+    MAX_LINKS,
+    batch_attributes,
+    delivery_attributes,
+    process_span,
+)
 
 if TYPE_CHECKING:
     from asyncio import Future
@@ -389,7 +394,7 @@ class EventConsumer:
     def _is_dead_lettered(self, value: Any) -> bool:
         """Dead-letter a batch's first event if too many workers have failed to handle it."""
         member, batch, _ = self.position
-        if not member.is_dead_lettered(batch, value):
+        if not member.dead_letter_if_exhausted(batch, value):
             return False
         reason = f"{batch.attempts} workers received the event, and none of them handled it"
         self.asks.refuse(self.taken, reason)
@@ -441,13 +446,13 @@ class EventConsumer:
         contexts: list[object] = []
         for _, batch, index in positions[-MAX_LINKS:]:
             carried = getattr(batch.messages[index], "carried", None)
-            values = self.system.carrier.continued(batch.headers_of(index), carried)
+            values = self.system.carrier.with_trace_from(batch.headers_of(index), carried)
             contexts.append(values[tracer.variable])
         _, batch, index = positions[-1]
         if len(positions) == 1:
-            attributes = of_delivery(self.group, batch, index)
+            attributes = delivery_attributes(self.group, batch, index)
         else:
-            attributes = of_batch(self.group, len(positions))
+            attributes = batch_attributes(self.group, len(positions))
         return process_span(tracer, batch.topic, contexts, attributes)
 
     def skip(self) -> None:

@@ -112,7 +112,7 @@ class TickMember:
         """Return whether we still own the partition. The broker counts no attempts for ticks."""
         return self.acknowledge(batch, number)
 
-    def is_dead_lettered(self, batch: Batch, message: object, /) -> bool:
+    def dead_letter_if_exhausted(self, batch: Batch, message: object, /) -> bool:
         """Return False, because a tick is local and cannot have failed in another worker."""
         del batch, message
         return False

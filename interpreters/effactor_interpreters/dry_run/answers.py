@@ -54,7 +54,7 @@ class Answers:
         *operations* lists the operation classes that can be stubbed.
         """
         for key in self._stubs:
-            why = _why_never_found(key, operations)
+            why = _why_key_never_matches(key, operations)
             if why is not None:
                 raise TypeError(f"dry_run: the key {name_of_key(key)} in answers {why}")
 
@@ -82,7 +82,7 @@ class Answers:
         return NO_STUB
 
 
-def _why_never_found(key: object, operations: Collection[type[Any]]) -> str | None:
+def _why_key_never_matches(key: object, operations: Collection[type[Any]]) -> str | None:
     """Explain why *key* can never match an operation, and what to use instead.
 
     Returns None if the key is valid.

@@ -97,7 +97,7 @@ def dry_run(
     recorder = Recorder(f"/{name_of(program)}#1", limit)
     stubs = Answers(answers)
     operations = Operations(recorder, stubs)
-    stubs.check_keys(operations.with_answers())
+    stubs.check_keys(operations.stubbable_operations())
     # Wrap the program in a catch-all effect handler. It gets every effect that the program does not
     # handle itself.
     handled: Program[Any, Any, Any] = Handle(in_rounds(program), ((Effect, operations.perform),))
@@ -226,7 +226,7 @@ class Recorder(VirtualOwner):
         super().run_fiber(fiber)
 
     @override
-    def stuck(self, deadlock: Deadlock) -> Never:
+    def on_deadlock(self, deadlock: Deadlock) -> Never:
         for name in self.coordination.awaited_signals():
             self.abandon(MissingAnswer(f"signal {name!r}", f"write answers={{{name!r}: ...}}"))
         self.abandon(deadlock)

@@ -19,7 +19,7 @@ from effactor_interpreters.durable.logged_errors import without_secrets
 from effactor_interpreters.durable.metrics import RunMetrics, run_metrics_of
 from effactor_interpreters.durable.performer import LOG, error_of
 from effactor_interpreters.durable.plain_json import StoredValue
-from effactor_interpreters.fibers.context_variables import using
+from effactor_interpreters.fibers.context_variables import using_values
 from effactor_interpreters.storage.values import shown
 
 if TYPE_CHECKING:
@@ -454,7 +454,7 @@ def report_failure(machine: Machine, *, is_awaited: bool) -> None:
     if trace_id:
         text += f" (trace_id={trace_id})"
     # Log inside the run's trace, because log handlers and filters may read the current span.
-    with using({} if machine.trace is None else machine.trace.values()):
+    with using_values({} if machine.trace is None else machine.trace.values()):
         if is_defect or isinstance(error, AskFailed):
             LOG.error(text, quoted(machine.run), machine.ending.reason, exc_info=traceback)
         else:

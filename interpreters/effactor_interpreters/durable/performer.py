@@ -29,7 +29,7 @@ from effactor_interpreters.durable.metrics import run_metrics_of
 from effactor_interpreters.durable.step_errors import OutcomeUnstorable, StepStuck
 from effactor_interpreters.durable.steps import why_arguments_do_not_fit
 from effactor_interpreters.durable.traces import continued_with_links
-from effactor_interpreters.fibers.context_variables import using
+from effactor_interpreters.fibers.context_variables import using_values
 from effactor_interpreters.runtime.actors.virtual_actors import activations_of
 from effactor_interpreters.runtime.handling.thread_calls import thread_calls_of
 from effactor_interpreters.runtime.persistence.object_state import is_load_state_error
@@ -133,7 +133,7 @@ class Performer:
         trace = continued_with_links(self._system.carrier, step.trace)
         work = KeyedWork(step.key, self._values.digest, checkpoints)
         try:
-            with KeyScope(work).entered(), using(trace):
+            with KeyScope(work).entered(), using_values(trace):
                 outcome = await self._run(step)
             if not isinstance(outcome, Succeeded):
                 # Forget the checkpoints that caused this error, so that the next attempt calls them

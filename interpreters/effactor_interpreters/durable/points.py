@@ -45,12 +45,12 @@ _OPERATIONS: Final[tuple[type[Any], ...]] = (
 
 def _after_point(perform: Callable[[Any, Fiber], Any], operation: object, fiber: Fiber) -> Any:
     assert fiber.branch is not None
-    fiber.branch.error_guard.pass_point(fiber)
+    fiber.branch.error_guard.advance_error_point(fiber)
     return perform(operation, fiber)
 
 
 WITH_POINTS: Final = {cls: partial(_after_point, ENGINE[cls]) for cls in _OPERATIONS}
 """Maps each class in `_OPERATIONS` to the function that performs it in a durable run.
 
-Each function first calls `pass_point`, where a replay can raise a stored exception.
+Each function first calls `advance_error_point`, where a replay can raise a stored exception.
 """

@@ -19,8 +19,8 @@ from effactor._internal.quoting import quoted
 from effactor.programs._signals import Signal
 from effactor.topics._errors import Undecodable, Unencodable
 from effactor_interpreters.durable.performer import LOG
-from effactor_interpreters.fibers.coordination import SET_ASIDE
-from effactor_interpreters.fibers.signal_types import fitted
+from effactor_interpreters.fibers.coordination import WRONG_SIGNAL_TYPE
+from effactor_interpreters.fibers.signal_types import convert_signal_value
 
 if TYPE_CHECKING:
     from effactor.programs._operation import Operation
@@ -56,7 +56,7 @@ class SignalValues:
     def value_for(
         self, wait: Operation[Any, Any], position: str, signal: JournalEvent, *, is_quiet: bool
     ) -> object:
-        """Return the value that *wait* receives, or `SET_ASIDE` if *signal* has the wrong type.
+        """Return the value that *wait* receives, or `WRONG_SIGNAL_TYPE` if *signal* has the wrong type.
 
         Raise `UnusableSignal` if the run cannot continue with this signal.
         """
@@ -73,7 +73,7 @@ class SignalValues:
             body = stored.converted[position]
         sent = self._decoded(body)
         try:
-            value = fitted(wait, sent)
+            value = convert_signal_value(wait, sent)
         except ValueError as error:
             reason = str(error)
         else:
@@ -108,7 +108,7 @@ class SignalValues:
         self._recorder.found.set_aside[str(signal.number)] = reason
         earlier = self._refusals.get(signal.key)
         self._refusals[signal.key] = _Refusals(1 if earlier is None else earlier.total + 1, reason)
-        return SET_ASIDE
+        return WRONG_SIGNAL_TYPE
 
     def _decoded(self, body: str) -> object:
         try:

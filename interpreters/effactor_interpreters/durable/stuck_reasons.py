@@ -18,7 +18,7 @@ from effactor_interpreters.durable.metrics import function_of
 from effactor_interpreters.durable.performer import causes_of, error_of
 from effactor_interpreters.durable.steps import is_call
 from effactor_interpreters.fibers import frames
-from effactor_interpreters.fibers.catching import frames_of, outwards
+from effactor_interpreters.fibers.catching import fiber_and_ancestors, frames_of
 from effactor_interpreters.fibers.outcomes import WorkflowRefused
 from effactor_interpreters.fibers.source_lines import OWN_FOLDERS
 from effactor_interpreters.fibers.timeouts import TimeoutWait
@@ -125,8 +125,8 @@ def with_explanation(
     # gets stuck before the exception reaches the enclosing `retry` blocks, so we add their notes
     # here.
     if not uncaught.is_declared and type(error) is not WorkflowRefused:
-        for each in outwards(fiber):
-            frames.note_retries_ahead(each, error)
+        for each in fiber_and_ancestors(fiber):
+            frames.note_enclosing_retries(each, error)
     held = _with_cause(held._replace(traceback=traceback_of(error)), uncaught, ended, error_guard)
 
     way_out = held.way_out
@@ -194,7 +194,7 @@ def text_of_refusal(fiber: Fiber, refusal: WorkflowRefused) -> str:
     """Return the text of *refusal*, with the line of user code that *fiber* is executing."""
     if refusal.has_line:
         return str(refusal)
-    for each in outwards(fiber):
+    for each in fiber_and_ancestors(fiber):
         for kind, payload in frames_of(each):
             frame = payload.gi_frame if kind == frames.BLOCK else None
             if frame is not None and not frame.f_code.co_filename.startswith(OWN_FOLDERS):

@@ -76,11 +76,11 @@ def continued_with_links(carrier: Carrier, headers: TraceHeaders) -> Carried:
 
     Any span links in *headers* are attached to the next span that starts.
     """
-    values = carrier.continued(headers)
+    values = carrier.with_trace_from(headers)
     tracer = carrier.tracer
     if tracer is not None and _LINKS in headers:
         links = [_decoded(link) for link in headers[_LINKS].splitlines()]
-        contexts = [carrier.continued(link)[tracer.variable] for link in links]
+        contexts = [carrier.with_trace_from(link)[tracer.variable] for link in links]
         values[tracer.variable] = tracer.for_next_span(values[tracer.variable], links=contexts)
     return values
 
@@ -144,7 +144,7 @@ class RunTrace:
 
     def values(self) -> Carried:
         """Return the context variable values that make the run's `start` span the current span."""
-        return self._carrier.continued(self._headers)
+        return self._carrier.with_trace_from(self._headers)
 
     def trace_id(self) -> str:
         """Return the trace id as tracing tools show it, or "" if the run has no trace."""

@@ -31,7 +31,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from effactor.programs._errors import CleanupFailed
 from effactor.programs._exits import Succeeded
-from effactor_interpreters.fibers.exception_notes import lost, set_context
+from effactor_interpreters.fibers.exception_notes import log_lost_error, set_context
 from effactor_interpreters.fibers.outcomes import DEFECT, FAILURE, INTERRUPT, SUCCESS, as_exception
 
 if TYPE_CHECKING:
@@ -54,10 +54,10 @@ def forks_since(fiber: Fiber, moment: int) -> list[Forked]:
     scope = owner.scope
     if scope is None or scope.latest_fork_at < moment:
         return []
-    return [fork for fork in scope.members if _has_begun_since(fork.fiber, fiber, moment)]
+    return [fork for fork in scope.members if _was_forked_since(fork.fiber, fiber, moment)]
 
 
-def _has_begun_since(fork: Fiber, fiber: Fiber, moment: int) -> bool:
+def _was_forked_since(fork: Fiber, fiber: Fiber, moment: int) -> bool:
     """Return whether *fiber* started *fork* after the time *moment*.
 
     Only forks that the user's program made count. They also count if they were started indirectly,
@@ -104,7 +104,7 @@ def after_failed_cleanup(
     # Always log the error, because `exit()`, `except Exception` or an interrupt may hide it from
     # the caller. Log it before setting `__context__`. Otherwise, when several cleanups fail, each
     # log entry would repeat all the earlier errors.
-    lost(fiber, "a cleanup has failed", failed)
+    log_lost_error(fiber, "a cleanup has failed", failed)
     if has_failed_before:
         set_context(failed.__cause__, as_exception(kind_before, value_before))
     system = getattr(fiber.owner, "system", None)  # a dry run has no actor system
@@ -118,7 +118,7 @@ def after_failed_cleanup(
     # if it is a branch that has lost a race.
     is_tolerated = kind == FAILURE and kind_before != DEFECT and _has_lost_a_race(fiber)
     if fiber.parent is not None and not is_tolerated:
-        fiber.keep_replaced(failed)
+        fiber.keep_replaced_defect(failed)
     return INTERRUPT, None
 
 

@@ -36,7 +36,7 @@ from effactor_interpreters.fibers.context_variables import (
     PrivateContext,
     application_values,
     context_with,
-    using,
+    using_values,
 )
 from effactor_interpreters.fibers.fiber import Fiber
 from effactor_interpreters.fibers.frames import SPAN
@@ -87,7 +87,7 @@ class Carrier:
             values[self.tracer.variable] = self.tracer.variable.get()
         return values
 
-    def has_other_than(self, values: Carried) -> bool:
+    def has_variables_missing_from(self, values: Carried) -> bool:
         """Return whether a variable in `propagate=[...]` is set now but missing from *values*."""
         return any(
             variable not in values and variable.get(UNSET) is not UNSET for variable in self.named
@@ -124,7 +124,7 @@ class Carrier:
         }
         return context_with(kept | values)
 
-    def bound(self, function: Callable[..., A]) -> Callable[..., A]:
+    def in_current_context(self, function: Callable[..., A]) -> Callable[..., A]:
         """Wrap *function* so that it runs in a copy of the current context."""
         return partial(copy_context().run, function) if self else function
 
@@ -136,7 +136,7 @@ class Carrier:
         endless trace.
         """
         if self.tracer is None:
-            return self.bound(function)
+            return self.in_current_context(function)
         current = self.tracer.variable.get()
         entries: dict[str, object] = {_CAUSED_BY_TIMER: True}
         # Continue the current trace, unless the current work was itself started by a timer. That
@@ -144,8 +144,8 @@ class Carrier:
         if _CAUSED_BY_TIMER not in current:
             entries = current | entries
         context_class = current.__class__  # OpenTelemetry's `Context`, an immutable dict
-        with using({self.tracer.variable: context_class(entries)}):
-            return self.bound(function)
+        with using_values({self.tracer.variable: context_class(entries)}):
+            return self.in_current_context(function)
 
     def headers(self, values: Carried | None = None) -> dict[str, str]:
         """Encode the trace context in *values*, or else the current one, as message headers."""
@@ -155,7 +155,9 @@ class Carrier:
             self.tracer.propagate.inject(headers, trace_context)
         return headers
 
-    def continued(self, headers: Mapping[str, object], values: Carried | None = None) -> Carried:
+    def with_trace_from(
+        self, headers: Mapping[str, object], values: Carried | None = None
+    ) -> Carried:
         """Return *values* plus the trace context that is encoded in *headers*, if there is one."""
         values = values or {}
         tracer = self.tracer
@@ -251,12 +253,12 @@ class _ListedValues:
         values = self._values or {}
 
         def run_here() -> A:
-            if self._carrier.has_other_than(values):
+            if self._carrier.has_variables_missing_from(values):
                 # A variable is set that must be unset for this fiber. Python cannot unset it, so we
                 # switch to a copy of the context without the variable.
                 self._context = self._carrier.without()
                 return self._context.run(run_here)
-            with using(values):
+            with using_values(values):
                 self._values = None
                 try:
                     return step()

@@ -86,7 +86,7 @@ def _set_all(values: Carried) -> None:
         variable.set(value)
 
 
-def _change(present: Carried, wanted: Carried) -> None:
+def _change_variables(present: Carried, wanted: Carried) -> None:
     """Change the current context's variables from the values *present* to the values *wanted*.
 
     A variable that is missing from *wanted* is set to its default, if it has one.
@@ -102,7 +102,7 @@ def _change(present: Carried, wanted: Carried) -> None:
 
 
 @contextmanager
-def using(values: Carried) -> Generator[None, None, None]:
+def using_values(values: Carried) -> Generator[None, None, None]:
     """Set variables within the `with` block."""
     tokens = [variable.set(value) for variable, value in values.items()]
     try:
@@ -142,12 +142,12 @@ class PrivateContext:
     def run(self, step: Callable[..., A], *arguments: object) -> A:
         """Call *step* in this context, sharing only effactor's own variables with the caller."""
         of_caller = _internal_values(copy_context())
-        self._context.run(_change, self._internal, of_caller)
+        self._context.run(_change_variables, self._internal, of_caller)
         try:
             return self._context.run(step, *arguments)
         finally:
             self._internal = _internal_values(self._context)
-            _change(of_caller, self._internal)
+            _change_variables(of_caller, self._internal)
 
 
 @final
@@ -217,4 +217,4 @@ def leave_values() -> None:
         # `reset` fails if this task inherited the token from another task.
         with suppress(ValueError, RuntimeError):
             token.var.reset(token)
-    _change(application_values(), replaced.values)
+    _change_variables(application_values(), replaced.values)

@@ -25,7 +25,7 @@ from effactor.programs._exits import FailedWith
 from effactor_interpreters.fibers.exception_notes import LOG
 from effactor_interpreters.fibers.limits import Limits
 from effactor_interpreters.fibers.outcomes import Marker, OperationFailed
-from effactor_interpreters.fibers.signal_types import check_signal_type, fitted
+from effactor_interpreters.fibers.signal_types import check_signal_type, convert_signal_value
 
 if TYPE_CHECKING:
     from collections import OrderedDict
@@ -38,7 +38,7 @@ if TYPE_CHECKING:
     from effactor.programs._signals import Signal
     from effactor_interpreters.fibers.fiber import Fiber
 
-SET_ASIDE: Final = Marker("SET_ASIDE")
+WRONG_SIGNAL_TYPE: Final = Marker("WRONG_SIGNAL_TYPE")
 """Returned instead of a signal's value if that value does not have the expected type."""
 
 
@@ -220,14 +220,14 @@ def receive_signal(operation: Signal[Any], fiber: Fiber) -> Any:
     rules: QueueState[WaitInLine] = fiber.owner.coordination.of(queue)
     while rules.items:
         value = value_of_signal(operation, rules.take().item)
-        if value is not SET_ASIDE:
+        if value is not WRONG_SIGNAL_TYPE:
             return value
 
     def serve(entry: QueueEntry) -> None:
         value = value_of_signal(operation, entry.item)
         # If the signal has the wrong type, skip it and wait for the next signal. We keep our place
         # at the front of the queue of waiters.
-        if value is SET_ASIDE:
+        if value is WRONG_SIGNAL_TYPE:
             rules.getters[wait] = None
             rules.getters.move_to_end(wait, last=False)
         else:
@@ -243,14 +243,14 @@ def receive_signal(operation: Signal[Any], fiber: Fiber) -> Any:
 def value_of_signal(wait: Signal[Any], sent: object) -> object:
     """Convert a signal's value to the type that *wait* expects.
 
-    If the value does not fit the type, log an error and return `SET_ASIDE`.
+    If the value does not fit the type, log an error and return `WRONG_SIGNAL_TYPE`.
     """
     try:
-        return fitted(wait, sent)
+        return convert_signal_value(wait, sent)
     except ValueError as error:
         reason = str(error)
     LOG.error("a program has set aside the %s: %s", wait.describe(), reason)
-    return SET_ASIDE
+    return WRONG_SIGNAL_TYPE
 
 
 def queue_done(operation: QueueDone, fiber: Fiber) -> None:

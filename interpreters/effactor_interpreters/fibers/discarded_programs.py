@@ -39,7 +39,7 @@ _JUMPS: Final = frozenset({"JUMP_FORWARD", "JUMP_BACKWARD", "JUMP_BACKWARD_NO_IN
 _SKIPPED: Final = frozenset({"NOP", "EXTENDED_ARG", "NOT_TAKEN"})
 # The maximum number of bytecode instructions to follow. Without a limit, a cycle of jumps would
 # make us loop forever.
-_MAX_FOLLOWED: Final = 20
+_MAX_INSTRUCTIONS_FOLLOWED: Final = 20
 
 
 class Discard(NamedTuple):
@@ -65,11 +65,11 @@ def _usages_in(code: CodeType) -> _Usages:
     read = {name for instruction in instructions for name in _variables_read(instruction)}
 
     def usage(index: int) -> _Usage:
-        for _ in range(_MAX_FOLLOWED):
+        for _ in range(_MAX_INSTRUCTIONS_FOLLOWED):
             instruction = instructions[index]
             if instruction.opname in _JUMPS:
                 index = offsets.index(instruction.argval)
-            elif _passes_on(instruction) and index + 1 < len(instructions):
+            elif _leaves_value_on_stack(instruction) and index + 1 < len(instructions):
                 index += 1
             else:
                 return _usage_at(instruction, read)
@@ -78,7 +78,7 @@ def _usages_in(code: CodeType) -> _Usages:
     return _Usages(offsets, [usage(index) for index in range(len(instructions))])
 
 
-def _passes_on(instruction: dis.Instruction) -> bool:
+def _leaves_value_on_stack(instruction: dis.Instruction) -> bool:
     """Return whether to skip this bytecode instruction when we trace how a value is used.
 
     We skip instructions that neither use nor discard the value. We also skip an instruction that
@@ -140,7 +140,7 @@ class DiscardWatcher:
         # code's stack frame, so that `check_candidate` can inspect the variable.
         self._storing_frame: FrameType | None = None
 
-    def built(self, node: object, constructor: FrameType | None = None) -> None:
+    def on_node_built(self, node: object, constructor: FrameType | None = None) -> None:
         """Check whether the code that is building *node* is going to discard it.
 
         *constructor* is the frame of the node's `__init__`, and defaults to our caller's frame.
@@ -177,7 +177,7 @@ class DiscardWatcher:
     def check_candidate(self) -> None:
         """Check whether the candidate program was really discarded, and if so add it to `discards`.
 
-        The method `built` records a candidate, but does not check it until the next program is
+        The method `on_node_built` records a candidate, but does not check it until the next program is
         built. So call this method at the end of the run, to check the last candidate.
         """
         candidate = self._candidate

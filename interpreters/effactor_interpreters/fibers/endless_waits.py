@@ -8,12 +8,12 @@ from weakref import WeakKeyDictionary
 from typing_extensions import override
 
 from effactor.actors._errors import Deadlock
-from effactor_interpreters.fibers.phrases import joined, phrase
+from effactor_interpreters.fibers.phrases import join_phrases, phrase
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-_SHOWN: Final = 3
+_MAX_SHOWN_HOLDERS: Final = 3
 """The maximum number of lock or permit holders that a deadlock message names for one wait."""
 
 
@@ -53,10 +53,12 @@ class EndlessWait(NamedTuple):
         sentence = phrase(self.name, " waits for ", self.what)
         if self.line:
             sentence = phrase(sentence, f" at {self.line}")
-        names = list(self.holders[:_SHOWN])
-        if len(self.holders) > _SHOWN:
-            names.append(f"{len(self.holders) - _SHOWN} more")
-        return phrase(sentence, " (held by ", joined(" and ", names), ")") if names else sentence
+        names = list(self.holders[:_MAX_SHOWN_HOLDERS])
+        if len(self.holders) > _MAX_SHOWN_HOLDERS:
+            names.append(f"{len(self.holders) - _MAX_SHOWN_HOLDERS} more")
+        return (
+            phrase(sentence, " (held by ", join_phrases(" and ", names), ")") if names else sentence
+        )
 
 
 def waiter_name(who: str, branch: str) -> str:

@@ -8,7 +8,6 @@ log, describe only the most recent time.
 from __future__ import annotations
 
 import logging
-import re
 from traceback import extract_tb
 from typing import TYPE_CHECKING, Final
 
@@ -27,19 +26,22 @@ if TYPE_CHECKING:
 LOG: Final = logging.getLogger("effactor.program")
 
 
-def lost(fiber: Fiber, what: str, error: object) -> None:
+def log_lost_error(fiber: Fiber, what: str, error: object) -> None:
     """Log a failure or defect that cannot reach the caller of the program; *what* says why."""
     exception = error if isinstance(error, BaseException) else Failed(error)
     LOG.error("%s: %s", fiber.owner_name(), what, exc_info=exception)
 
 
-def together(message: str, defects: Sequence[BaseException]) -> BaseException:
+def group_exceptions(message: str, defects: Sequence[BaseException]) -> BaseException:
     """Return an exception group of *defects*, or the exception itself if there is only one."""
     return defects[0] if len(defects) == 1 else BaseExceptionGroup(message, defects)
 
 
 _MAX_NOTES: Final = 20
-_ACTOR_AND_VERB: Final = re.compile(r"in \S+: \w+ ")
+_ACTIVITIES: Final = "__effactor_activities__"
+"""The name of an exception's attribute that maps each note of `note_activity` to its actor and
+kind. Only that function sets and reads it, and it is not stored.
+"""
 _REPORTED: Final = "__effactor_reported__"
 """The name of the attribute in which an exception remembers the traceback that was already
 reported.
@@ -47,25 +49,33 @@ reported.
 
 
 def note(defect: BaseException, text: str) -> None:
-    """Add a note to an exception, unless it already has that note or is frozen.
-
-    A note that says what an actor did, such as `in /till: handling Price(1)`, replaces an earlier
-    one with the same actor and verb. Otherwise an exception that is raised often would collect
-    notes without end.
-    """
+    """Add a note to an exception, unless it already has that note or is frozen."""
     _forget_reported(defect)
-    notes: list[str] = getattr(defect, "__notes__", [])
-    if text in notes:
+    if text in getattr(defect, "__notes__", ()):
         return
-    match = _ACTOR_AND_VERB.match(text)
-    if match is not None:
-        others = [earlier for earlier in notes if not earlier.startswith(match[0])]
-        # Modify the exception's `__notes__` in place, leaving room for the new note.
-        notes[:] = others[-(_MAX_NOTES - 1) :]
     try:
         defect.add_note(text)
     except Exception:  # noqa: S110 - a frozen exception refuses notes
         pass
+
+
+def note_activity(defect: BaseException, actor: str, doing: str, *, kind: str) -> None:
+    """Add a note that says what an actor did, such as `in /till: handling Price(1)`.
+
+    It replaces an earlier note with the same *actor* and *kind* of activity. Otherwise an exception
+    that is raised often would collect notes without end.
+    """
+    text = f"in {actor}: {doing}"
+    notes: list[str] = getattr(defect, "__notes__", [])
+    if text not in notes:
+        activity = (actor, kind)
+        activities: dict[str, tuple[str, str]] = vars(defect).get(_ACTIVITIES, {})
+        others = [earlier for earlier in notes if activities.get(earlier) != activity]
+        # Modify the exception's `__notes__` in place, leaving room for the new note.
+        notes[:] = others[-(_MAX_NOTES - 1) :]
+        kept = {earlier: activities[earlier] for earlier in notes if earlier in activities}
+        vars(defect)[_ACTIVITIES] = {**kept, text: activity}
+    note(defect, text)
 
 
 class _Reported:
@@ -82,7 +92,7 @@ class _Reported:
         return _Reported, ()
 
 
-def reported(defect: BaseException) -> None:
+def mark_reported(defect: BaseException) -> None:
     """Mark an exception's current traceback as reported, so that later reports leave it out."""
     defect.__dict__[_REPORTED] = _Reported(defect.__traceback__)
 
@@ -121,7 +131,7 @@ def set_context(error: object, before: BaseException) -> None:
         last = last.__context__
 
 
-def note_path(defect: BaseException, failure: BaseException) -> None:
+def note_ask_location(defect: BaseException, failure: BaseException) -> None:
     """Add a note to an actor's exception that shows where the ask was sent.
 
     The traceback of *defect* covers only the actor's handler. The asking program's frames are in

@@ -32,7 +32,7 @@ from effactor_interpreters.fibers.coordination import Contents
 from effactor_interpreters.fibers.durable_branches import DurableBranch
 from effactor_interpreters.fibers.effects import perform_effect
 from effactor_interpreters.fibers.exception_notes import LOG
-from effactor_interpreters.fibers.fiber import Fiber, described
+from effactor_interpreters.fibers.fiber import Fiber, describe_operation
 from effactor_interpreters.fibers.outcomes import OperationFailed
 from effactor_interpreters.fibers.synchronous import ENGINE, VirtualOwner
 from effactor_interpreters.fibers.timer_labels import TimeoutLabel
@@ -135,7 +135,7 @@ class Request:
 
     def describe(self) -> str:
         """Describe the operation, for example as `ask /inventory Look('tea')`."""
-        return described(self.operation)
+        return describe_operation(self.operation)
 
     @override
     def __repr__(self) -> str:

@@ -2,7 +2,7 @@
 
 The simulator describes events and deadlocks with paths, because a task's readable name may not be
 known until the run has ended. An f-string or `str.join` would lose the mentions, so combine such
-texts with `phrase` and `joined`.
+texts with `phrase` and `join_phrases`.
 """
 
 from __future__ import annotations
@@ -70,7 +70,7 @@ def phrase(*parts: str) -> str:
     return Phrase.of(*parts) if has_mentions else "".join(parts)
 
 
-def joined(separator: str, texts: Iterable[str]) -> str:
+def join_phrases(separator: str, texts: Iterable[str]) -> str:
     """Like `separator.join(texts)`, but keep the mentions of tasks and programs."""
     parts = [part for text in texts for part in (separator, text)]
     return phrase(*parts[1:])

@@ -21,7 +21,7 @@ def check_signal_type(wait: Signal[Any]) -> None:
         _signal_type(wait.value_type)
 
 
-def fitted(wait: Signal[Any], value: object) -> object:
+def convert_signal_value(wait: Signal[Any], value: object) -> object:
     """Convert *value* to the signal's declared type, or raise `ValueError` if it does not fit."""
     if wait.value_type is Any:
         return value

@@ -66,7 +66,7 @@ def _wrapped_by(wrapper: object) -> object:
 
 
 @cache
-def is_machinery(file: str) -> bool:
+def is_stdlib_or_effactor(file: str) -> bool:
     """Return whether a source file belongs to the standard library or to effactor."""
     if file.startswith(OWN_FOLDERS):
         return True
@@ -74,9 +74,9 @@ def is_machinery(file: str) -> bool:
 
 
 @cache
-def is_users(file: str) -> bool:
+def is_user_file(file: str) -> bool:
     """Return whether a file is outside of effactor, the standard library and installed packages."""
-    return "site-packages" not in file and not is_machinery(file)
+    return "site-packages" not in file and not is_stdlib_or_effactor(file)
 
 
 def line_of(frame: FrameType) -> str:

@@ -28,7 +28,7 @@ from effactor.programs._program import AnyProgram, Handle, Program
 from effactor.programs._structure import require_program
 from effactor_interpreters.fibers.coordination import COORDINATION, Contents
 from effactor_interpreters.fibers.effects import perform_effect
-from effactor_interpreters.fibers.exception_notes import note_path
+from effactor_interpreters.fibers.exception_notes import note_ask_location
 from effactor_interpreters.fibers.fiber import Fiber
 from effactor_interpreters.fibers.fork_and_join import FORKS
 from effactor_interpreters.fibers.in_place import IN_PLACE
@@ -91,7 +91,7 @@ class VirtualOwner:
                 else:
                     pending = fiber.pending
                     what = "nothing" if pending is None else pending.describe()
-                    self.stuck(Deadlock((f"the program waits for {what}",), cycle=False))
+                    self.on_deadlock(Deadlock((f"the program waits for {what}",), cycle=False))
             return fiber.outcome
         finally:
             # After a deadlock or a fatal exception, do-block generators are still open. Close them.
@@ -116,7 +116,7 @@ class VirtualOwner:
         """Start *program* in *fiber*, and run it until it first waits."""
         fiber.start(program)
 
-    def stuck(self, deadlock: Deadlock) -> Never:
+    def on_deadlock(self, deadlock: Deadlock) -> Never:
         """End the run, because its program can never continue."""
         raise deadlock
 
@@ -157,7 +157,7 @@ class VirtualOwner:
         return timer
 
 
-def without_fibers(
+def ignoring_fiber_argument(
     table: Mapping[type[Any], Callable[[Any], Any]],
 ) -> dict[type[Any], Callable[[Any, Fiber], Any]]:
     """Build an interpreter's table from functions that take only the operation, not the fiber."""
@@ -190,7 +190,7 @@ def as_exception(failure: object) -> BaseException:
     unchanged, and all other values are wrapped in `Failed`.
     """
     if isinstance(failure, HandlerFailed) and not isinstance(failure.cause, CancelledError):
-        note_path(failure.cause, failure)
+        note_ask_location(failure.cause, failure)
         return failure.cause
     if isinstance(failure, BaseException):
         return _without_cancellation(failure)
@@ -251,7 +251,7 @@ def run_free(
     if effects:
         program = Handle(program, tuple(effects.items()))
     owner = VirtualOwner()
-    result = answer_of(owner.run(Fiber(without_fibers(operations), owner), program))
+    result = answer_of(owner.run(Fiber(ignoring_fiber_argument(operations), owner), program))
     if type(result) is Again:
         result = run_free(in_rounds(result.program), handlers)
     return cast("A", result)

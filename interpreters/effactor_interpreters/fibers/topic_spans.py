@@ -62,7 +62,7 @@ async def _end_after(span: CurrentSpan, stored: Awaitable[object]) -> None:
         await stored
 
 
-def of_delivery(group: str, batch: Batch, number: int) -> SpanAttributes:
+def delivery_attributes(group: str, batch: Batch, number: int) -> SpanAttributes:
     """Return the span attributes for one message that a consumer group has received."""
     return {
         "messaging.consumer.group.name": group,
@@ -71,7 +71,7 @@ def of_delivery(group: str, batch: Batch, number: int) -> SpanAttributes:
     }
 
 
-def of_batch(group: str, size: int) -> SpanAttributes:
+def batch_attributes(group: str, size: int) -> SpanAttributes:
     """Return the span attributes for a batch of messages."""
     return {"messaging.consumer.group.name": group, "messaging.batch.message_count": size}
 

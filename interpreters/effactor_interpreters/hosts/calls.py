@@ -179,7 +179,7 @@ class CallLink:
         # `borrows` means that large buffers are sent without a copy. We normally copy them, in case
         # the sender modifies them after sending. But if the message has already waited in a local
         # mailbox, a copy would come too late to prevent that.
-        borrows = call.envelope is not None and call.envelope.is_handled
+        borrows = call.envelope is not None and call.envelope.is_being_handled
         try:
             self.put("call", number, (name, arguments), borrows=borrows)
         except TypeError as error:
@@ -197,7 +197,7 @@ class CallLink:
     def value_of(self, result: CallResult) -> Any:
         """Return the value of a call, or raise its error."""
         if result.outcome == "lost":
-            raise self.loss()
+            raise self.connection_error()
         if result.outcome != "value":
             raise result.value
         return result.value
@@ -211,7 +211,7 @@ class CallLink:
 
         self.call(PendingCall(end), name, *arguments)
 
-    def loss(self) -> ConnectionError:
+    def connection_error(self) -> ConnectionError:
         """Create the exception for an operation that failed because the link is down."""
         return ConnectionError(self.loss_reason)
 

@@ -45,7 +45,7 @@ class ForwardedScope(NamedTuple):
     counts: dict[str, int]
     subtask: str  # `SubtaskId.subject` if the message is a subtask, or else empty
 
-    def continued(self, envelope: MessageEnvelope) -> KeyScope:
+    def to_key_scope(self, envelope: MessageEnvelope) -> KeyScope:
         """Rebuild the handler's `KeyScope` (its source of idempotency keys) in the host process."""
         subject = self.subtask or [self.receiver, envelope.message]
         digest = partial(digest_for, envelope.cell)

@@ -18,10 +18,10 @@ from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, Protocol, fin
 
 from typing_extensions import override
 
-from effactor_interpreters.fibers.context_variables import using
+from effactor_interpreters.fibers.context_variables import using_values
 from effactor_interpreters.hosts.calls import CallResult, PendingCall
 from effactor_interpreters.hosts.checkpoints import packed_encoding
-from effactor_interpreters.hosts.messages import CellProxy, MessageLink, follow
+from effactor_interpreters.hosts.messages import CellProxy, MessageLink, settle_from_future
 from effactor_interpreters.hosts.watchdog import Watchdog
 from effactor_interpreters.runtime.actors.finding import receiver
 from effactor_interpreters.runtime.handling.dispatchers import dispatchers_of
@@ -39,7 +39,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.state.hosts import Hosts, LinkPacket, RunningHost
     from effactor_interpreters.runtime.state.system import System
 
-_NUMBERS_OF_A_HOST: Final = 1_000_000
+_NUMBERS_PER_HOST: Final = 1_000_000
 """The size of the range of numbers reserved for each host. A host numbers its actor instances and
 tasks from its own range, so that ids from different hosts do not collide.
 """
@@ -94,7 +94,7 @@ class ToHost(MessageLink):
         # Proxies for the child actors on the host that have subscribed to topics.
         self._subscribers: dict[ActorRef[Any], Cell] = {}
         self._start_failure: Exception | None = None
-        self._first_number = _NUMBERS_OF_A_HOST * next(dispatchers_of(system).numbers)
+        self._first_number = _NUMBERS_PER_HOST * next(dispatchers_of(system).numbers)
         self._is_greeted = False
         self._start_ended = asyncio.Event()
         self.task: asyncio.Task[None] = system.loop.create_task(
@@ -171,13 +171,13 @@ class ToHost(MessageLink):
         self.end()
         self._start_ended.set()
         for proxy in list(self.proxies.values()):
-            proxy.fail(self.loss(), is_lost=True)
+            proxy.fail(self.connection_error(), is_lost=True)
 
     async def ready(self) -> None:
         """Wait until the host has started and has its settings. Raise if it failed to start."""
         await self._start_ended.wait()
         if self.host is None:
-            raise self._start_failure or self.loss()
+            raise self._start_failure or self.connection_error()
         if not self._is_greeted:
             system = self.system
             settings = HomeSettings(
@@ -276,7 +276,7 @@ class ToHost(MessageLink):
         """Publish a message for the host. The call returns once the broker has the message."""
         topics = topics_of(self.system)
         sender = None if publication.sender is None else self.system.find(publication.sender)
-        with using(self.system.carrier.continued(publication.trace_headers)):
+        with using_values(self.system.carrier.with_trace_from(publication.trace_headers)):
             published = topics.broker.publish(
                 topics.with_system_codec(publication.topic),
                 publication.message,
@@ -287,7 +287,7 @@ class ToHost(MessageLink):
             )
         if published is None:
             return None
-        return follow(answer, asyncio.ensure_future(published))
+        return settle_from_future(answer, asyncio.ensure_future(published))
 
     def do_subscription(
         self,

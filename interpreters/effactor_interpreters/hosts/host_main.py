@@ -39,7 +39,7 @@ _SET_PARENT_DEATH_SIGNAL: Final = 1  # Linux's `PR_SET_PDEATHSIG`; see prctl(2)
 def main(pickles_fd: str, buffers_fd: str) -> None:
     """Run the host. The first packet it receives is JSON for `multiprocessing.spawn.prepare`."""
     _ignore_signals()
-    _die_with_home()
+    _die_with_parent()
     sockets = SocketEnds(_inherited_socket(pickles_fd), _inherited_socket(buffers_fd))
     # Close the sockets in forked children. Otherwise they would keep the pipe open, and the parent
     # would not notice when this host dies.
@@ -95,7 +95,7 @@ def _ignore_signals() -> None:
     os.register_at_fork(before=block, after_in_parent=unblock, after_in_child=restore_defaults)
 
 
-def _die_with_home() -> None:
+def _die_with_parent() -> None:
     """Arrange for this process to be killed when its parent dies.
 
     Our stdin is a pipe from the parent, so end-of-file on it means that the parent is gone.

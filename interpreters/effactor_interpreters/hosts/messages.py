@@ -21,7 +21,7 @@ from effactor_interpreters.fibers.spans import Tracer
 from effactor_interpreters.hosts.calls import CallCancellation, CallLink, PendingCall
 from effactor_interpreters.hosts.checkpoints import RefusedCheckpoints
 from effactor_interpreters.hosts.progress import ProgressReceiver, RemoteProgress
-from effactor_interpreters.runtime.actors.finding import missing
+from effactor_interpreters.runtime.actors.finding import missing_actor_error
 from effactor_interpreters.runtime.actors.remote_cell import RemoteCell
 from effactor_interpreters.runtime.asking.streamed_reply import produce
 from effactor_interpreters.runtime.lifecycle import start_and_stop
@@ -37,7 +37,7 @@ from effactor_interpreters.runtime.state.envelope import (
     reply_or_delivery,
 )
 from effactor_interpreters.runtime.state.mailbox import start_expiry_timer
-from effactor_interpreters.runtime.state.runs import acting
+from effactor_interpreters.runtime.state.runs import acting_as
 from effactor_interpreters.runtime.state.system_messages import StopRequest
 from effactor_interpreters.runtime.system.scheduled_messages import Tick
 
@@ -123,7 +123,7 @@ def _forwarded(
         stream_credits=None if stream is None else stream.credits,
         follows_events=stream is not None and stream.follows,
         make_trail=make_trail,
-        has_span=envelope.is_handled,
+        has_span=envelope.is_being_handled,
         is_traced=system.carrier.tracer is not None,
         step_attempt=0 if records is None else records.attempt,
         has_progress_log=envelope.progress is not None,
@@ -275,7 +275,7 @@ class MessageLink(CallLink):
             return handled.handled_by
         return sender
 
-    def _trace_as_at_home(self, forwarded: ForwardedEnvelope) -> None:
+    def _match_sender_tracing(self, forwarded: ForwardedEnvelope) -> None:
         """On a host, switch tracing on or off to match the process that sent the message.
 
         The host uses its own global tracer provider.
@@ -288,7 +288,7 @@ class MessageLink(CallLink):
         self, answer: Answer, cell: Cell, message: object, forwarded: ForwardedEnvelope
     ) -> Answer:
         """Deliver a message from the other process to an actor. Its outcome settles *answer*."""
-        self._trace_as_at_home(forwarded)
+        self._match_sender_tracing(forwarded)
         sender = self._sender(forwarded.sender, forwarded.cause)
         envelope = MessageEnvelope(cell, message, forwarded.kind, sender, forwarded.options(), None)
         envelope._id = forwarded.id
@@ -311,13 +311,13 @@ class MessageLink(CallLink):
         if forwarded.step_attempt:
             envelope.checkpoints = RefusedCheckpoints(answer, forwarded.step_attempt)
         if forwarded.scope is not None:
-            envelope.scope = forwarded.scope.continued(envelope)
+            envelope.scope = forwarded.scope.to_key_scope(envelope)
             answer.scope = envelope.scope
         answer.is_optional = forwarded.kind != "ask"
         answer.interrupt = partial(_interrupt, answer, envelope)
         # Make the message count as sent by an actor. During a shutdown, the system still accepts
         # messages from actors, but rejects all others.
-        with acting(sender or cell):
+        with acting_as(sender or cell):
             self.system.world.deliver(cell, item_of(envelope, answer))
         start_expiry_timer(envelope, answer)
         return answer
@@ -333,18 +333,18 @@ class MessageLink(CallLink):
         """Deliver an ask or a tell. For a tell, the call returns once the message is queued."""
         cell = self.owner(ref)
         if cell is None:
-            raise missing(self.system, ref.path, message, suggests=False)
+            raise missing_actor_error(self.system, ref.path, message, suggests=False)
         if forwarded.kind == "ask":
             return self.deliver(answer, cell, message, forwarded)
-        self._trace_as_at_home(forwarded)
-        with acting(self._sender(forwarded.sender, forwarded.cause) or cell):
+        self._match_sender_tracing(forwarded)
+        with acting_as(self._sender(forwarded.sender, forwarded.cause) or cell):
             if not may_wait:
                 cell.tell_nowait(message, forwarded.options())
                 return None
             room = cell.send(message, forwarded.options(), None)
         # The cast is safe: we are not in a handler, so `send` returns either None or, if the
         # mailbox is full, a plain future.
-        return None if room is None else follow(answer, cast("Future[None]", room))
+        return None if room is None else settle_from_future(answer, cast("Future[None]", room))
 
     def do_room(self, answer: Answer, number: int, name: OutletName) -> Answer | int:
         """Wait until a stream has buffer space, and return how many more items fit."""
@@ -357,13 +357,13 @@ class MessageLink(CallLink):
             await outlet.room()
             return max(1, int(outlet.credits))
 
-        return follow(answer, self.system.loop.create_task(wait_for_credits()))
+        return settle_from_future(answer, self.system.loop.create_task(wait_for_credits()))
 
     def do_tick(self, answer: Answer, ref: ActorRef[Any], message: object) -> Answer:
         """Deliver a recurring timer's message. The call returns when the handler starts."""
         cell = self.owner(ref)
         if cell is None:
-            raise missing(self.system, ref.path, message, suggests=False)
+            raise missing_actor_error(self.system, ref.path, message, suggests=False)
         self.system.world.deliver(cell, Question((Tick(cell, message), answer)))
         return answer
 
@@ -373,7 +373,7 @@ class MessageLink(CallLink):
         """Stop an actor, on behalf of the actor *by*."""
         cell = self.owner(ref)
         if cell is not None:
-            with acting(self._sender(by) or cell):
+            with acting_as(self._sender(by) or cell):
                 stop_cell(cell, mode)
 
     def do_join(self, answer: Answer, ref: ActorRef[Any]) -> Answer | str:
@@ -386,7 +386,7 @@ class MessageLink(CallLink):
         return answer
 
 
-def follow(answer: Answer, future: Future[Any]) -> Answer:
+def settle_from_future(answer: Answer, future: Future[Any]) -> Answer:
     """Settle *answer* with the outcome of *future*. Cancelling the call cancels the future."""
 
     def ended(_future: object) -> None:
@@ -411,7 +411,7 @@ def _interrupt(answer: Answer, envelope: MessageEnvelope, cancellation: CallCanc
     if cancellation.leaves_stream and envelope.stream is not None:
         envelope.stream.closed = True
         interrupts_handler = True
-    is_cancelled = envelope.is_handled and interrupts_handler
+    is_cancelled = envelope.is_being_handled and interrupts_handler
     if cancellation.reason is not None and envelope.cancellation is not None:
         envelope.cancellation.cancel(cancellation.reason)
     elif is_cancelled:

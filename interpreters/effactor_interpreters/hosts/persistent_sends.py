@@ -16,7 +16,7 @@ from effactor.actors._envelope import Middleware
 from effactor.actors._sending import free_tell
 from effactor.programs._runs import free_start
 from effactor.topics._operations import free_publish
-from effactor_interpreters.runtime.state.held_sends import holding, refuse_in_checkpoint
+from effactor_interpreters.runtime.state.held_sends import holding_sends, refuse_in_checkpoint
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -58,7 +58,7 @@ class PassSendsHome(Middleware):
         # handler. So we need not hold back the messages that the handler sends.
         if not envelope.call:
             return await next_fn(ctx, message)
-        with holding(_SendsOfCall(self._link, envelope)):
+        with holding_sends(_SendsOfCall(self._link, envelope)):
             return await next_fn(ctx, message)
 
 

@@ -33,7 +33,7 @@ ClassTable: TypeAlias = dict[int, object]
 """The non-importable classes that have been exchanged with the other process, keyed by number."""
 
 _CLOUDPICKLE: Final = imported("a dispatcher of hosts", "cloudpickle", "cloudpickle", "processes")
-_LOADING: Final[ContextVar[Copier]] = ContextVar("effactor_copier")
+_CURRENT_COPIER: Final[ContextVar[Copier]] = ContextVar("effactor_copier")
 """The `Copier` that is currently unpickling, set by `Copier.load`. The functions that rebuild refs,
 classes and errors read it, because pickle cannot pass them any context.
 """
@@ -75,7 +75,7 @@ class Copier:
 
     def load(self, packet: LinkPacket) -> Any:
         """Unpickle a value, or raise a TypeError."""
-        outer = _LOADING.set(self)
+        outer = _CURRENT_COPIER.set(self)
         try:
             value, new_classes = unpack(packet)
         except Exception as why:
@@ -84,7 +84,7 @@ class Copier:
                 "installed on both ends, and work with pickle"
             ) from None
         finally:
-            _LOADING.reset(outer)
+            _CURRENT_COPIER.reset(outer)
         if new_classes:
             self.classes.update(new_classes)
             self.confirm(list(new_classes))
@@ -97,7 +97,7 @@ class Copier:
             self.confirmed[id(self.classes[number])] = number
 
 
-def is_local_code(value: object) -> bool:
+def is_unimportable_class(value: object) -> bool:
     """Return whether *value* is a class that another process cannot import."""
     return isinstance(value, type) and (value.__module__ == "__main__" or "<" in value.__qualname__)
 
@@ -117,7 +117,7 @@ class _Pickler(_CLOUDPICKLE.Pickler):  # type: ignore[misc, name-defined]  # clo
             return _end, ()
         if isinstance(value, BaseException) and value is not self._whole:
             return _error, (copy_error(value, copier),)
-        if is_local_code(value):
+        if is_unimportable_class(value):
             # Hosts use negative class numbers, so the numbers chosen by the two processes never
             # collide.
             own_number = -id(value) if copier.link.is_on_host else id(value)
@@ -142,15 +142,15 @@ def _reduced_ref(copier: Copier, ref: ActorRef[Any]) -> object:
 
 
 def _error(copied: CopiedError) -> BaseException:
-    return rebuild_error(copied, _LOADING.get())
+    return rebuild_error(copied, _CURRENT_COPIER.get())
 
 
 def _ref(path: str, incarnation: int | None) -> ActorRef[Any]:
-    return _LOADING.get().link.bind(ActorRef(path, incarnation, Unbound(path)))
+    return _CURRENT_COPIER.get().link.bind(ActorRef(path, incarnation, Unbound(path)))
 
 
 def _class(number: int) -> object:
-    return _LOADING.get().classes[number]
+    return _CURRENT_COPIER.get().classes[number]
 
 
 def _end() -> object:

@@ -49,7 +49,11 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.state.hosts import Hosts
     from effactor_interpreters.runtime.state.system import System
 
-_KEPT: Final = ("__effactor_props__", "__effactor_persistent__", "__effactor_runs_tasks__")
+_COPIED_CLASS_ATTRIBUTES: Final = (
+    "__effactor_props__",
+    "__effactor_persistent__",
+    "__effactor_runs_tasks__",
+)
 """The attributes that a proxy class copies from the actor class that it represents."""
 
 
@@ -76,7 +80,11 @@ class HostPlacement:
         title: str = getattr(kind, "__name__", "Actor").strip("<>")
         key = kind if is_class else title
         if key not in self._classes:
-            kept = {name: getattr(kind, name) for name in _KEPT if hasattr(kind, name)}
+            kept = {
+                name: getattr(kind, name)
+                for name in _COPIED_CLASS_ATTRIBUTES
+                if hasattr(kind, name)
+            }
             made: Any = type(title, (ActorProxy,), kept)
             made.__effactor_placed__ = kind if is_class else Actor
             if hasattr(kind, "message_of"):
@@ -318,7 +326,7 @@ class ActorProxy(Actor[Any]):
                 result = await call
                 if result.outcome == "lost":  # the host died, so there is nothing left to remove
                     cell.system.log.error(
-                        "%s has not stopped cleanly: %s", cell.full_path, link.loss()
+                        "%s has not stopped cleanly: %s", cell.full_path, link.connection_error()
                     )
                 else:
                     link.value_of(result)
@@ -415,7 +423,7 @@ class ActorProxy(Actor[Any]):
         # If the host process died just after `on_started` returned, report that to the supervisor
         # now.
         if self.link is not None and self.link.is_lost:
-            self.fail(self.link.loss(), is_lost=True)
+            self.fail(self.link.connection_error(), is_lost=True)
 
     @override
     async def on_stopped(self) -> None:

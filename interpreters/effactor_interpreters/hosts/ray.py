@@ -44,7 +44,12 @@ from effactor_interpreters.runtime.state.hosts import (
     Placement,
     RunningHost,
 )
-from effactor_interpreters.runtime.state.packets import PIECE, ArrivingBuffer, pieces_of, view_of
+from effactor_interpreters.runtime.state.packets import (
+    PIECE_SIZE,
+    ArrivingBuffer,
+    pieces_of,
+    view_of,
+)
 from effactor_interpreters.runtime.state.system import System
 
 # This use of a private name can be removed once Python has a public way to run the exit hooks
@@ -53,7 +58,7 @@ from effactor_interpreters.runtime.state.system import System
 _ATEXIT: Final = PrivateNames("RayHosts", PYTHON, Defined("atexit", "_run_exitfuncs"))
 
 
-_BYTES_OF_A_CALL: Final = 4 * PIECE
+_BYTES_OF_A_CALL: Final = 4 * PIECE_SIZE
 
 
 class _BufferStart(NamedTuple):

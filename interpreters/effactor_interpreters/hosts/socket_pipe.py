@@ -15,7 +15,7 @@ from contextlib import suppress
 from typing import Final, NamedTuple, final
 
 from effactor_interpreters.runtime.state.hosts import Buffer, LinkPacket
-from effactor_interpreters.runtime.state.packets import PIECE, ArrivingBuffer, view_of
+from effactor_interpreters.runtime.state.packets import PIECE_SIZE, ArrivingBuffer, view_of
 
 _PACKET_HEADER: Final = struct.Struct("!QI")  # the size of the pickle, and the number of buffers
 _BUFFER_HEADER: Final = struct.Struct("!Q?")  # the buffer's size, and whether it is read-only
@@ -111,7 +111,7 @@ class SocketPipe:
             size, is_readonly = _BUFFER_HEADER.unpack(_receive_exactly(source, _BUFFER_HEADER.size))
             buffer = ArrivingBuffer(size, is_readonly=is_readonly)
             while buffer.missing:
-                buffer.add(_receive_exactly(source, min(buffer.missing, PIECE)))
+                buffer.add(_receive_exactly(source, min(buffer.missing, PIECE_SIZE)))
             packet.buffers.append(buffer.result())
 
     def close(self) -> None:

@@ -35,7 +35,7 @@ _TICKS: Final = 10
 blocked for a long time, the host then loses only one timer's share of its limit.
 """
 
-_LATE: Final = 0.1
+_LATE_TIMER_MARGIN: Final = 0.1
 """If a time limit's timer fires more than this many seconds late, our own event loop was blocked,
 and the host's reply may be waiting unread. So we wait this long once more before killing the host.
 """
@@ -176,8 +176,10 @@ class _Deadline:
     def _fire(self) -> None:
         if self._ticks_left:
             self._timer = self._next_timer()
-        elif self._system.time() - self._due > _LATE:
-            self._timer = self._system.world.call_later(_LATE, self._expire, self._name)
+        elif self._system.time() - self._due > _LATE_TIMER_MARGIN:
+            self._timer = self._system.world.call_later(
+                _LATE_TIMER_MARGIN, self._expire, self._name
+            )
         else:
             self._expire()
 

@@ -62,7 +62,7 @@ class LoopEndWatcher:
         self.release()
         system = self._system
         warning = _warning(system)
-        system.start_nothing_more()
+        system.refuse_new_actors()
         abandon(system)
         if warning:
             warnings.warn(warning, RuntimeWarning, stacklevel=2)

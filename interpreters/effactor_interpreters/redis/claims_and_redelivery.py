@@ -23,7 +23,7 @@ from effactor_interpreters.redis.keys_and_entries import (
     dead_letters_key,
     entries_of,
     entries_of_read,
-    flattened,
+    flatten_fields,
     maxlen_key,
     replies_key,
 )
@@ -259,7 +259,7 @@ class StreamReader:
     async def store_dead_letter(self, entry: Entry, reason: str) -> None:
         """Copy an entry to the dead letter stream, including any fields we do not recognize."""
         fields = {**entry.fields, b"reason": reason.encode(errors="backslashreplace")}
-        await self._call(("XADD", dead_letters_key(self._key), "*", *flattened(fields)))
+        await self._call(("XADD", dead_letters_key(self._key), "*", *flatten_fields(fields)))
 
     async def leave(self, tried: Entry | None) -> None:
         """Expire our claims so that others can take them, and delete consumers without claims."""

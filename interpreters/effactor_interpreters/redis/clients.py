@@ -21,8 +21,8 @@ from effactor_interpreters.redis.encoding import read_error, read_value, write_m
 from effactor_interpreters.redis.errors import ServerFull
 from effactor_interpreters.redis.quarantine import Quarantine
 from effactor_interpreters.runtime.actors.remote_cell import RemoteCell
-from effactor_interpreters.runtime.asking.ask import expire
-from effactor_interpreters.runtime.lifecycle.shutdown_gate import check_outside
+from effactor_interpreters.runtime.asking.ask import timeout_callback
+from effactor_interpreters.runtime.lifecycle.shutdown_gate import check_accepts_outside_work
 from effactor_interpreters.runtime.persistence.encoding import encoding_of
 from effactor_interpreters.runtime.state.envelope import reply_or_delivery
 from effactor_interpreters.runtime.state.parts import Part
@@ -221,7 +221,7 @@ class Client:
         self._asks[reply_to] = ask
         when_settled(ask.reply, partial(self._asks.pop, reply_to, None))
         if envelope.limit is None:  # the sender set no timeout, so apply the default
-            expired = expire(ask.reply, envelope.cell, envelope.message, ASK_TIMEOUT)
+            expired = timeout_callback(ask.reply, envelope.cell, envelope.message, ASK_TIMEOUT)
             what = ask_timeout_label(type(envelope.message).__name__, envelope.cell.ref.path)
             when_settled(ask.reply, system.world.call_later(ASK_TIMEOUT, expired, what).cancel)
         if self._receiving is None:
@@ -297,7 +297,7 @@ class _AddressCell(RemoteCell):
     def send(self, message: Any, options: SendOptions | None, fiber: Fiber | None) -> Any:
         # Raise if the system is shut down. An ordinary tell would silently become a dead letter,
         # but this sender would assume that Redis has stored the message.
-        check_outside(self.system, f"sends no message to {self.full_path}")
+        check_accepts_outside_work(self.system, f"sends no message to {self.full_path}")
         return super().send(message, options, fiber)
 
 

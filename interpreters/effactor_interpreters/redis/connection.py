@@ -184,7 +184,7 @@ class Connection:
         async with self._lock:
             try:
                 async with asyncio.timeout(None) as timeout:
-                    with self._traffic.watched(timeout, _REPLY_TIMEOUT):
+                    with self._traffic.expiring_when_idle(timeout, _REPLY_TIMEOUT):
                         await self._exchange(commands, replies)
             except BaseException as error:
                 # Disconnect, or the next call would mistake any outstanding replies for its own.

@@ -95,7 +95,7 @@ class Consumer:
     """Reads a mailbox for an actor.
 
     Args:
-        is_only_one: Whether this is the actor's only consumer, so messages must stay in order.
+        is_only_consumer: Whether this is the actor's only consumer, so messages must stay in order.
 
     Attributes:
         delivering: The envelope that is being handed to the actor right now. The inbox checks this,
@@ -110,7 +110,7 @@ class Consumer:
         *,
         lease: float,
         max_attempts: int,
-        is_only_one: bool,
+        is_only_consumer: bool,
     ) -> None:
         self.delivering: MessageEnvelope | None = None
         self._cell = cell
@@ -128,7 +128,7 @@ class Consumer:
         # True until we have waited for the entries that this mailbox's previous consumers claimed.
         # To keep the messages in order, we read no new entries before then. Always false if the
         # actor has several consumers.
-        self._must_keep_order = is_only_one
+        self._must_keep_order = is_only_consumer
         self._is_failing = False
 
     def stop(self) -> None:

@@ -4,7 +4,11 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final, final
 
-from effactor_interpreters.redis.keys_and_entries import dead_letters_key, entries_of, flattened
+from effactor_interpreters.redis.keys_and_entries import (
+    dead_letters_key,
+    entries_of,
+    flatten_fields,
+)
 
 if TYPE_CHECKING:
     from effactor_interpreters.redis.connection import Connection
@@ -39,7 +43,7 @@ class DeadLetters:
         fields[b"id"] = entry.message_id.encode()
         # Add and delete in separate calls, so that the dead letter is kept if the server refuses
         # the add.
-        await self._connection.call(("XADD", self._mailbox_key, "*", *flattened(fields)))
+        await self._connection.call(("XADD", self._mailbox_key, "*", *flatten_fields(fields)))
         await self.drop(entry)
 
     async def drop(self, entry: Entry) -> None:

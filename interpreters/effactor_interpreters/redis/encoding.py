@@ -185,7 +185,7 @@ def read_value(message: object, reply: StoredReply, others: Codec) -> object:
 
 def write_error(message: object, error: BaseException, codec: Codec) -> bytes:
     """Encode an exception with its class names, arguments, attributes and traceback."""
-    text = _valid("".join(traceback.format_exception(error)))
+    text = _escape_surrogates("".join(traceback.format_exception(error)))
     try:
         described = _described(message, error, codec)
     except Exception:  # inspecting a user-defined exception can raise anything
@@ -201,7 +201,7 @@ def read_error(message: object, data: bytes, where: str, codec: Codec) -> BaseEx
     Arguments and attributes that the codec cannot decode are replaced by their text.
     """
     described, text, *_of_later_releases = json.loads(data)
-    error = _rebuilt(message, described, codec)
+    error = _rebuild_error(message, described, codec)
     # Set the notes directly, because `add_note` fails on a frozen dataclass.
     vars(error)["__notes__"] = [f"in the actor of {where}:\n{text}".rstrip()]
     return error
@@ -231,18 +231,18 @@ def _described(
         "args": [write_part(argument) for argument in args],
         "attributes": {name: write_part(value) for name, value in attributes.items()},
         "members": members,
-        "text": _valid(text_of(error)),
+        "text": _escape_surrogates(text_of(error)),
         "line": error_text(error),
     }
 
 
-def _rebuilt(message: object, described: _DescribedError, codec: Codec) -> Exception:
+def _rebuild_error(message: object, described: _DescribedError, codec: Codec) -> Exception:
     def read_part(part: _ErrorPart) -> object:
         if part is None:
             return message
         if isinstance(part, list):
             return _read_part(part, codec)
-        return _rebuilt(message, part, codec)
+        return _rebuild_error(message, part, codec)
 
     args = [read_part(part) for part in described["args"]]
     attributes = {name: read_part(part) for name, part in described["attributes"].items()}
@@ -280,7 +280,7 @@ def _name(kind: type[Any]) -> str:
 
 def _write_part(value: object, codec: Codec) -> list[str]:
     """Return `[type name, JSON, text]`. The first two are empty if *value* cannot be encoded."""
-    text = _valid(value) if isinstance(value, str) else quoted(value)
+    text = _escape_surrogates(value) if isinstance(value, str) else quoted(value)
     try:
         encoded = codec.encode(value)
     except Unencodable:
@@ -296,6 +296,6 @@ def _read_part(part: list[str], codec: Codec) -> object:
         return text
 
 
-def _valid(text: str) -> str:
+def _escape_surrogates(text: str) -> str:
     """Escape characters that UTF-8 cannot encode, such as the surrogates in some file names."""
     return text.encode(errors="backslashreplace").decode()

@@ -64,7 +64,7 @@ class Traffic:
         self._transport = connection._writer.transport  # noqa: SLF001
 
     @contextmanager
-    def watched(self, timeout: asyncio.Timeout, seconds: float) -> Generator[None]:
+    def expiring_when_idle(self, timeout: asyncio.Timeout, seconds: float) -> Generator[None]:
         """Expire *timeout* if no bytes are sent or received for *seconds* during the block."""
         loop = asyncio.get_running_loop()
         timer: asyncio.TimerHandle
@@ -88,10 +88,12 @@ class Traffic:
         transport = self._transport
         if transport is None or transport.is_closing():
             return 0
-        return transport.get_write_buffer_size() + _in_kernel(transport.get_extra_info("socket"))
+        return transport.get_write_buffer_size() + _unacknowledged_bytes(
+            transport.get_extra_info("socket")
+        )
 
 
-def _in_kernel(socket: Any) -> int:
+def _unacknowledged_bytes(socket: Any) -> int:
     """Return how many bytes in the kernel's send queue the peer has not acknowledged yet.
 
     On a slow network, this queue can take a long time to drain.

@@ -28,7 +28,7 @@ def replies_key(client: str) -> str:
     return f"effactor:replies:{client}"
 
 
-def flattened(fields: Fields) -> list[bytes]:
+def flatten_fields(fields: Fields) -> list[bytes]:
     """Flatten *fields* to `[name, value, ...]`, as XADD expects."""
     return [part for field in fields.items() for part in field]
 

@@ -186,7 +186,7 @@ class _RedisInbox(Inbox):
             self._codec,
             lease=mailbox.lease,
             max_attempts=mailbox.max_attempts,
-            is_only_one=self._concurrency() == 1,
+            is_only_consumer=self._concurrency() == 1,
         )
         self._consumers.append(consumer)
         running = clients_of(cell.system).consumers

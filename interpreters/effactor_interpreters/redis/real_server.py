@@ -11,7 +11,7 @@ from effactor_interpreters.redis.keys_and_entries import (
     BLOCK_MILLISECONDS,
     PAGE,
     entries_of_read,
-    flattened,
+    flatten_fields,
     maxlen_key,
     replies_key,
 )
@@ -52,7 +52,7 @@ class RedisStreams:
 
     async def add(self, key: str, entries: Sequence[Fields], maxlen: int | None) -> Added:
         """Append entries, which all have the same number of fields."""
-        parts = [part for fields in entries for part in flattened(fields)]
+        parts = [part for fields in entries for part in flatten_fields(fields)]
         width = len(parts) // len(entries)
         command: Command = (
             "EVAL",

@@ -19,7 +19,7 @@ from zlib import crc32
 import pytest
 
 from effactor._internal.arguments import to_seconds
-from effactor_interpreters.fibers.source_lines import is_machinery
+from effactor_interpreters.fibers.source_lines import is_stdlib_or_effactor
 from effactor_interpreters.simulation.choices.conditions import DEFAULT_CONDITIONS
 from effactor_interpreters.simulation.choices.servers import real_servers
 from effactor_interpreters.simulation.choices.token import Recording, decode, is_of_later_release
@@ -472,7 +472,7 @@ def _without_internal_frames(traceback: TracebackType | None) -> TracebackType |
     """Return a copy of the traceback without the frames of library internals."""
     frames: list[TracebackType] = []
     while traceback is not None:
-        if not is_machinery(traceback.tb_frame.f_code.co_filename):
+        if not is_stdlib_or_effactor(traceback.tb_frame.f_code.co_filename):
             frames.append(traceback)
         traceback = traceback.tb_next
     kept: TracebackType | None = None

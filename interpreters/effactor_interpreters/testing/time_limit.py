@@ -27,7 +27,7 @@ from contextlib import ExitStack, contextmanager, suppress
 from time import perf_counter
 from typing import TYPE_CHECKING, Final
 
-from effactor_interpreters.fibers.source_lines import is_users
+from effactor_interpreters.fibers.source_lines import is_user_file
 from effactor_interpreters.simulation.exploration.interruption import SearchInterrupted
 from effactor_interpreters.simulation.internals.current import is_simulated
 from effactor_interpreters.testing.options import TIMEOUT_SETTINGS
@@ -147,7 +147,7 @@ class TimeLimit:
             return
         # Prefer to raise while user code is running. An exception inside the simulator or pytest
         # could leave a patch or a fixture behind, and break later tests.
-        is_in_users_code = frame is not None and is_users(frame.f_code.co_filename)
+        is_in_users_code = frame is not None and is_user_file(frame.f_code.co_filename)
         self._ticks += 1
         if (is_in_users_code and is_simulated()) or self._ticks >= _TICKS_TO_FORCE:
             self.has_expired = True

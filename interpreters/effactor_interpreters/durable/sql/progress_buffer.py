@@ -89,7 +89,7 @@ class ProgressBuffer:
         if self._is_scheduled:
             return
         self._is_scheduled = True
-        if self._world.is_here():
+        if self._world.is_on_loop():
             self._schedule_write()
         else:
             self._world.from_thread("step_progress", self._schedule_write)

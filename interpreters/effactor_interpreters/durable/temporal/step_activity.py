@@ -43,7 +43,7 @@ from effactor_interpreters.durable.temporal.run_format import (
     is_too_new,
 )
 from effactor_interpreters.durable.temporal.system_loop import LoopCall
-from effactor_interpreters.fibers.fiber import described
+from effactor_interpreters.fibers.fiber import describe_operation
 from effactor_interpreters.storage.errors import StoreFailed
 
 if TYPE_CHECKING:
@@ -270,7 +270,7 @@ class StepActivity:
         if lack is not None and label.get("is_performable"):
             raise StepStuck(lack)
         with environment.programs.values.naming_shared():
-            text = described(decoded)
+            text = describe_operation(decoded)
         position = activity.info().activity_id
         trace = label.get("trace", {})
         attempt = label.get("attempt", 1)

@@ -152,7 +152,7 @@ class TemporalWorker:
         self._metrics = state.environment.metrics
         self._state = state
         self._awaited = awaited  # how many local callers are waiting for each run
-        self._context = state.environment.system.context_from_here()
+        self._context = state.environment.system.context_with_current_values()
         self._step_loop = SystemLoop()
         self._decision_loop = SystemLoop()
         self._steps = StepActivity(state, self._step_loop)

@@ -51,9 +51,9 @@ from effactor_interpreters.runtime.lifecycle.cancelled_handlers import start_gra
 from effactor_interpreters.runtime.lifecycle.join import join
 from effactor_interpreters.runtime.lifecycle.start_and_stop import (
     close,
+    mark_stopped,
     stop_cell,
     stop_idle,
-    stopped,
 )
 from effactor_interpreters.runtime.state.cell import Cell
 from effactor_interpreters.runtime.state.envelope import MessageEnvelope, envelope_of
@@ -63,18 +63,18 @@ from effactor_interpreters.runtime.state.handler_outcomes import (
     STASHED,
     WORK,
 )
-from effactor_interpreters.runtime.state.held_sends import is_held
-from effactor_interpreters.runtime.state.loop_checks import check_here
+from effactor_interpreters.runtime.state.held_sends import try_hold
+from effactor_interpreters.runtime.state.loop_checks import check_on_loop
 from effactor_interpreters.runtime.state.replies import EndCallback, ProgramWait, Wait, wait_for
-from effactor_interpreters.runtime.state.runs import acting
+from effactor_interpreters.runtime.state.runs import acting_as
 from effactor_interpreters.runtime.state.system import System
 from effactor_interpreters.runtime.turns.current_task import (
     Steps,
     coroutine,
     current_tasks,
-    known_as,
+    with_public_class_name,
 )
-from effactor_interpreters.runtime.turns.run_queue import MANY_TOLD
+from effactor_interpreters.runtime.turns.run_queue import TELL_THRESHOLD
 from effactor_interpreters.runtime.turns.turn import IDLE, STOPPED
 
 if TYPE_CHECKING:
@@ -85,7 +85,7 @@ if TYPE_CHECKING:
     from effactor.actors._envelope import SendOptions
 
 
-@known_as("ActorRef")
+@with_public_class_name("ActorRef")
 class ActorCell(Cell):
     """The base class of all cells, the runtime objects that an `ActorRef` forwards its calls to."""
 
@@ -120,7 +120,7 @@ class ActorCell(Cell):
         handler in the system has those extras, we skip the lookup and return None.
         """
         system = self.system
-        return envelope_of(system.current_cell()) if system.limits else None
+        return envelope_of(system.current_cell()) if system.inheritable_state_count else None
 
     def threaded(self, method: Callable[..., Any]) -> Callable[[Any], Any] | None:
         """Wrap the blocking *method* so that it runs in a thread of the actor's dispatcher.
@@ -149,10 +149,10 @@ class ActorCell(Cell):
             timeout is None
             and options is None
             and system.ask_timeout is None
-            and not system.limits
+            and not system.inheritable_state_count
             # The deadline check below looks for the sending actor in asyncio's current task. That
-            # works only if actors can pose as asyncio tasks (`system.native`).
-            and system.native
+            # works only if actors can pose as asyncio tasks (`system.cells_are_tasks`).
+            and system.cells_are_tasks
             and getattr(current_tasks.get(system.loop), "time_limit", None) is None
         )
         if (
@@ -192,15 +192,15 @@ class ActorCell(Cell):
 
     async def tell(self, message: object, options: SendOptions | None = None) -> None:
         system = self.system
-        system.told += 1
-        if system.told > MANY_TOLD and system.must_wait_at_threshold(system):
+        system.tell_count += 1
+        if system.tell_count > TELL_THRESHOLD and system.must_wait_at_threshold(system):
             await system.let_others_run()
-        if not is_held(self, message, options):
+        if not try_hold(self, message, options):
             tell_in_envelope(self, message, options, "tell")
 
     @override
     def tell_nowait(self, message: object, options: SendOptions | None = None) -> None:
-        if not is_held(self, message, options):
+        if not try_hold(self, message, options):
             tell_in_envelope(self, message, options)
 
     @override
@@ -222,7 +222,7 @@ class ActorCell(Cell):
     @override
     def process(self, inbox: Any) -> None:
         """Handle a batch of items from the deque *inbox*, until a handler has to wait."""
-        if self.system.native:
+        if self.system.cells_are_tasks:
             self.take_turn((self, inbox, None), None)
         else:
             process_in_task(self, inbox)
@@ -242,7 +242,7 @@ class ActorCell(Cell):
             if child.driver is not None:
                 child.driver.close()
         close(self, f"stopped because of {quoted(error)}")
-        stopped(self)
+        mark_stopped(self)
 
     @override
     @coroutine
@@ -277,7 +277,7 @@ class ActorCell(Cell):
         """Run a program on behalf of this actor. Call this only from its handlers or hooks."""
         fiber = self.system.new_fiber(self.system.table, self)
         if time_limit is not None:
-            fiber.deadline = FiberDeadline(time_limit, reaches=False)
+            fiber.deadline = FiberDeadline(time_limit, interrupts_fiber=False)
         outcome = timed_program(self, fiber.start, program)
         if outcome is None:
             outcome = yield from wait_for(ProgramWait(fiber))
@@ -286,13 +286,13 @@ class ActorCell(Cell):
     def run_fiber(self, fiber: Fiber) -> None:
         """Resume one of this actor's programs now, unless the actor has crashed."""
         take_step = partial(timed_program, self)
-        if self.system.native:
-            self.run_beside(take_step, fiber.turn)
+        if self.system.cells_are_tasks:
+            self.run_outside_handler(take_step, fiber.turn)
         else:
             # We normally identify a message's sender by asyncio's current task. On this Python an
             # actor cannot pose as a task, so set the sender explicitly.
-            with acting(self):
-                self.run_beside(take_step, fiber.turn)
+            with acting_as(self):
+                self.run_outside_handler(take_step, fiber.turn)
 
     # ------------------------------------------------------------ as an asyncio task
 
@@ -327,7 +327,7 @@ class ActorCell(Cell):
         """Ask the actor to stop. *where* is the calling function's name, for error messages."""
         check_stop_mode(where, mode)
         if get_ident() != self.system.thread:
-            check_here(self.system, f"ref.{where}")
+            check_on_loop(self.system, f"ref.{where}")
         stop_cell(self, mode)
 
     async def join(self) -> None:
@@ -335,7 +335,7 @@ class ActorCell(Cell):
         system = self.system
         if self.state == STOPPED:
             return
-        check_here(system, "ref.join")
+        check_on_loop(system, "ref.join")
         Asker(system).check_join(self)
         await join(self)
 

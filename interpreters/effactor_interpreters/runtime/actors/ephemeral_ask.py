@@ -39,8 +39,8 @@ from effactor_interpreters.runtime.actors.spawning import create
 from effactor_interpreters.runtime.asking.ask import (
     PendingAsk,
     begin_waiting,
-    expire,
     pending_reply,
+    timeout_callback,
 )
 from effactor_interpreters.runtime.asking.subtasks import needs_envelope, with_subtask_id
 from effactor_interpreters.runtime.handling.driver import UNFINISHED, Raised
@@ -50,7 +50,7 @@ from effactor_interpreters.runtime.state import replies
 from effactor_interpreters.runtime.state.cell import Cell
 from effactor_interpreters.runtime.state.envelope import Question
 from effactor_interpreters.runtime.state.handler_outcomes import as_failure
-from effactor_interpreters.runtime.state.system import RESERVE
+from effactor_interpreters.runtime.state.system import PROGRAM_DEPTH_RESERVE
 from effactor_interpreters.runtime.state.system_messages import START
 from effactor_interpreters.runtime.turns.turn import STOPPED
 
@@ -156,7 +156,9 @@ def start_ephemeral(fiber: Fiber, cell: Cell, about: object, limit: float | None
     # Start the timeout, unless the program has already been interrupted and is no longer waiting.
     if limit is not None and limit != math.inf and not wait.done():
         what = TimeoutLabel(f"timeout of the start of {cell.ref.path}")
-        wait.timer = world.call_later(limit, expire(wait, cell, replies.START_OF, limit), what)
+        wait.timer = world.call_later(
+            limit, timeout_callback(wait, cell, replies.START_OF, limit), what
+        )
     world.deliver(cell, Question((START, wait)))
     return SUSPENDED
 
@@ -207,7 +209,7 @@ class EphemeralAsk(Fiber):
         if cell is not None:
             cell.extras.ephemeral = True
             self._cell = cell
-            self._next_step = self.replied
+            self._next_step = self.on_ask_ended
 
     def create_and_ask(self, retry: Attempts | None) -> Exit[Any, Any] | None:
         """Create the actor and ask it. Return the outcome, or None if the ask has to wait."""
@@ -232,7 +234,7 @@ class EphemeralAsk(Fiber):
             self._start_began = self.owner.clock()
         # Capture the sender's context variables now, because the ask needs them and is sent only
         # after the actor has started.
-        self._next_step = cell.system.carrier.bound(self._started)
+        self._next_step = cell.system.carrier.in_current_context(self._started)
         start_ephemeral(self, cell, message, limit)
         return None
 
@@ -253,7 +255,7 @@ class EphemeralAsk(Fiber):
 
     def _started(self, kind: int, value: object) -> Exit[Any, Any] | None:
         if kind != SUCCESS:
-            return self.replied(kind, value)
+            return self.on_ask_ended(kind, value)
         left = self.node.time_limit
         if left is not None and self._start_began is not None:
             left = max(0.0, left - (self.owner.clock() - self._start_began))
@@ -262,19 +264,19 @@ class EphemeralAsk(Fiber):
     def send(self, left: float | None) -> Exit[Any, Any] | None:
         """Send the message to the started actor. *left* is the remaining timeout in seconds."""
         node = self.node
-        self._next_step = self.replied
+        self._next_step = self.on_ask_ended
         try:
             ask = Ask[Any, Any](self._cell.ref, node.message, left, node.options)
             answer = self.table[Ask](ask, self)
         except OperationFailed as failure:
-            return self.replied(FAILURE, failure.error)
+            return self.on_ask_ended(FAILURE, failure.error)
         except FATAL:
             raise
         except BaseException as defect:  # for example, a `Deadlock`
-            return self.replied(DEFECT, defect)
-        return None if answer is SUSPENDED else self.replied(SUCCESS, answer)
+            return self.on_ask_ended(DEFECT, defect)
+        return None if answer is SUSPENDED else self.on_ask_ended(SUCCESS, answer)
 
-    def replied(self, kind: int, value: object) -> Exit[Any, Any] | None:
+    def on_ask_ended(self, kind: int, value: object) -> Exit[Any, Any] | None:
         """Stop the actor, now that the ask has succeeded, failed or been interrupted.
 
         Return the ask's outcome, or None if we must first wait for the actor to stop.
@@ -398,9 +400,9 @@ def ask_ephemeral_inline(
         return NEEDS_FIBER
     # Skip this fast path if event listeners, tracing or inherited cancellation tokens are in use.
     # They all need a message envelope, which the fast path does not create.
-    if system.observed or system.traced or system.limits:
+    if system.observed or system.traced or system.inheritable_state_count:
         return NEEDS_FIBER
-    if not system.time_slice.is_enabled or len(system.pool) <= RESERVE:
+    if not system.time_slice.is_enabled or len(system.pool) <= PROGRAM_DEPTH_RESERVE:
         return NEEDS_FIBER  # direct handler calls are disabled, or the call stack is too deep
     message = node.message
     if type(message) not in behavior.every:
@@ -421,11 +423,11 @@ def ask_ephemeral_inline(
 
     ask = EphemeralAsk(node, owner, asker, parent, cell)
     if type(answer) is Raised:
-        ask.replied(FAILURE, as_failure(cell, message, answer.error))
+        ask.on_ask_ended(FAILURE, as_failure(cell, message, answer.error))
     elif type(answer) in UNFINISHED:
         _wait_for_reply(ask, cell, pending_reply(cell, message, ask, answer))
     else:
-        ask.replied(SUCCESS, answer)
+        ask.on_ask_ended(SUCCESS, answer)
     return NoReplyYet(ask)
 
 
@@ -440,4 +442,4 @@ def _wait_for_reply(ask: EphemeralAsk, cell: Cell, reply: replies.FiberWait) -> 
     except Deadlock as deadlock:
         # `begin_waiting` cancelled the reply before it raised, so stop waiting for that reply.
         ask.pending = None
-        ask.replied(DEFECT, deadlock)
+        ask.on_ask_ended(DEFECT, deadlock)

@@ -22,8 +22,8 @@ from effactor_interpreters.runtime.state.dead_letters import (
     report_remote_delivery,
 )
 from effactor_interpreters.runtime.state.envelope import MessageEnvelope
-from effactor_interpreters.runtime.state.held_sends import is_held
-from effactor_interpreters.runtime.turns.current_task import known_as
+from effactor_interpreters.runtime.state.held_sends import try_hold
+from effactor_interpreters.runtime.turns.current_task import with_public_class_name
 
 if TYPE_CHECKING:
     from asyncio import Future
@@ -40,7 +40,7 @@ class _PlaceholderActor(Actor[Any]):
     """The dummy actor instance that a `RemoteCell` holds. It never receives a message."""
 
 
-@known_as("ActorRef")
+@with_public_class_name("ActorRef")
 class RemoteCell(ActorCell):
     """The proxy of an actor in another process. It supports only ask and tell."""
 
@@ -98,7 +98,7 @@ class RemoteCell(ActorCell):
 
     @override
     def send(self, message: Any, options: SendOptions | None, fiber: Fiber | None) -> Any:
-        if is_held(self, message, options):
+        if try_hold(self, message, options):
             return None
         envelope = tell_in_envelope(self, message, options, "tell")
         if envelope.remote_delivery is not None:
@@ -112,7 +112,7 @@ class RemoteCell(ActorCell):
         """Send a message. If the mailbox is full, the message becomes a dead letter."""
         if options is not None:
             check_options("tell_nowait", options)
-        if is_held(self, message, options):
+        if try_hold(self, message, options):
             return
         envelope = new_envelope(self, message, "tell", self.system.actor_or_run(), options, None)
         envelope.may_wait = False

@@ -25,7 +25,7 @@ from effactor_interpreters.runtime.asking.subtasks import mark_start
 from effactor_interpreters.runtime.handling.dispatchers import dispatchers_of
 from effactor_interpreters.runtime.lifecycle.idle_and_self_stop import policy_of
 from effactor_interpreters.runtime.lifecycle.join import join
-from effactor_interpreters.runtime.lifecycle.start_and_stop import close, new_instance, stopped
+from effactor_interpreters.runtime.lifecycle.start_and_stop import close, mark_stopped, new_instance
 from effactor_interpreters.runtime.state.configuration import Configuration
 from effactor_interpreters.runtime.state.envelope import Question
 from effactor_interpreters.runtime.state.mailbox import inbox_at_server, why_stopped
@@ -114,11 +114,11 @@ def create(
         # that only now, because the actor's constructor may have added a listener.
         if not (system.traced or system.observed):
             name = name or _generated_name(system, parent, factory, factory)
-            return _added(PlainCell(system, actor, parent, f"{prefix}/{name}", variables))
+            return _register_cell(PlainCell(system, actor, parent, f"{prefix}/{name}", variables))
     else:
         if pool is not None or how is not DEFAULT or _has_options(factory):
             wanted = how if pool is None else pool.front.settings.props
-            proxy_factory = dispatchers_of(system).placed(system, factory, wanted, check)
+            proxy_factory = dispatchers_of(system).proxy_factory_for(system, factory, wanted, check)
             if proxy_factory is not None:
                 factory = proxy_factory
                 # The real actor will be created in another process. Its proxy calls `check` at that
@@ -128,7 +128,7 @@ def create(
     if check is not None:
         check(actor)
     kind = type(actor)
-    declared = _declared(kind, factory)
+    declared = _declared_props(kind, factory)
     if declared is not DEFAULT:
         how = how.over(declared)
     if name is None:
@@ -142,8 +142,8 @@ def create(
     elif how is DEFAULT and not system.traced and not behavior.needs_configuration:
         cell = PlainCell(system, actor, parent, path, variables)
     else:
-        cell = _configured(ConfiguredCell(system, actor, parent, path, variables), how, factory)
-    _added(cell)
+        cell = _configure_cell(ConfiguredCell(system, actor, parent, path, variables), how, factory)
+    _register_cell(cell)
 
     if factory is not kind:
         cell.extras.factory = factory
@@ -166,7 +166,7 @@ def _is_simple_class(factory: Any) -> bool:
     return behavior is not None and behavior.is_simple
 
 
-def _added(cell: ActorCell) -> ActorCell:
+def _register_cell(cell: ActorCell) -> ActorCell:
     """Register a new cell with its system and parent, and let features such as topics set it up."""
     system = cell.system
     system.cells[cell.ref.path] = cell
@@ -177,7 +177,7 @@ def _added(cell: ActorCell) -> ActorCell:
             part.configure(cell)
     except BaseException as error:
         close(cell, f"failed to start: {quoted(error)}")
-        stopped(cell)
+        mark_stopped(cell)
         raise
     return cell
 
@@ -185,7 +185,7 @@ def _added(cell: ActorCell) -> ActorCell:
 def _too_late(system: System, parent: Cell | None) -> ActorStopped:
     consequence = "it cannot start new actors"
     if parent is None:
-        return ActorStopped(f"/{system.name}", None, f"{system.closing_words}; {consequence}")
+        return ActorStopped(f"/{system.name}", None, f"{system.shutdown_phrase}; {consequence}")
     return ActorStopped(parent.full_path, None, f"{why_stopped(parent)}; {consequence}")
 
 
@@ -207,7 +207,7 @@ def _has_options(factory: Any) -> bool:
     return getattr(kind, "__effactor_props__", DEFAULT) is not DEFAULT
 
 
-def _declared(kind: type[Actor[Any]], factory: Any) -> Props:
+def _declared_props(kind: type[Actor[Any]], factory: Any) -> Props:
     """Return the spawn options that the actor class declares. For a pool, use the worker class."""
     if type(factory) is not Pool:
         return kind.__effactor_props__
@@ -215,7 +215,7 @@ def _declared(kind: type[Actor[Any]], factory: Any) -> Props:
     return replace(getattr(worker, "__effactor_props__", DEFAULT), concurrency=None)
 
 
-def _configured(cell: ConfiguredCell, how: Props, factory: object) -> ConfiguredCell:
+def _configure_cell(cell: ConfiguredCell, how: Props, factory: object) -> ConfiguredCell:
     """Configure a new cell with the spawn options in *how*."""
     configuration = Configuration(how)
     configuration.policy = policy_of(cell, cell.actor.stop_policy())
@@ -231,7 +231,7 @@ def _configured(cell: ConfiguredCell, how: Props, factory: object) -> Configured
                 "message at a time; leave out reentrant and concurrency"
             )
         configuration.router = PoolRouter(cell, pool, _create_worker)
-    cell.configure(overlapping(cell, configuration, limit))
+    cell.configure(with_concurrent_handlers(cell, configuration, limit))
     if is_pool:
         # We do not know yet whether the pool's workers need message envelopes. Use envelopes until
         # the first worker has been created.
@@ -243,7 +243,9 @@ def _create_worker(pool: PoolRouter, factory: object, name: str) -> Cell:
     return create(pool.front.system, pool.front, factory, name, pool=pool)
 
 
-def overlapping(cell: ConfiguredCell, configuration: Configuration, limit: float) -> Configuration:
+def with_concurrent_handlers(
+    cell: ConfiguredCell, configuration: Configuration, limit: float
+) -> Configuration:
     """Add the router and inbox that an actor needs to run *limit* handlers concurrently."""
     if limit != 1:
         configuration.router = Router(cell, None if limit == math.inf else int(limit))

@@ -30,15 +30,15 @@ from effactor_interpreters.runtime.actors.configured import ConfiguredCell
 from effactor_interpreters.runtime.actors.router import HANDLERS_TIMEOUT
 from effactor_interpreters.runtime.actors.spawning import create
 from effactor_interpreters.runtime.lifecycle.idle_and_self_stop import policy_of
-from effactor_interpreters.runtime.lifecycle.start_and_stop import close, stopped
+from effactor_interpreters.runtime.lifecycle.start_and_stop import close, mark_stopped
 from effactor_interpreters.runtime.state.dead_letters import (
     UNDELIVERED,
     Refusal,
     refuse,
 )
 from effactor_interpreters.runtime.state.envelope import MessageEnvelope, in_envelope, unpack_item
-from effactor_interpreters.runtime.state.handler_outcomes import as_raised
-from effactor_interpreters.runtime.state.loop_checks import check_here
+from effactor_interpreters.runtime.state.handler_outcomes import error_for_sender
+from effactor_interpreters.runtime.state.loop_checks import check_on_loop
 from effactor_interpreters.runtime.state.mailbox import BlockedSender, inbox_at_server
 from effactor_interpreters.runtime.state.parts import Part
 from effactor_interpreters.runtime.state.replies import (
@@ -106,7 +106,7 @@ class Activation:
 
     def begin(self) -> None:
         """Start a new instance of the actor, and deliver the waiting messages to it."""
-        cell = self._activations.incarnate(self)
+        cell = self._activations.create_incarnation(self)
         self.cell = cell
         self._stopped_cleanly = False
         # Make `_ended` the first callback to run when this instance stops. `_ended` may start the
@@ -146,9 +146,9 @@ class Activation:
         if self._futile_starts >= _MAX_FUTILE_STARTS:
             self._deactivate(self._refuse_after_futile_starts)
         else:
-            self._begin_again()
+            self._start_again()
 
-    def _begin_again(self) -> None:
+    def _start_again(self) -> None:
         """Start the actor again. If its constructor raises, fail the waiting messages."""
         try:
             self.begin()
@@ -286,7 +286,7 @@ class Activation:
         error = self._failure
         assert error is not None
         if reply is not None:
-            handler_failed(reply, as_raised(self.cell, message, error))
+            handler_failed(reply, error_for_sender(self.cell, message, error))
             return
         self._lost_tells += 1
         reason = f"failed to start: {quoted(error)}"
@@ -319,12 +319,12 @@ def _forward(cell: Cell, envelope: MessageEnvelope) -> None:
         return
     # If we get here, the message is a tell and the mailbox is full.
     if envelope.full is Full.WAIT:
-        queue.blocked.append(BlockedSender(envelope, _absent_sender(envelope)))
+        queue.blocked.append(BlockedSender(envelope, _placeholder_sender(envelope)))
     else:
         cell.system.dead_letter(envelope.message, cell.full_path, str(queue.full_error(envelope)))
 
 
-def _absent_sender(envelope: MessageEnvelope) -> Callback:
+def _placeholder_sender(envelope: MessageEnvelope) -> Callback:
     """Return a stand-in for a sender that waits for room in a full mailbox.
 
     We are redelivering the message, and the real sender's `tell` has already returned. So if the
@@ -391,7 +391,7 @@ class Activations(Part):
         activation = self.active.get(name)
         if activation is None:
             self.system.bind()
-            check_here(self.system, where)
+            check_on_loop(self.system, where)
             return Activation(self, name, self.register_class(where, cls, cls), props(where, how))
         if activation.kind is not cls and activation.kind is not self.register_class(
             where, cls, cls
@@ -424,7 +424,7 @@ class Activations(Part):
 
     # ------------------------------------------------------------ called by `Activation`
 
-    def incarnate(self, activation: Activation) -> ConfiguredCell:
+    def create_incarnation(self, activation: Activation) -> ConfiguredCell:
         """Create a new instance of a virtual actor, without running `on_started`.
 
         Exceptions from the constructor propagate.
@@ -439,7 +439,7 @@ class Activations(Part):
         configuration = cell.settings
         if inbox_at_server(cell) is not None:
             close(cell, "cannot use its mailbox")
-            stopped(cell)
+            mark_stopped(cell)
             raise ValueError(
                 f"{activation.name} cannot have the mailbox {configuration.props.mailbox!r}, "
                 "because all ids would share its messages; use a MemoryMailbox"

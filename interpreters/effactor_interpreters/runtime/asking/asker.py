@@ -81,15 +81,19 @@ class Asker:
         fiber = self.fiber
         if fiber is not None and (fiber.parent is not None or fiber.deadline is not None):
             return None
-        return None if self.cell is None or self.cell.guarded else self.cell
+        return None if self.cell is None or self.cell.has_timeout else self.cell
 
     def within(self, timeout: float | None) -> float | None:
         """Shorten *timeout*, in seconds, so that it does not exceed the asker's own deadline."""
         limits = [] if timeout is None else [timeout]
         fiber = self.fiber
         # Turn the program's deadline into a timeout for the ask. Skip this if the deadline will
-        # interrupt the fiber anyway (`reaches`), or if the fiber is uninterruptible (`masked`).
-        if fiber is not None and fiber.deadline and not (fiber.deadline.reaches or fiber.masked):
+        # interrupt the fiber anyway (`interrupts_fiber`), or if the fiber is uninterruptible (`masked`).
+        if (
+            fiber is not None
+            and fiber.deadline
+            and not (fiber.deadline.interrupts_fiber or fiber.masked)
+        ):
             limits.append(max(0.0, fiber.deadline.at - fiber.owner.clock()))
         if isinstance(self.sender, Cell) and self.sender.time_limit is not None:
             limits.append(max(0.0, self.sender.time_limit - self.sender.clock()))

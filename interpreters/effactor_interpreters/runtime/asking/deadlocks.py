@@ -47,7 +47,7 @@ def find_cycle(asker: Party, target: Party, message: object) -> Deadlock | None:
     # We follow a chain of actors that wait for each other. Each ask in the chain caches the chain's
     # end, so that later searches can skip ahead. `settled` counts completed asks, and the cache is
     # valid only while that count is unchanged.
-    settled = target.system.settled
+    settled = target.system.settled_ask_count
     cell = target
     links: list[Link] = []
     while cell is not asker:
@@ -177,7 +177,7 @@ def fail_with_deadlock(reply: Reply, deadlock: Deadlock) -> None:
             reply.target.system.world.on_ask_cancelled(reply.target)
 
 
-def fail_soon(asker: Party, cell: Cell, reply: Reply, message: object) -> None:
+def recheck_deadlock_soon(asker: Party, cell: Cell, reply: Reply, message: object) -> None:
     """Check for a deadlock again in the next loop iteration, and fail the ask if so.
 
     We use this when the cycle includes a handler that is waiting for its stream to be read. A newly
@@ -185,7 +185,7 @@ def fail_soon(asker: Party, cell: Cell, reply: Reply, message: object) -> None:
     """
 
     def check_again() -> None:
-        if reply.done() or (not isinstance(asker, ExternalConsumer) and asker.guarded):
+        if reply.done() or (not isinstance(asker, ExternalConsumer) and asker.has_timeout):
             return
         deadlock = find_cycle(asker, cell, message)
         if deadlock is not None:
@@ -230,12 +230,12 @@ def on_external_ask(cell: Cell, reply: Reply, message: object) -> None:
     if consumer is None:
         return
     if find_cycle(consumer, cell, message) is not None:
-        fail_soon(consumer, cell, reply, message)
+        recheck_deadlock_soon(consumer, cell, reply, message)
     asked = Asked(cell, message, reply)
     consumer.asked = asked
 
     def forget_ask() -> None:
-        system.settled += 1
+        system.settled_ask_count += 1
         if consumer.asked is asked:
             consumer.asked = None
 

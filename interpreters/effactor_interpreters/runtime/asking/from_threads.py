@@ -18,7 +18,7 @@ from effactor._internal.arguments import Duration
 from effactor.actors._errors import ActorStopped
 from effactor_interpreters.runtime.asking.ask import ask_nowait
 from effactor_interpreters.runtime.asking.asker import ask_seconds
-from effactor_interpreters.runtime.state.held_sends import is_held
+from effactor_interpreters.runtime.state.held_sends import try_hold
 from effactor_interpreters.runtime.turns.current_task import running_loop
 
 if TYPE_CHECKING:
@@ -36,9 +36,9 @@ def tell_from_thread(cell: Cell, message: object, options: SendOptions | None = 
     Raises:
         ActorStopped: If the system's event loop is closed.
     """
-    if is_held(cell, message, options):
+    if try_hold(cell, message, options):
         return
-    _on_its_loop(cell, "tell_threadsafe", message, _TellFromThread(cell, message, options))
+    _call_on_actor_loop(cell, "tell_threadsafe", message, _TellFromThread(cell, message, options))
 
 
 def ask_from_thread(
@@ -53,7 +53,7 @@ def ask_from_thread(
         # The caller is on the actor's own event loop, which is a mistake. A simulation reports this
         # with its own error when we schedule a call. Schedule a no-op to trigger that error,
         # because we prefer it to the error below.
-        _on_its_loop(cell, "ask_threadsafe", message, lambda: None)
+        _call_on_actor_loop(cell, "ask_threadsafe", message, lambda: None)
         raise RuntimeError(
             f"ask_threadsafe: {cell.full_path} runs on this thread, so waiting for the future here "
             "would block its reply; write await ref.ask(...)"
@@ -64,7 +64,7 @@ def ask_from_thread(
     asking.future_for_thread.add_done_callback(
         partial(_forward_cancellation, cell, weakref.ref(asking))
     )
-    _on_its_loop(cell, "ask_threadsafe", message, asking)
+    _call_on_actor_loop(cell, "ask_threadsafe", message, asking)
     return asking.future_for_thread
 
 
@@ -172,7 +172,9 @@ def _forward_cancellation(
         cell.system.world.from_thread("ask_threadsafe", cancel)
 
 
-def _on_its_loop(cell: Cell, what: str, message: object, function: Callable[[], None]) -> None:
+def _call_on_actor_loop(
+    cell: Cell, what: str, message: object, function: Callable[[], None]
+) -> None:
     try:
         cell.system.world.from_thread(what, function)
     except RuntimeError as error:

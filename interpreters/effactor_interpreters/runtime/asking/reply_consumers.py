@@ -18,7 +18,7 @@ from effactor_interpreters.runtime.asking.asker import Asker, ask_seconds, limit
 from effactor_interpreters.runtime.asking.deadlocks import Party, external_consumer
 from effactor_interpreters.runtime.asking.streamed_reply import StreamedReply
 from effactor_interpreters.runtime.asking.subtasks import new_envelope
-from effactor_interpreters.runtime.state.loop_checks import check_here
+from effactor_interpreters.runtime.state.loop_checks import check_on_loop
 from effactor_interpreters.runtime.state.replies import (
     FiberWait,
     Wait,
@@ -73,7 +73,7 @@ class Pulled(Iterated[T]):
                 return item  # the remaining items stay in the source for the next `pull`
 
 
-def on_its_thread(system: System, function: Callable[..., object], *args: object) -> None:
+def call_on_system_thread(system: System, function: Callable[..., object], *args: object) -> None:
     """Call *function* now if we are on the system's thread, otherwise schedule it there.
 
     Finalizers need this, because garbage collection can run on any thread.
@@ -127,9 +127,9 @@ class ReplyStream(Iterated[Any]):
             system = stream.cell.system
             asker = Asker(system)
             consumer = asker.cell or external_consumer(system)
-            stream.taken_by(consumer, current_tasks.get(system.loop))
+            stream.record_consumer(consumer, current_tasks.get(system.loop))
             while not stream.items and not stream.is_over:
-                check_here(system, "ask_stream")
+                check_on_loop(system, "ask_stream")
                 # We loop because another consumer may take the item first.
                 await outcome(wait_for_item(stream, asker))
             if stream.items:
@@ -167,7 +167,7 @@ class ReplyStream(Iterated[Any]):
     def close(self) -> None:
         """Close the stream, and cancel the handler if it is still running."""
         if self._stream is not None:
-            check_here(self._stream.cell.system, "close")
+            check_on_loop(self._stream.cell.system, "close")
             self._stream.close()
 
     @property
@@ -193,7 +193,7 @@ class ReplyStream(Iterated[Any]):
             return
         if stream.done() and not stream.at_end:
             return
-        on_its_thread(stream.cell.system, stream.close)
+        call_on_system_thread(stream.cell.system, stream.close)
 
 
 class _ItemWait(Wait):
@@ -209,7 +209,7 @@ class _ItemWait(Wait):
 
         Return None if an item is already on its way.
         """
-        return None if self.stream.is_coming else super().link()
+        return None if self.stream.has_pending_item else super().link()
 
 
 def wait_for_item(
@@ -225,7 +225,7 @@ def wait_for_item(
     cell = stream.cell
     message = stream.envelope.message
     timeout = asker.within(stream.timeout)
-    if timeout is None and not stream.is_coming:
+    if timeout is None and not stream.has_pending_item:
         deadlock = asker.deadlock(cell, message)
         if deadlock is not None:
             stream.close(deadlock)
@@ -273,7 +273,7 @@ def stream_to(
 ) -> StreamedReply:
     """Make a stream for the current actor or task; its message is not sent yet."""
     system = cell.system
-    check_here(system, "ask_stream")
+    check_on_loop(system, "ask_stream")
     asker = system.actor_or_run()
     seconds = ask_seconds(system, timeout, "ask_stream")
     envelope = new_envelope(cell, message, "ask", asker, options, limit_of(asker))

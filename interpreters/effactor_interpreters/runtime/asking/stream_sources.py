@@ -66,7 +66,7 @@ class AsyncIterableSource:
         self._loop: AbstractEventLoop = system.loop
         self._items = items
         self._ahead = ahead  # how many items may be read before they are asked for
-        self._may_step_inline = system.native and not ahead
+        self._may_step_inline = system.cells_are_tasks and not ahead
         self._context = copy_context()
         self._iterator: AsyncIterator[object] | None = None
         # An `anext` call that the consumer began, and that the reader task must finish.

@@ -120,8 +120,8 @@ class _RoomForItemWait(Wait):
     def deadlock(self) -> Deadlock | None:
         """Return a `Deadlock` error if the consumer is in turn waiting for this handler."""
         consumer = self._stream.consumer
-        # A `guarded` handler runs under a timeout such as `asyncio.timeout`, so it cannot deadlock.
-        if self.finished or self.link() is None or self._sender.guarded or consumer is None:
+        # A `has_timeout` handler runs under a timeout such as `asyncio.timeout`, so it cannot deadlock.
+        if self.finished or self.link() is None or self._sender.has_timeout or consumer is None:
             return None
         return find_cycle(self._sender, consumer, TAKING)
 
@@ -257,7 +257,7 @@ class StreamedReply:
         self._ended = True
         self.error = error
         # Changing this counter invalidates the deadlock detector's cache.
-        self.cell.system.settled += 1
+        self.cell.system.settled_ask_count += 1
         self._wake_consumers()
 
     def push(self, item: object) -> None:
@@ -355,7 +355,7 @@ class StreamedReply:
         return self.closed or (self._ended and self._arrived >= self.produced)
 
     @property
-    def is_coming(self) -> bool:
+    def has_pending_item(self) -> bool:
         """Whether an item is buffered or in transit, so that waiting for it cannot deadlock."""
         return bool(self.items) or self._arrived < self.produced
 
@@ -386,7 +386,7 @@ class StreamedReply:
         while self.producers:
             self._resume_producer()
 
-    def taken_by(self, consumer: Party | None, task: object = None) -> None:
+    def record_consumer(self, consumer: Party | None, task: object = None) -> None:
         """Record which consumer is about to take an item, for deadlock detection.
 
         *consumer* is None if it is unknown. *task* is its asyncio task, or None for a program.
@@ -399,15 +399,17 @@ class StreamedReply:
         if consumer is None or consumer in self._consumers:
             return
         # A different task may read each item, so remove finished consumers to keep the dict small.
-        if _is_time_to_search(len(self._consumers), self._consumers_kept):
-            self._consumers = {other: None for other in self._consumers if _runs(other)}
+        if _is_pruning_due(len(self._consumers), self._consumers_kept):
+            self._consumers = {other: None for other in self._consumers if _may_still_read(other)}
             self._consumers_kept = len(self._consumers)
         self._consumers[consumer] = None
 
     def has_other_consumers(self, consumer: Party | None) -> bool:
         """Return whether any consumer other than *consumer* is still running."""
         # Check the newest consumers first, because they are the most likely to be running.
-        return any(other is not consumer and _runs(other) for other in reversed(self._consumers))
+        return any(
+            other is not consumer and _may_still_read(other) for other in reversed(self._consumers)
+        )
 
     def interrupted(self, consumer: Party | None) -> None:
         """Handle the cancellation of a waiting consumer.
@@ -425,7 +427,7 @@ class StreamedReply:
     def when_ready(self, reply: Reply) -> None:
         """Complete *reply* when an item arrives or the stream ends."""
         # Remove cancelled waits, which would otherwise pile up while no items arrive.
-        if _is_time_to_search(len(self._waiting), self._waiting_kept):
+        if _is_pruning_due(len(self._waiting), self._waiting_kept):
             self._waiting = deque(wait for wait in self._waiting if not wait.done())
             self._waiting_kept = len(self._waiting)
         self._waiting.append(reply)
@@ -446,7 +448,7 @@ class StreamedReply:
         """
         if not self._leave(error):
             return False
-        if not self._ended and self.envelope.is_handled:
+        if not self._ended and self.envelope.is_being_handled:
             self.envelope.handled_by.cancel()
         self._wake_consumers()  # Wake the consumers only after the handler has been cancelled.
         return True
@@ -461,9 +463,9 @@ class StreamedReply:
         self._early.clear()
         while self.producers:  # unblock any tasks that are waiting to send
             self._resume_producer()
-        self.cell.system.settled += 1
+        self.cell.system.settled_ask_count += 1
         # If the handler has not started, the ask is still in a mailbox and should be removed.
-        if not self._ended and not self.envelope.is_handled:
+        if not self._ended and not self.envelope.is_being_handled:
             self.cell.system.world.on_ask_cancelled(self.cell)
         self.end()
         return True
@@ -476,7 +478,7 @@ class StreamedReply:
             function()
 
 
-def _is_time_to_search(consumers: int, kept: int) -> bool:
+def _is_pruning_due(consumers: int, kept: int) -> bool:
     """Return whether to scan for finished consumers now.
 
     *kept* is how many consumers remained after the last scan. With many consumers, we scan only
@@ -485,7 +487,7 @@ def _is_time_to_search(consumers: int, kept: int) -> bool:
     return consumers <= _FEW_CONSUMERS or consumers >= 2 * kept
 
 
-def _runs(consumer: Party) -> bool:
+def _may_still_read(consumer: Party) -> bool:
     """Return whether a consumer may still read items. An idle or stopped actor cannot."""
     if isinstance(consumer, ExternalConsumer):
         return consumer.runs

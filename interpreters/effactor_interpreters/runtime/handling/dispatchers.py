@@ -58,7 +58,7 @@ refuse a `tell_nowait` from that thread.
 """
 
 
-def outside_threads() -> Context | None:
+def context_without_thread_envelope() -> Context | None:
     """Return a copy of the current context with `handled_in_thread` cleared.
 
     Use it for work that a threaded handler passes to the event loop. Return None if the variable is
@@ -215,7 +215,7 @@ class Dispatchers(Part):
             else:
                 self._thread_pools[name] = Dispatcher(name, pool)
 
-    def run_here(self, hosts: list[str]) -> None:
+    def configure_for_host(self, hosts: list[str]) -> None:
         """Configure this system for running inside a host process.
 
         Actors whose dispatcher is listed in *hosts* run on the local event loop. All other
@@ -224,7 +224,7 @@ class Dispatchers(Part):
         self.hosts = dict.fromkeys(hosts)
         self._is_on_host = True
 
-    def placed(
+    def proxy_factory_for(
         self,
         system: System,
         factory: Callable[[], Any],

@@ -39,7 +39,7 @@ from effactor_interpreters.runtime.state.handler_outcomes import (
     COROUTINE,
     STASHED,
     WORK,
-    as_raised,
+    error_for_sender,
     is_fatal,
     is_unhandled,
     log_declared,
@@ -53,7 +53,7 @@ from effactor_interpreters.runtime.state.replies import (
     time_limit_of,
 )
 from effactor_interpreters.runtime.state.stash import stash_message
-from effactor_interpreters.runtime.state.system import RESERVE, System
+from effactor_interpreters.runtime.state.system import PROGRAM_DEPTH_RESERVE, System
 from effactor_interpreters.runtime.state.system_messages import FailureNotice, SystemMessage
 from effactor_interpreters.runtime.turns.current_task import Steps, coroutine
 from effactor_interpreters.runtime.turns.turn import DONE, RUNNING, STOPPED, Driver
@@ -126,22 +126,24 @@ def _drive(driver: Driver) -> Steps[None]:
                 if type(answer) is COROUTINE:
                     answer = yield from answer
                 if type(answer) not in PLAIN and isinstance(answer, WORK):
-                    if len(cell.system.pool) < RESERVE and isinstance(answer, Program):
+                    if len(cell.system.pool) < PROGRAM_DEPTH_RESERVE and isinstance(
+                        answer, Program
+                    ):
                         yield  # the stack is too deep, so start the program from the event loop
                     answer = yield from cell.finish(answer, item, cell.time_limit)
         except BaseException as error:
-            answer = _raised_inline(cell, item, driver.reply, error)
+            answer = _on_inline_error(cell, item, driver.reply, error)
             if answer is None:
                 raise
         if driver.reply is None:
             driver.answer = answer
         else:
-            conclude(cell, item, driver.reply, answer)
+            deliver_outcome(cell, item, driver.reply, answer)
             driver.message = None
             driver.reply = None
 
 
-def _raised_inline(
+def _on_inline_error(
     cell: Cell, item: object, reply: Reply | None, error: BaseException
 ) -> Raised | None:
     """Process the exception of a directly called handler, and wrap it for the sender.
@@ -161,7 +163,7 @@ def _raised_inline(
         # Remove the driver's frame from the traceback. Otherwise, anyone who called
         # `traceback.clear_frames` on it would close the driver's coroutine.
         error.__traceback__ = error.__traceback__.tb_next
-    failure = as_raised(cell, message, error)
+    failure = error_for_sender(cell, message, error)
     if is_declared(message, failure) or is_unhandled(cell, message, failure):
         return Raised(failure)
     note_handling(cell, message, failure)
@@ -176,7 +178,7 @@ def _raised_inline(
     return Raised(failure)
 
 
-def conclude(cell: Cell, item: Any, reply: Reply | None, answer: object) -> None:
+def deliver_outcome(cell: Cell, item: Any, reply: Reply | None, answer: object) -> None:
     """Pass a handler's outcome to the sender, or stash the message. *reply* is None for a tell."""
     if type(answer) is Raised:
         assert reply is not None
@@ -207,7 +209,11 @@ def batch(cell: Cell, inbox: Any) -> Steps[None]:
         # they must not count against the next handler.
         if not inbox or system.tell_series is not None:
             return
-        if driver is not None and (driver.guarded or driver.must_cancel) and cell.killed is None:
+        if (
+            driver is not None
+            and (driver.has_timeout or driver.must_cancel)
+            and cell.killed is None
+        ):
             driver.reset()  # clear the previous handler's timeout and cancellation state
         item = inbox.popleft()
         reply = None
@@ -252,15 +258,15 @@ def batch(cell: Cell, inbox: Any) -> Steps[None]:
                 handler_ended(cell, message, reply, cell.killed)
                 continue  # the actor is being stopped, and its stop request is the next item
             if is_fatal(cell, error):
-                _ended_fatally(cell, message, reply, error)
+                _on_fatal_exit(cell, message, reply, error)
                 raise
-            failure = as_raised(cell, message, error)
+            failure = error_for_sender(cell, message, error)
         else:
-            conclude(cell, item, reply, answer)
+            deliver_outcome(cell, item, reply, answer)
         if failure is not None:
             # Do this outside of the `except` block. Otherwise any exception raised during
             # supervision would get this failure as its `__context__`.
-            yield from _failed(cell, item, message, reply, failure)
+            yield from _on_handler_failed(cell, item, message, reply, failure)
             # Clearing the exception also breaks the reference cycle between its traceback and this
             # frame.
             failure = None
@@ -280,7 +286,7 @@ def _find_handler(cell: Cell, inbox: Any, message: object, reply: Reply | None) 
         cell.unhandled(message, reply)
 
 
-def _ended_fatally(cell: Cell, message: object, reply: Reply | None, error: BaseException) -> None:
+def _on_fatal_exit(cell: Cell, message: object, reply: Reply | None, error: BaseException) -> None:
     """Fail the pending ask of a handler that was closed or raised a fatal exception."""
     if not isinstance(error, GeneratorExit):
         handler_ended(cell, message, reply, f"stopped because of {quoted(error)}")
@@ -290,7 +296,7 @@ def _ended_fatally(cell: Cell, message: object, reply: Reply | None, error: Base
         handler_ended(cell, message, reply, cell.killed)
 
 
-def _failed(
+def _on_handler_failed(
     cell: Cell, item: object, message: object, reply: Reply | None, failure: BaseException
 ) -> Steps[None]:
     """Pass a handler's exception to the sender, and run supervision if it was unexpected."""

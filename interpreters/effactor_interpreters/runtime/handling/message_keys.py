@@ -51,7 +51,7 @@ def new_unstored_work(system: System, *, has_stable_id: bool) -> UnstoredWork:
     sending do not record this, so we disable them until the marker is garbage collected.
     """
     work = UnstoredWork(has_stable_id)
-    system.limits += 1
+    system.inheritable_state_count += 1
     # The finalizer must hold the system weakly. The system may refer to `work` through a task, so a
     # strong reference would keep both alive forever.
     weakref.finalize(work, _on_work_freed, weakref.ref(system))
@@ -61,7 +61,7 @@ def new_unstored_work(system: System, *, has_stable_id: bool) -> UnstoredWork:
 def _on_work_freed(reference: weakref.ref[System]) -> None:
     system = reference()
     if system is not None:
-        system.limits -= 1
+        system.inheritable_state_count -= 1
 
 
 def unstored_work_of(envelope: MessageEnvelope) -> UnstoredWork | None:

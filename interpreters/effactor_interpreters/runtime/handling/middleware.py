@@ -3,7 +3,7 @@
 Middleware must await each call of `next_fn`, one after the other, and that is checked. So an actor
 with middleware, too, handles one message at a time.
 
-For the checks, `MessageEnvelope.further` tracks the latest call of `next_fn`. It is a coroutine
+For the checks, `MessageEnvelope.next_call` tracks the latest call of `next_fn`. It is a coroutine
 that has not reached the handler; `HANDLER_RUNS`; a `Wait` for the end of a handler that outlives
 its middleware; or None.
 """
@@ -42,12 +42,12 @@ _MISSING: Final = Marker("MISSING")
 _AWAIT: Final = "write return await next_fn(ctx, message)"
 
 
-def chained(middlewares: tuple[Middleware, ...]) -> Next:
+def chain_middlewares(middlewares: tuple[Middleware, ...]) -> Next:
     """Return the `next_fn` that leads through these middlewares, in order, to the handler."""
     call: Callable[[MessageEnvelope, object], object] = _innermost
     for middleware in reversed(middlewares):
-        call = partial(call_middleware, middleware, _checked(call))
-    return _checked(call)
+        call = partial(call_middleware, middleware, _with_argument_checks(call))
+    return _with_argument_checks(call)
 
 
 def call_middleware(
@@ -69,17 +69,17 @@ async def _awaited(awaitable: Awaitable[object]) -> object:
     return await awaitable
 
 
-def _checked(call: Callable[[MessageEnvelope, object], object]) -> Next:
+def _with_argument_checks(call: Callable[[MessageEnvelope, object], object]) -> Next:
     """Wrap *call* in a `next_fn` that validates the arguments that middleware passes."""
 
     def next_fn(ctx: object = _MISSING, message: object = _MISSING, *more: object) -> Any:
         if type(ctx) is not MessageEnvelope or message is _MISSING or more:
             raise _wrong_arguments(ctx, more)
-        if ctx.further is HANDLER_RUNS:
+        if ctx.next_call is HANDLER_RUNS:
             raise _overlapping_call()
-        further = call(ctx, message)
-        ctx.further = further
-        return further
+        next_call = call(ctx, message)
+        ctx.next_call = next_call
+        return next_call
 
     return next_fn
 
@@ -107,12 +107,12 @@ async def _call_handler(envelope: MessageEnvelope, message: object) -> Any:
 
     This is a native coroutine so that Python warns if middleware forgets to await it.
     """
-    if envelope.further is HANDLER_RUNS:
+    if envelope.next_call is HANDLER_RUNS:
         raise _overlapping_call()
-    if not envelope.is_handled:
+    if not envelope.is_being_handled:
         raise RuntimeError(f"next_fn: on_receive has already returned; {_AWAIT}")
     cell = envelope.handled_by
-    envelope.further = HANDLER_RUNS
+    envelope.next_call = HANDLER_RUNS
     try:
         answer = call_handler(cell, envelope, message)
         if type(answer) is COROUTINE:
@@ -121,23 +121,23 @@ async def _call_handler(envelope: MessageEnvelope, message: object) -> Any:
             answer = await finish_work(cell, envelope, message, answer)
         return answer
     finally:
-        further: object = envelope.further
-        envelope.further = None
+        next_call: object = envelope.next_call
+        envelope.next_call = None
         # If `wait_for_handler` has stored a `Wait` here, wake it, because the handler has finished.
-        if type(further) is Wait:
-            settle(further)
+        if type(next_call) is Wait:
+            settle(next_call)
 
 
 @coroutine
 def check_end(envelope: MessageEnvelope, answer: object) -> Steps[None]:
     """Raise TypeError if middleware returned without awaiting its call to `next_fn`."""
-    further = envelope.further
-    if further is HANDLER_RUNS:
+    next_call = envelope.next_call
+    if next_call is HANDLER_RUNS:
         yield from wait_for_handler(envelope)
         raise TypeError(f"Middleware.on_receive returned while the handler still ran; {_AWAIT}")
-    envelope.further = None
-    if iscoroutine(further) and getcoroutinestate(further) == CORO_CREATED:
-        further.close()
+    envelope.next_call = None
+    if iscoroutine(next_call) and getcoroutinestate(next_call) == CORO_CREATED:
+        next_call.close()
         raise TypeError(
             f"Middleware.on_receive did not await next_fn, so the handler did not run; {_AWAIT}"
         )
@@ -156,7 +156,7 @@ def wait_for_handler(envelope: MessageEnvelope) -> Steps[None]:
     The actor takes no other message meanwhile.
     """
     wait = Wait(None, "the handler that its middleware did not await")
-    envelope.further = wait
+    envelope.next_call = wait
     yield from wait_for(wait)
 
 

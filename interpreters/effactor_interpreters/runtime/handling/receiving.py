@@ -13,7 +13,11 @@ from typing import TYPE_CHECKING, Any
 from effactor.actors._message import PLAIN, is_declared
 from effactor.events import Delivered, HandlerRaised, Replied
 from effactor.programs._step_keys import SubtaskId, unstored_work
-from effactor_interpreters.fibers.context_variables import PrivateContext, PrivateSteps, using
+from effactor_interpreters.fibers.context_variables import (
+    PrivateContext,
+    PrivateSteps,
+    using_values,
+)
 from effactor_interpreters.fibers.outcomes import DEFECT, FAILURE, INTERRUPT, SUCCESS
 from effactor_interpreters.fibers.spans import CurrentSpan
 from effactor_interpreters.fibers.topic_spans import process_span
@@ -28,7 +32,7 @@ from effactor_interpreters.runtime.handling.middleware import (
     HANDLER_RUNS,
     MAY_BE_UNAWAITED,
     call_middleware,
-    chained,
+    chain_middlewares,
     check_end,
     wait_for_handler,
 )
@@ -77,9 +81,9 @@ def receive(envelope: MessageEnvelope, cell: Cell, *, is_prepared: bool = False)
     outer_envelope = extras.envelope
     extras.envelope = envelope
     envelope.stashed = False
-    envelope.further = None
+    envelope.next_call = None
     envelope.handled_by = cell
-    envelope.is_handled = True
+    envelope.is_being_handled = True
     is_traced = system.traced
     if is_traced and Delivered in system.events.wanted:
         system.events.emit(Delivered(envelope, message, system.loop.time()))
@@ -93,12 +97,12 @@ def receive(envelope: MessageEnvelope, cell: Cell, *, is_prepared: bool = False)
                 answer = yield from finish_work(cell, envelope, message, answer)
         else:
             if configuration.inner_chain is None:
-                configuration.inner_chain = chained(configuration.middlewares[1:])
+                configuration.inner_chain = chain_middlewares(configuration.middlewares[1:])
             outermost = configuration.middlewares[0]
             answer = yield from call_middleware(
                 outermost, configuration.inner_chain, envelope, message
             )
-            if envelope.further is not None or type(answer) in MAY_BE_UNAWAITED:
+            if envelope.next_call is not None or type(answer) in MAY_BE_UNAWAITED:
                 yield from check_end(envelope, answer)
             if envelope.stashed:
                 # The handler stashed the message to handle it later, so the middleware's return
@@ -107,7 +111,7 @@ def receive(envelope: MessageEnvelope, cell: Cell, *, is_prepared: bool = False)
     except BaseException as error:
         if is_closed(cell, error):
             raise  # the actor has crashed or its event loop has ended, so run no more code
-        if envelope.further is HANDLER_RUNS:
+        if envelope.next_call is HANDLER_RUNS:
             yield from wait_for_handler(envelope)
         refusal = _refusal(cell, envelope, error)
         if refusal is not None:
@@ -121,7 +125,7 @@ def receive(envelope: MessageEnvelope, cell: Cell, *, is_prepared: bool = False)
         answer = None
     finally:
         cell.time_limit = None
-        envelope.is_handled = False
+        envelope.is_being_handled = False
         # Later messages may keep a reference to this envelope. Clear these fields, so that they do
         # not also keep the reply and an ever-growing chain of causes alive.
         envelope.reply = None
@@ -175,10 +179,10 @@ def _receive_with_listed_values(
     carrier = cell.system.carrier
     # The handler must see only the sender's values of the propagated variables. If a hook or an
     # earlier handler has set one of them, switch to a context without those variables.
-    if carrier.has_other_than({}):
+    if carrier.has_variables_missing_from({}):
         cell.variables = carrier.without(cell.variables)
         yield  # suspend once, so that we resume in the new context
-    with using(values):
+    with using_values(values):
         try:
             return (yield from _receive_in_span(envelope, cell))
         finally:
@@ -204,7 +208,7 @@ def _receive_in_span(envelope: MessageEnvelope, cell: Cell) -> Steps[Any]:
 def report_failure(cell: Cell, item: object, message: object, failure: BaseException) -> None:
     """Report an exception that nobody is waiting for, using the sender's context variables."""
     carried = item.carried if type(item) is MessageEnvelope else None
-    with using(carried or {}):
+    with using_values(carried or {}):
         cell.system.world.report_failure(cell, message, failure)
 
 
@@ -265,9 +269,9 @@ def _receive_within_limits(envelope: MessageEnvelope, cell: Cell) -> Steps[Any]:
     # The handler's own asks inherit this message's cancellation token and tracing state.
     is_followed = stream is not None or envelope.trail is not None
     unstored = unstored_work_of(envelope)
-    passes_on = token is not None or is_followed
-    if passes_on:
-        system.limits += 1
+    has_inheritable_state = token is not None or is_followed
+    if has_inheritable_state:
+        system.inheritable_state_count += 1
     acted_for = ACTS_FOR.get()
     if is_followed:
         ACTS_FOR.set(envelope)
@@ -279,8 +283,8 @@ def _receive_within_limits(envelope: MessageEnvelope, cell: Cell) -> Steps[Any]:
             return (yield from receive(envelope, cell, is_prepared=True))
         return (yield from _receive_with_key(envelope, cell, scope))
     finally:
-        if passes_on:
-            system.limits -= 1
+        if has_inheritable_state:
+            system.inheritable_state_count -= 1
         # Clear the context variable only if it still has our value. If the handler is closed from
         # outside, this `finally` block may run in some other code's context.
         if unstored is not None and unstored_work.get() is unstored:

@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.runtime.turns.current_task import Steps
 
-_LONGEST_SHARING: Final = 0.02
+_MAX_BATCH_SECONDS: Final = 0.02
 """After this many seconds we add no more messages to a commit, so as not to block the event loop.
 """
 
@@ -102,7 +102,7 @@ def _handle_while_first(
     restarts, or time runs out.
     """
     actor = cell.actor
-    deadline = cell.system.clock() + _LONGEST_SHARING
+    deadline = cell.system.clock() + _MAX_BATCH_SECONDS
     for envelope in envelopes:
         queue = cell.queue
         if queue is None or queue.first_items(1) != [envelope]:

@@ -39,8 +39,8 @@ class StepTimer:
     def run(self, step: Callable[..., Any], *args: object) -> Any:
         """Call *step*, and log a warning if it takes too long."""
         system = self._cell.system
-        held_before = system.held
-        system.held = 0.0
+        held_before = system.nested_handler_seconds
+        system.nested_handler_seconds = 0.0
         began = system.world.clock()
         try:
             return step(*args)
@@ -48,8 +48,8 @@ class StepTimer:
             seconds = system.world.clock() - began
             # Subtract the time spent in other actors' handlers that this handler called directly.
             # They get their own warnings.
-            own_seconds = seconds - system.held
-            system.held = held_before + seconds
+            own_seconds = seconds - system.nested_handler_seconds
+            system.nested_handler_seconds = held_before + seconds
             if system.slow is not None and own_seconds >= system.slow:
                 self._warn(own_seconds)
 

@@ -31,12 +31,12 @@ if TYPE_CHECKING:
 class TaskDriver(Driver):
     """Runs one batch of handlers in a real task, which counts its own cancellations."""
 
-    __slots__ = ("begun", "task")
+    __slots__ = ("has_started", "task")
 
     def __init__(self, cell: Cell, inbox: Any) -> None:
         super().__init__(lambda _: batch(cell, inbox))
         self.task: asyncio.Task[None] | None = None
-        self.begun: bool = False
+        self.has_started: bool = False
 
     @override
     def cancel(self, msg: object = None) -> None:
@@ -48,7 +48,7 @@ class TaskDriver(Driver):
         """Cancel the task, but only if it has started running."""
         # Do not cancel a task that has not started yet. It would never run, so the messages in the
         # mailbox would never be handled.
-        if self.task is not None and self.begun:
+        if self.task is not None and self.has_started:
             self.task.cancel(msg)
 
     @override
@@ -139,7 +139,7 @@ def process_in_task(cell: Cell, inbox: Any) -> None:
     driver = TaskDriver(cell, inbox)
 
     async def turn() -> None:
-        driver.begun = True
+        driver.has_started = True
         try:
             await _with_futures(cell, driver)
         finally:

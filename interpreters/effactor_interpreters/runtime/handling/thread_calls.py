@@ -43,7 +43,7 @@ if TYPE_CHECKING:
 
 _Outcome = Succeeded[object] | Died
 
-_NAMED_FUNCTIONS: Final = 5  # the most function names that one log line lists
+_MAX_LOGGED_FUNCTIONS: Final = 5  # the most function names that one log line lists
 
 
 def thread_calls_of(system: System) -> ThreadCalls:
@@ -80,7 +80,7 @@ class ThreadCalls(Part):
             else:
                 # Log in the call's context, which holds the step's idempotency key and trace.
                 future.add_done_callback(lambda _: context.run(self._log_late_end, name, future))
-                await _despite_cancellations(asyncio.wrap_future(future))
+                await _wait_ignoring_cancellations(asyncio.wrap_future(future))
             raise
         del self._unfinished[future]
         if isinstance(outcome, Died):
@@ -123,7 +123,7 @@ class ThreadCalls(Part):
         counts = Counter(self._unfinished.copy().values())
         return ", ".join(
             name if count == 1 else f"{name} ({count} calls)"
-            for name, count in counts.most_common(_NAMED_FUNCTIONS)
+            for name, count in counts.most_common(_MAX_LOGGED_FUNCTIONS)
         )
 
     @override
@@ -154,16 +154,16 @@ def _outcome_of(name: str, function: Callable[[], object], world: World) -> _Out
     https://github.com/python/cpython/blob/v3.11.17/Lib/asyncio/futures.py
     """
     try:
-        return Succeeded(_checked(name, function()))
+        return Succeeded(_checked_result(name, function()))
     except BaseException as error:
-        return Died(_without_exit(name, error))
+        return Died(_convert_system_exit(name, error))
     finally:
         # Let a web framework clean up this thread. Look up the framework's hooks
         # after the call, because *function* itself may have initialized the framework.
         world.step_hooks().after_thread_call()
 
 
-def _without_exit(name: str, error: BaseException) -> BaseException:
+def _convert_system_exit(name: str, error: BaseException) -> BaseException:
     """Convert `SystemExit` to `RuntimeError`, so that a thread cannot end the whole process.
 
     Subclasses are left unchanged, because crash tests use a subclass to simulate a crash.
@@ -182,10 +182,10 @@ def exit_as_error(function: Callable[..., object], /, *args: object, **kwargs: o
     try:
         return function(*args, **kwargs)
     except SystemExit as error:
-        raise _without_exit(name_of_function(function), error) from None
+        raise _convert_system_exit(name_of_function(function), error) from None
 
 
-async def _despite_cancellations(future: asyncio.Future[_Outcome]) -> None:
+async def _wait_ignoring_cancellations(future: asyncio.Future[_Outcome]) -> None:
     """Wait for *future*, ignoring further cancellations.
 
     Code that cancels all tasks cancels this task twice: directly, and again through its program.
@@ -195,7 +195,7 @@ async def _despite_cancellations(future: asyncio.Future[_Outcome]) -> None:
             await asyncio.wait([future])
 
 
-def _checked(name: str, result: object) -> object:
+def _checked_result(name: str, result: object) -> object:
     if is_program(result):
         raise TypeError(
             f"free_thread: {name} returned a Program, which free_thread does not run; leave out "

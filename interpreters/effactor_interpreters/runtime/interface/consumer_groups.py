@@ -72,7 +72,7 @@ class ConsumerMember(Protocol):
         """Increase a message's attempt count in the broker. Return whether we still hold it."""
         ...
 
-    def is_dead_lettered(self, batch: Batch, message: object, /) -> bool:
+    def dead_letter_if_exhausted(self, batch: Batch, message: object, /) -> bool:
         """Dead-letter the batch's first message if it was delivered too often.
 
         Return True if so.

@@ -6,7 +6,7 @@ from math import inf
 from typing import TYPE_CHECKING, Any, Protocol, final
 
 from effactor_interpreters.runtime.actors.spawning import create, start_cell
-from effactor_interpreters.runtime.asking.reply_consumers import ask_stream, on_its_thread
+from effactor_interpreters.runtime.asking.reply_consumers import ask_stream, call_on_system_thread
 from effactor_interpreters.runtime.lifecycle.join import join, when_stopped
 from effactor_interpreters.runtime.lifecycle.start_and_stop import stop_cell
 from effactor_interpreters.runtime.state.mailbox import stopped_error
@@ -171,7 +171,7 @@ class EphemeralActor:
     def stop_threadsafe(self) -> None:
         """Stop the actor immediately, from any thread. Do nothing if its event loop is closed."""
         if self._cell is not None and not self._system.loop.is_closed():
-            on_its_thread(self._system, stop_cell, self._cell, "now")
+            call_on_system_thread(self._system, stop_cell, self._cell, "now")
 
     async def join(self) -> None:
         """Wait until the actor has stopped, if it exists."""

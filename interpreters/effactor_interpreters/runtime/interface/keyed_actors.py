@@ -106,5 +106,5 @@ class KeyedActors:
         queues = [activation.cell.queue for activation in self._virtual.values()]
         for_virtual = sum(queue.waiting for queue in queues if queue is not None)
         for_plain = sum(len(cell.mailbox or ()) for cell in self._plain.values())
-        under_way = sum(cell.system.world.count_under_way(cell) for cell in self._plain.values())
+        under_way = sum(cell.system.world.count_in_transit(cell) for cell in self._plain.values())
         return for_virtual + for_plain + under_way

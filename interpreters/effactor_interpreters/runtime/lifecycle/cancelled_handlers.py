@@ -11,7 +11,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
 from effactor_interpreters.fibers.timer_labels import TimeoutLabel
-from effactor_interpreters.runtime.lifecycle.start_and_stop import close, stopped
+from effactor_interpreters.runtime.lifecycle.start_and_stop import close, mark_stopped
 from effactor_interpreters.runtime.state.envelope import envelope_of
 from effactor_interpreters.runtime.state.replies import (
     ProgramWait,
@@ -35,7 +35,7 @@ def start_grace_period(cell: Cell) -> None:
     driver = cell.driver
     if driver is None or driver.grace is not None:
         return
-    if _why_it_must_end(cell) is None:
+    if _cancellation_reason(cell) is None:
         # The time limit applies only if the runtime cancelled the handler. Here something else did,
         # such as the handler's own `asyncio.timeout`.
         return
@@ -44,7 +44,7 @@ def start_grace_period(cell: Cell) -> None:
     driver.grace = world.call_later(GRACE_PERIOD, lambda: _end_grace_period(cell, driver), what)
 
 
-def _why_it_must_end(cell: Cell) -> str | None:
+def _cancellation_reason(cell: Cell) -> str | None:
     """Return why the runtime cancelled the running handler, or None if it did not."""
     if cell.killed is not None:
         return cell.killed
@@ -62,7 +62,7 @@ def _why_it_must_end(cell: Cell) -> str | None:
 def _end_grace_period(cell: Cell, driver: Driver) -> None:
     extras = cell.extras
     driver.grace = None
-    why = _why_it_must_end(cell)
+    why = _cancellation_reason(cell)
     if why is None or cell.driver is not driver:
         return
     text = "a handler of %s still runs%s %g s after it was cancelled (the actor %s); %s"
@@ -94,7 +94,7 @@ def force_stop(cell: Cell) -> None:
     close(cell, _LEFT_BEHIND)
     # `close` has cleared this field. Restore it, so that the current ask fails with `ActorStopped`.
     cell.extras.killed = killed
-    stopped(cell)
+    mark_stopped(cell)
     if driver is not None:
         close_handler(cell, driver, killed)
     for routee, routee_driver in handlers:

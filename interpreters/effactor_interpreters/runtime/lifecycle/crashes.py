@@ -32,7 +32,7 @@ def crash(cell: Cell) -> list[Driver]:
         drivers += [driver for _routee, driver in cell.own_router.cut_off()]
     start_and_stop.end_back_off(cell)  # cancel the timer of any pending restart
     start_and_stop.close(cell, "crashed")
-    start_and_stop.stopped(cell)
+    start_and_stop.mark_stopped(cell)
     cell.system.coordination.forget_waiters_of(cell)
     return drivers
 

@@ -10,7 +10,7 @@ from effactor._internal.quoting import quoted
 from effactor.actors._supervision import AfterIdle, AfterMessage, StopMode
 from effactor_interpreters.runtime.lifecycle.start_and_stop import request_stop
 from effactor_interpreters.runtime.state.cell import is_busy
-from effactor_interpreters.runtime.state.runs import acting
+from effactor_interpreters.runtime.state.runs import acting_as
 from effactor_interpreters.runtime.state.system_messages import StopRequest
 from effactor_interpreters.runtime.turns.turn import STOPPED
 
@@ -100,7 +100,7 @@ class IdleRule:
 
     def begin(self, cell: Cell) -> None:
         """Start the idle timer, unless it is already running."""
-        with acting(cell):
+        with acting_as(cell):
             self._cell = cell
             self._idle_since = cell.clock()
             if self._timer is None:
@@ -132,7 +132,7 @@ class IdleRule:
         cell = self._cell
         if cell is None or cell.state == STOPPED or not cell.is_alive:
             return
-        with acting(cell):
+        with acting_as(cell):
             idle = 0.0 if is_busy(cell) else cell.clock() - self._idle_since
             remaining = self._seconds - idle
             if remaining > _ROUNDING_ERROR:

@@ -55,7 +55,7 @@ def call_when_stopped(
     return cancel
 
 
-def joins_itself(cell: Cell) -> Deadlock:
+def self_join_error(cell: Cell) -> Deadlock:
     """Build the error for a handler that waits for its own actor to stop."""
     path = cell.full_path
     return deadlock_of([EndlessWait(path, f"the end of {path}, itself")], cycle=False)
@@ -73,7 +73,7 @@ def begin_join(cell: Cell, fiber: Fiber | None) -> Any:
         return None
     joiner: object = cell.system.current_cell() if fiber is None else fiber.owner
     if isinstance(joiner, Cell) and joiner.front is cell:
-        raise joins_itself(cell)
+        raise self_join_error(cell)
     reply = new_reply(cell, END_OF, fiber)
     when_stopped(cell, reply)
     return reply

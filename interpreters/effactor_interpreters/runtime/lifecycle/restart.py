@@ -31,8 +31,8 @@ from effactor_interpreters.runtime.lifecycle.start_and_stop import (
 from effactor_interpreters.runtime.state import replies
 from effactor_interpreters.runtime.state.cell_extras import instance_of
 from effactor_interpreters.runtime.state.dead_letters import UNSTARTED
-from effactor_interpreters.runtime.state.envelope import unpack_item, users_message
-from effactor_interpreters.runtime.state.handler_outcomes import as_raised, is_fatal
+from effactor_interpreters.runtime.state.envelope import unpack_item, unwrap_message
+from effactor_interpreters.runtime.state.handler_outcomes import error_for_sender, is_fatal
 from effactor_interpreters.runtime.state.stash import take_user_messages, unstash_all
 from effactor_interpreters.runtime.state.system_messages import Restart
 
@@ -131,7 +131,7 @@ def _begin_instance(cell: Cell, error: BaseException) -> Steps[BaseException | N
     except BaseException as failure:
         if is_fatal(cell, failure):
             raise
-        return as_raised(cell, replies.START_OF, failure)
+        return error_for_sender(cell, replies.START_OF, failure)
     extras.instance_over = False
     extras.failed_starts = 0
     # If an earlier restart failed, a new message triggered this attempt and was stashed meanwhile.
@@ -189,9 +189,9 @@ def wait_unstarted(cell: Cell, error: BaseException) -> Steps[None]:
     cell.adopt(placeholder)
     for item in take_user_messages(cell):
         content, reply = unpack_item(item)
-        message = users_message(content)
+        message = unwrap_message(content)
         if reply is None:
             reason = f"failed to start: {quoted(error)}"
             cell.system.dead_letter(message, cell.full_path, reason, UNSTARTED)
         else:
-            replies.handler_failed(reply, as_raised(cell, message, error))
+            replies.handler_failed(reply, error_for_sender(cell, message, error))

@@ -164,7 +164,7 @@ class Shutdown(Part):
         check_shutdown_mode(mode)
         system = self._system
         if system.loop is None:  # the system never started, so there is nothing to stop
-            system.start_nothing_more()
+            system.refuse_new_actors()
             self._finish_closing()
         if self.phase is ShutdownPhase.CLOSED:
             return
@@ -315,7 +315,7 @@ class Shutdown(Part):
         """Start rejecting messages from outside, and interrupt all running programs."""
         self.phase = ShutdownPhase.CLOSING
         system = self._system
-        system.start_nothing_more()
+        system.refuse_new_actors()
         system.on_emptied = self.advance
         # `ShutdownGate` implements `World` through `__getattr__`, which type checkers cannot see.
         system.world = cast("World", ShutdownGate(system))
@@ -380,7 +380,7 @@ class Shutdown(Part):
         self._system.timers.end(None)
         at_once = phase is ShutdownPhase.KILLING or self._system.stops_together
         if stop_mode != "graceful" and not at_once:
-            under_way = self._system.world.count_under_way
+            under_way = self._system.world.count_in_transit
             cells = self._system.cells.values()
             busy = [cell for cell in cells if is_busy(cell) or under_way(cell)]
             self._send_stops(iter(busy), EndWork(stop_mode, self._by))

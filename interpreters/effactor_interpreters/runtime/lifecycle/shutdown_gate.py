@@ -17,7 +17,7 @@ from effactor.actors._errors import ActorStopped
 from effactor_interpreters.runtime.state.dead_letters import CLOSED
 from effactor_interpreters.runtime.state.envelope import (
     unpack_item,
-    users_message,
+    unwrap_message,
 )
 from effactor_interpreters.runtime.state.runs import ProgramRun
 from effactor_interpreters.runtime.state.system_messages import SystemMessage
@@ -51,7 +51,7 @@ class _GuardedMailbox(deque[object]):
 
     @override
     def append(self, item: object, /) -> None:
-        if self._gate.lets_in(self._cell, item):
+        if self._gate.admit_or_refuse(self._cell, item):
             super().append(item)
             if self._cell.state == IDLE:
                 self._cell.enqueue()
@@ -91,7 +91,7 @@ class ShutdownGate:
 
     def deliver(self, cell: Cell, item: object, *, urgent: bool = False) -> None:
         """Deliver an item to an actor, unless the item comes from outside the system."""
-        if not self.lets_in(cell, item):
+        if not self.admit_or_refuse(cell, item):
             return
         message, _reply = unpack_item(item)
         # If this item will run the user's code, allow that code to send messages during the
@@ -100,10 +100,10 @@ class ShutdownGate:
             self._mark_as_inside(cell)
         self._world.deliver(cell, item, urgent=urgent)
 
-    def lets_in(self, cell: Cell, item: object) -> bool:
+    def admit_or_refuse(self, cell: Cell, item: object) -> bool:
         """Return whether *item* may be delivered. If not, fail the ask or record a dead letter."""
         content, reply = unpack_item(item)
-        message = users_message(content)
+        message = unwrap_message(content)
         if isinstance(message, SystemMessage) or cell.closed:
             return True
         if self.is_inside():
@@ -159,11 +159,11 @@ def context_inside(system: System) -> Context:
     return context
 
 
-def check_outside(system: System, what: str) -> None:
+def check_accepts_outside_work(system: System, what: str) -> None:
     """Raise `ActorStopped` if outside code requests new work during a shutdown.
 
     *what* completes the error message, for example "cannot publish messages any more".
     """
     gate: object = system.world
     if isinstance(gate, ShutdownGate) and not gate.is_inside():
-        raise ActorStopped(f"/{system.name}", None, f"{system.closing_words}; it {what}")
+        raise ActorStopped(f"/{system.name}", None, f"{system.shutdown_phrase}; it {what}")

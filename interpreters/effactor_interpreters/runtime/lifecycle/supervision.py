@@ -146,7 +146,7 @@ def _restart_siblings(error: BaseException, decision: _Decision) -> None:
             sibling.fail_soon(request)
 
 
-def restart_with_others(cell: Cell, request: Restart) -> Steps[None]:
+def restart_with_siblings(cell: Cell, request: Restart) -> Steps[None]:
     """Restart because a sibling failed."""
     if request.is_over(cell):
         return
@@ -253,10 +253,10 @@ def _decide(cell: Cell, error: BaseException, message: object) -> _Decision:
     if isinstance(delay_or_reason, str):
         cell.system.log.error("%s %s", cell.full_path, delay_or_reason, exc_info=error)
         return _Decision(Directive.STOP, siblings, reason=f"{delay_or_reason}: {quoted(error)}")
-    return _Decision(directive, siblings, delay_or_reason, _if_it_fails(cell, strategy))
+    return _Decision(directive, siblings, delay_or_reason, _action_if_restart_fails(cell, strategy))
 
 
-def _if_it_fails(cell: Cell, strategy: SupervisorStrategy) -> IfRestartFails:
+def _action_if_restart_fails(cell: Cell, strategy: SupervisorStrategy) -> IfRestartFails:
     if strategy.backoff is not None:
         return "supervise"
     # For most actors, the next message can retry a failed restart. A virtual actor can simply stop,
@@ -306,7 +306,7 @@ def strategy_covers_error(cell: Cell, message: object, error: BaseException) -> 
 
 def _restarts(cell: Cell, strategy: SupervisorStrategy) -> Restarts:
     """Return the restart counter for this actor, which it may share with its siblings."""
-    if not strategy.shares_limit or _is_alone(cell):
+    if not strategy.shares_limit or _is_supervised_alone(cell):
         if cell.extras.restarts is None:
             cell.extras.restarts = Restarts()
         return cell.extras.restarts
@@ -320,7 +320,7 @@ def _restarts(cell: Cell, strategy: SupervisorStrategy) -> Restarts:
 
 def _siblings(cell: Cell, strategy: SupervisorStrategy) -> list[Cell]:
     """Return the siblings that the strategy restarts or stops together with *cell*."""
-    if _is_alone(cell):
+    if _is_supervised_alone(cell):
         return []
     own_name = cell.ref.name
     parent = cell.parent
@@ -361,10 +361,14 @@ class _TopLevelNames:
 
     @staticmethod
     def _names(cells: Iterable[Cell]) -> Iterator[str]:
-        return (cell.ref.name for cell in cells if cell.parent is None and not _is_alone(cell))
+        return (
+            cell.ref.name
+            for cell in cells
+            if cell.parent is None and not _is_supervised_alone(cell)
+        )
 
 
-def _is_alone(cell: Cell) -> bool:
+def _is_supervised_alone(cell: Cell) -> bool:
     """Return whether the actor is virtual, and so is supervised independently of its siblings.
 
     Virtual actors can be unloaded at any time, so siblings cannot rely on their state.

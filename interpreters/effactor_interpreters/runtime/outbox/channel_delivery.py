@@ -36,7 +36,7 @@ if TYPE_CHECKING:
 MAX_ATTEMPTS: Final = 10
 MAX_CRASHES: Final = 20
 
-_ENTRIES_AT_ONCE: Final = 100
+_PAGE_SIZE: Final = 100
 _RECORD_AFTER: Final = 1.0  # seconds of sending after which we save our progress
 _FIRST_PAUSE: Final = 1.0  # seconds before the first retry; the delay doubles each time
 _LONGEST_PAUSE: Final = 60.0
@@ -89,7 +89,7 @@ class ChannelDelivery:
         self._need = Need.of(channel.needs)
         # If a process has crashed while delivering this channel, save progress after every entry.
         # If another crash follows, we then know which entry caused it.
-        self._page_size = 1 if channel.crashes else _ENTRIES_AT_ONCE
+        self._page_size = 1 if channel.crashes else _PAGE_SIZE
         self._pause = 0.0  # seconds before the next attempt; 0 if the last attempt succeeded
         # The entry that is being sent. Cleared once we have warned that it is slow.
         self._sending: OutboxEntry | None = None

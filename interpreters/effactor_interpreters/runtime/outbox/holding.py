@@ -23,9 +23,9 @@ from effactor.topics._errors import Unencodable
 from effactor_interpreters.brokers.memory import MemoryBroker
 from effactor_interpreters.runtime.state.cell import Cell
 from effactor_interpreters.runtime.state.dead_letters import UNDELIVERED
-from effactor_interpreters.runtime.state.envelope import because_of, envelope_of
+from effactor_interpreters.runtime.state.envelope import attributed_to_message, envelope_of
 from effactor_interpreters.runtime.state.held_sends import refuse_in_checkpoint
-from effactor_interpreters.runtime.state.runs import acting
+from effactor_interpreters.runtime.state.runs import acting_as
 from effactor_interpreters.runtime.topics.system_topics import topics_of
 
 if TYPE_CHECKING:
@@ -183,7 +183,7 @@ class HeldSends:
         """Send the messages that were held only in memory. Call this after the commit."""
         if not self._from_memory:
             return
-        with acting(self.sender), because_of(self.sender, self._cause):
+        with acting_as(self.sender), attributed_to_message(self.sender, self._cause):
             for send in self._from_memory:
                 send()
         self.discard()

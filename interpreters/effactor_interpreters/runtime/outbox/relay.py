@@ -62,7 +62,9 @@ _INTERVAL: Final = 1.0  # seconds between two polls
 _REPORT_AFTER: Final = 10.0
 _CLAIMED_AT_ONCE: Final = 100
 _MAX_CHANNELS: Final = 1000  # We stop claiming new channels while we are delivering this many.
-_OPENED: Final = "outbox"  # the name of the database notification that announces a new channel
+_NEW_CHANNEL_NOTIFICATION: Final = (
+    "outbox"  # the name of the database notification that announces a new channel
+)
 
 
 @final
@@ -83,15 +85,15 @@ class OutboxRelay:
         self._timer: TimerHandle | None = None
         self._is_polling = False
         self._must_poll = False
-        self._is_hinting = False
+        self._is_notifying = False
         # True if the store is a SQLite file that we have not polled yet. The first poll of a file
         # takes over even unexpired leases. Few processes share a file, so a lease that predates our
         # start probably belongs to a dead process.
-        self._is_first_on_file = not is_url(store.path)
+        self._is_first_poll_of_file = not is_url(store.path)
         self._closing = asyncio.Event()
         self._drain_deadline = math.inf
         self._warned: set[str] = set()
-        self._database.hints.listen(_OPENED, self._on_hint)
+        self._database.hints.listen(_NEW_CHANNEL_NOTIFICATION, self._on_hint)
         self.poll_soon()
 
     def now(self) -> float:
@@ -163,9 +165,9 @@ class OutboxRelay:
         if channels != [] and not self._is_polled:
             # Notify the other systems that share this database. The flag makes our own listener
             # ignore the notification.
-            self._is_hinting = True
-            self._database.hints.send(_OPENED)
-            self._is_hinting = False
+            self._is_notifying = True
+            self._database.hints.send(_NEW_CHANNEL_NOTIFICATION)
+            self._is_notifying = False
 
     def _own_holders(self) -> list[str]:
         delivering = (delivery.channel.holder for delivery in self._deliveries.values())
@@ -174,7 +176,7 @@ class OutboxRelay:
     # -------------------------------------------- claiming other processes' channels
 
     def _on_hint(self) -> None:
-        if not self._is_hinting:
+        if not self._is_notifying:
             self.poll_soon()
 
     def on_receiver_added(self) -> None:
@@ -185,7 +187,7 @@ class OutboxRelay:
     def poll_soon(self) -> None:
         """Look for channels to claim, without waiting for the next poll."""
         if self._is_empty_in_simulation():
-            self._is_first_on_file = False
+            self._is_first_poll_of_file = False
             self._lacks_receivers = False
             return
         self._must_poll = True
@@ -239,8 +241,8 @@ class OutboxRelay:
             )
         expiries = await database.read(lambda: outbox.first_expiries(self._own_holders()))
         now = self.now()
-        expired_by = now + 2 * LEASE if self._is_first_on_file else now
-        self._is_first_on_file = False
+        expired_by = now + 2 * LEASE if self._is_first_poll_of_file else now
+        self._is_first_poll_of_file = False
         self._lacks_receivers = False
         pause = _INTERVAL if self._is_polled else math.inf
         for needs, expires in expiries.items():
@@ -309,7 +311,7 @@ class OutboxRelay:
     def on_channel_released(self, need: Need) -> None:
         """Report that we gave up a channel with entries left, so another process can claim it."""
         self._report_waiting(need)
-        self._database.hints.send(_OPENED)
+        self._database.hints.send(_NEW_CHANNEL_NOTIFICATION)
 
     # ------------------------------------------------------------ the shutdown
 
@@ -332,7 +334,7 @@ class OutboxRelay:
 
     async def finish(self) -> None:
         """Give the deliveries time to save their progress, then cancel all remaining tasks."""
-        self._database.hints.stop_listening(_OPENED, self._on_hint)
+        self._database.hints.stop_listening(_NEW_CHANNEL_NOTIFICATION, self._on_hint)
         sending = [*self._deliveries, *self._background]
         if sending:
             await asyncio.wait(sending, timeout=DRAIN_TIMEOUT)

@@ -30,7 +30,7 @@ _COMPLETE_PICKLERS: Final = frozenset(
     | {"uuid", "zoneinfo", "pydantic", "effactor"}
 )
 """The packages whose custom pickling methods we trust to include an object's entire state."""
-_OF_LOAD_STATE: Final = "__effactor_of_load_state__"
+_LOAD_STATE_ERROR_MARK: Final = "__effactor_of_load_state__"
 """The name of an attribute that marks an exception as raised while loading an actor's state.
 `reset` sets it, and durable runs check it with `is_load_state_error`.
 """
@@ -38,7 +38,7 @@ _OF_LOAD_STATE: Final = "__effactor_of_load_state__"
 
 def is_load_state_error(error: object) -> bool:
     """Return whether *error* was raised while loading an actor's stored state."""
-    return isinstance(error, Exception) and _OF_LOAD_STATE in vars(error)
+    return isinstance(error, Exception) and _LOAD_STATE_ERROR_MARK in vars(error)
 
 
 @final
@@ -84,7 +84,7 @@ class ObjectState:
         try:
             await self._cell.finish(self._cell.actor.load_state(self._values.loads(self.text)))
         except Exception as error:
-            vars(error)[_OF_LOAD_STATE] = True
+            vars(error)[_LOAD_STATE_ERROR_MARK] = True
             raise
 
     async def _saved(self) -> object:

@@ -42,7 +42,7 @@ from effactor_interpreters.runtime.persistence.actor_record import ActorRecord, 
 from effactor_interpreters.runtime.persistence.encoding import encoding_of
 from effactor_interpreters.runtime.persistence.object_state import ObjectState
 from effactor_interpreters.runtime.persistence.shared_commit import SharedCommit
-from effactor_interpreters.runtime.state.held_sends import holding
+from effactor_interpreters.runtime.state.held_sends import holding_sends
 from effactor_interpreters.storage.errors import StoreFailed
 from effactor_interpreters.storage.store import StoredName, StoredReply
 
@@ -119,7 +119,7 @@ class Persistence(Middleware):
             _refuse(envelope, TypeError("a persistent actor cannot stream its reply; use ask"))
         try:
             if self.shared is not None:
-                return await self._handle_with_others(self.shared, envelope, message, next_fn)
+                return await self._handle_in_shared_commit(self.shared, envelope, message, next_fn)
             return await self._handle(envelope, message, next_fn)
         except Exception as error:
             failure = _store_failure_in(error)
@@ -181,7 +181,7 @@ class Persistence(Middleware):
         await self._undo(before)
         return None
 
-    async def _handle_with_others(
+    async def _handle_in_shared_commit(
         self, shared: SharedCommit, envelope: MessageEnvelope, message: object, next_fn: Next
     ) -> object:
         """Handle a message as part of *shared*, a single commit that covers several messages.
@@ -238,7 +238,7 @@ class Persistence(Middleware):
         """Run the handler, and return the results to store, or None if it stashed the message."""
         _check_sender(envelope)
         sends = self._deliverer.collect(self._cell)
-        with holding(sends):
+        with holding_sends(sends):
             outcome = await _outcome(envelope, message, next_fn)
         if envelope.checkpoints is not None:
             # Write the handler's progress reports before we commit. After the commit the handler

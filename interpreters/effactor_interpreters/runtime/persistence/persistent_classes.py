@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.state.system import System
 
 
-_GENERATED: Final = "#"
+_GENERATED_NAME_MARK: Final = "#"
 """The character that marks a generated actor name, as in `Counter#1`."""
 
 
@@ -90,14 +90,14 @@ def is_stable(path: str, parent: Cell | None) -> bool:
         # This is a virtual actor. Its id always comes from the user, even if it contains the "#"
         # that marks generated names.
         return True
-    if _GENERATED in path.rpartition("/")[2]:
+    if _GENERATED_NAME_MARK in path.rpartition("/")[2]:
         return False
     # Stop at a persistent ancestor, because its path was checked when it was spawned.
     while parent is not None and not parent.actor.__effactor_persistent__:
         # For the topmost actor, check the whole path. In a host process, that actor may have
         # further ancestors in the main process.
         name = parent.ref.path if parent.parent is None else parent.ref.name
-        if _GENERATED in name or parent.ref.path.startswith(ROOT):
+        if _GENERATED_NAME_MARK in name or parent.ref.path.startswith(ROOT):
             return False
         parent = parent.parent
     return True

@@ -138,7 +138,7 @@ class SharedCommit:
         """
         if isinstance(reply, Wait | FiberWait):
             when_settled(reply, lambda: None)
-            self._cell.system.settled += 1
+            self._cell.system.settled_ask_count += 1
 
     async def _store_all(self) -> None:
         while self._unstored and not self.has_failed:

@@ -257,8 +257,8 @@ class Cell(FiberOwner, TurnTaker["System"]):
         driver = self.driver
         if driver is None or self.state != SUSPENDED or not isinstance(driver.waiting, Wait):
             return None
-        link = None if self.guarded else driver.waiting.link()
-        return None if link is None or self.system.world.is_reply_under_way(link) else link
+        link = None if self.has_timeout else driver.waiting.link()
+        return None if link is None or self.system.world.is_reply_in_transit(link) else link
 
     # ------------------------------------------------------------ what `ActorCell` implements
 

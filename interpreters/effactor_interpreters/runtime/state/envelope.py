@@ -110,14 +110,14 @@ class MessageEnvelope:
         "__dict__",
         "caused_by",
         "cell",
-        "further",
         "handled_by",
-        "is_handled",
+        "is_being_handled",
         "is_simple",
         "key",
         "kind",
         "limit",
         "message",
+        "next_call",
         "options",
         "reply",
         "sender_cell",
@@ -206,14 +206,14 @@ class MessageEnvelope:
         # stream, `trail` or propagated context variables.
         self.is_simple: bool = options is None
         self.handled_by: Cell = cell  # the cell that runs the handler, which may be a pool worker
-        self.is_handled: bool = False  # true while the handler is running
+        self.is_being_handled: bool = False  # true while the handler is running
         # The message that the sender was handling, if known. For a task that a concurrent handler
         # created, this may instead be the router of the handler's actor. Cleared after handling.
         self.caused_by: MessageEnvelope | Routing | None = None
         # Tracks the middleware's latest call to `next_fn`, so that we can detect a missing `await`.
         # `handling/middleware.py` lists the possible values. This field and `stashed` are not set
         # until handling begins.
-        self.further: Any
+        self.next_call: Any
         self.stashed: bool  # whether the handler has stashed the message
 
         if sender is None:
@@ -277,7 +277,7 @@ class MessageEnvelope:
             self.carried = carrier.capture()
             self.is_simple = False
             if self.options is not None and self.options.headers:
-                self.carried = carrier.continued(self.options.headers, self.carried)
+                self.carried = carrier.with_trace_from(self.options.headers, self.carried)
         self.span = system.events.next_span()
         if type(self.caused_by) is MessageEnvelope:
             self.parent_span = self.caused_by.span or None
@@ -336,10 +336,10 @@ class MessageEnvelope:
 
     def outgoing_headers(self) -> dict[str, Any]:
         """Return the headers to send to another process, including the tracing headers."""
-        # Normally we send the trace context that was captured from the sender. But if `is_handled`
+        # Normally we send the trace context that was captured from the sender. But if `is_being_handled`
         # is true, a local proxy's handler is forwarding the message. In that case, send the proxy's
         # current span.
-        carried = None if self.is_handled else self.carried
+        carried = None if self.is_being_handled else self.carried
         headers = {**self.headers, **self.cell.system.carrier.headers(carried)}
         if self.step_cause is not None:
             headers[_STEP_CAUSE] = self.step_cause
@@ -358,7 +358,7 @@ class MessageEnvelope:
         return self.cell.priority_of(self.message) if chosen is None else chosen
 
     @property
-    def passes_on(self) -> bool:
+    def has_inheritable_state(self) -> bool:
         """Whether the handler's own asks must inherit anything from this message.
 
         They inherit its cancellation token and its tracing state (`trail`).
@@ -451,7 +451,7 @@ def unpack_item(item: object) -> tuple[object, Reply | None]:
     return item, None
 
 
-def users_message(message: object) -> object:
+def unwrap_message(message: object) -> object:
     """Unwrap *message* if it is an envelope. Otherwise return it unchanged."""
     return message.message if type(message) is MessageEnvelope else message
 
@@ -493,7 +493,9 @@ def envelope_of(sender: Sender | None) -> MessageEnvelope | None:
 
 
 @contextmanager
-def because_of(sender: Sender, envelope: MessageEnvelope | None) -> Generator[None, None, None]:
+def attributed_to_message(
+    sender: Sender, envelope: MessageEnvelope | None
+) -> Generator[None, None, None]:
     """Within the block, treat *envelope* as the cause of every message that *sender* sends.
 
     Timers use this, because the actor may be handling an unrelated message when a timer fires.

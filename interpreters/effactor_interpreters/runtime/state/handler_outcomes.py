@@ -16,7 +16,7 @@ from effactor.actors._errors import HandlerFailed, Unhandled
 from effactor.actors._message import is_declared
 from effactor.programs._errors import Failed
 from effactor.programs._program import Program
-from effactor_interpreters.fibers.exception_notes import note
+from effactor_interpreters.fibers.exception_notes import note_activity
 from effactor_interpreters.fibers.outcomes import FATAL, Marker
 from effactor_interpreters.runtime.turns.turn import RUNNING
 
@@ -37,7 +37,7 @@ WORK: Final[Any] = (Program, COROUTINE, Future, GENERATOR)
 """If a handler returns one of these types, the runtime must process it further to get the reply."""
 
 
-def as_raised(target: Cell, message: object, error: BaseException) -> BaseException:
+def error_for_sender(target: Cell, message: object, error: BaseException) -> BaseException:
     """Return the exception to raise in the sender, after a handler has raised *error*.
 
     That is the error itself, except in four cases:
@@ -85,7 +85,7 @@ def is_unhandled(target: Cell, message: object, error: BaseException) -> bool:
 
 def note_handling(cell: Cell, message: object, error: BaseException) -> None:
     """Add a note to *error* that names the actor and the message that it was handling."""
-    note(error, f"in {cell.full_path}: handling {brief(message)}")
+    note_activity(error, cell.full_path, f"handling {brief(message)}", kind="handling")
 
 
 def log_declared(cell: Cell, message: object, error: BaseException) -> None:
@@ -100,7 +100,7 @@ def as_failure(target: Cell, message: object, error: BaseException) -> object:
     if is_declared(message, error):
         return error.error if type(error) is Failed else error
     if isinstance(error, HandlerFailed) and isinstance(error.cause, CancelledError):
-        return error  # `as_raised` has wrapped it already
+        return error  # `error_for_sender` has wrapped it already
     if is_unhandled(target, message, error):
         return error  # no handler matched the message, so do not wrap the error
     return HandlerFailed(target.full_path, message, error)

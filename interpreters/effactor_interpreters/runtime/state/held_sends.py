@@ -47,14 +47,14 @@ class SendCollector(Protocol):
 
 
 HELD_SENDS: Final[ContextVar[SendCollector | None]] = ContextVar("effactor_held", default=None)
-"""The collector for the messages that the current handler sends. `holding` sets it, and
+"""The collector for the messages that the current handler sends. `holding_sends` sets it, and
 `System.drain` clears it before running other actors. Every function that sends or publishes reads
 it.
 """
 
 
 @contextmanager
-def holding(collector: SendCollector) -> Generator[None, None, None]:
+def holding_sends(collector: SendCollector) -> Generator[None, None, None]:
     """Pass every message that is sent within the `with` block to *collector*."""
     HELD_SENDS.set(collector)
     try:
@@ -76,7 +76,7 @@ def held_sends(system: System) -> SendCollector | None:
     return collector if actor is None or actor is collector.sender else None
 
 
-def is_held(receiver: Cell, message: object, options: SendOptions | None) -> bool:
+def try_hold(receiver: Cell, message: object, options: SendOptions | None) -> bool:
     """Hold *message* back if a persistent actor's handler is sending it. Return True if held."""
     collector = held_sends(receiver.system)
     if collector is None:

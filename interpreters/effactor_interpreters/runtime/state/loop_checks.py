@@ -8,7 +8,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.state.system import System
 
 
-def elsewhere(who: str, what: str = "") -> RuntimeError:
+def wrong_thread_or_loop_error(who: str, what: str = "") -> RuntimeError:
     """Build the error for a call from the wrong thread or event loop.
 
     *who* names the actor or the system; *what* names the function that was called, or is "".
@@ -22,17 +22,17 @@ def elsewhere(who: str, what: str = "") -> RuntimeError:
     )
 
 
-def check_here(system: System, what: str) -> None:
+def check_on_loop(system: System, what: str) -> None:
     """Raise RuntimeError unless the caller is on the system's event loop.
 
     A handler that runs in a dispatcher's thread does not count as being on the loop. If the system
     has not started, it has no loop yet and the check passes.
     """
-    if system.loop is not None and not system.world.is_here():
-        raise elsewhere(f"the actor system {system.name!r}", what)
+    if system.loop is not None and not system.world.is_on_loop():
+        raise wrong_thread_or_loop_error(f"the actor system {system.name!r}", what)
 
 
-def no_loop_here(system: System) -> str:
+def no_loop_message(system: System) -> str:
     """Return the error message for using *system* in a thread without a running event loop."""
     if system.loop is None:
         return (
@@ -40,14 +40,14 @@ def no_loop_here(system: System) -> str:
             "coroutine, such as the one that asyncio.run runs"
         )
     if system.loop.is_closed():
-        return another_loop(system)
+        return wrong_loop_message(system)
     return (
         f"the actor system {system.name!r} runs on the thread of its event loop, and this is "
         "another thread; call ref.tell_threadsafe or ref.ask_threadsafe"
     )
 
 
-def another_loop(system: System) -> str:
+def wrong_loop_message(system: System) -> str:
     """Return the error message for using *system* on the wrong event loop."""
     if system.loop.is_closed():
         return (

@@ -66,7 +66,7 @@ from effactor_interpreters.runtime.state.system_messages import (
     PROBE,
     StopRequest,
     SystemMessage,
-    asked_to_stop,
+    describe_stop_request,
 )
 from effactor_interpreters.runtime.turns.turn import IDLE, STOPPED
 
@@ -424,7 +424,7 @@ class MessageQueue:
         if result is None:
             self._wake()
         elif type(result) is Full:
-            self._found_full(envelope, result)
+            self._on_inbox_full(envelope, result)
         elif isfuture(result):
             _watch_delivery(envelope, result)
         else:
@@ -482,7 +482,7 @@ class MessageQueue:
 
     # ------------------------------------------------------------ when the inbox is full
 
-    def _found_full(self, envelope: MessageEnvelope, full: Full) -> None:
+    def _on_inbox_full(self, envelope: MessageEnvelope, full: Full) -> None:
         """Block or reject an ask that did not fit into the inbox.
 
         For a tell, only set `envelope.full`. The sender checks that field, and then waits or
@@ -966,7 +966,7 @@ def start_expiry_timer(envelope: MessageEnvelope, reply: Reply) -> None:
     def expire() -> None:
         envelope.has_expiry_timer = False
         # The ask must not expire if its handler is running or has already replied.
-        still_waits = envelope.reply is not None and not envelope.is_handled
+        still_waits = envelope.reply is not None and not envelope.is_being_handled
         if still_waits and not reply.done():
             refuse(cell, envelope.message, reply, Refusal(envelope.expired_error()), envelope)
             cell.system.world.on_ask_cancelled(cell)
@@ -994,7 +994,7 @@ class ClosedMailbox:
     def reason(self) -> str:
         """Why the actor stopped. The text is built lazily, because it is rarely needed."""
         if not isinstance(self._why, str):
-            self._why = asked_to_stop(self._why.full_path)
+            self._why = describe_stop_request(self._why.full_path)
         return self._why
 
     def append(self, item: object) -> None:
@@ -1015,7 +1015,7 @@ def why_stopped(cell: Cell) -> str:
         # Fall back to a generic reason. The cell has no reason yet if its stop request is still
         # queued, or if a shutdown has ended the actor's handlers but not yet stopped the actor.
         by = f"the shutdown of /{system.name}" if system.closing else ""
-        reason = asked_to_stop(by)
+        reason = describe_stop_request(by)
     mailbox = cell.mailbox
     if cell.state != STOPPED or type(mailbox) is not ClosedMailbox:
         return f"is stopping ({reason})"

@@ -21,7 +21,7 @@ OWNING_SYSTEMS: Final[ContextVar[tuple[System, ...]]] = ContextVar("effactor_own
 In a handler or a step, this is only its own system, regardless of the caller. Each
 `async with system` adds a system, and tasks inherit the value.
 
-`enter_system`, `call_within` and a new actor's context set it. `binding_here` reads it to find the
+`enter_system`, `call_within` and a new actor's context set it. `resolve_in_current_system` reads it to find the
 system for a virtual actor.
 """
 

@@ -28,12 +28,12 @@ if TYPE_CHECKING:
 
 PROTOCOL: Final = 5
 
-LARGE: Final = 256 << 10
+LARGE_BUFFER_SIZE: Final = 256 << 10
 """Buffers of at least this many bytes are sent separately instead of being copied into the pickle.
 The chunks in which a pickler writes ordinary data are always smaller than this.
 """
 
-PIECE: Final = 1 << 20
+PIECE_SIZE: Final = 1 << 20
 """How many bytes of a buffer we copy at a time. Each copy holds the GIL."""
 
 
@@ -53,7 +53,11 @@ class PacketWriter:
     def write(self, chunk: Buffer, /) -> None:
         if isinstance(chunk, pickle.PickleBuffer):
             self._chunks.append(bytes(chunk.raw()))
-        elif len(chunk) >= LARGE and self._chunks and self._chunks[-1].endswith(_opcode_of(chunk)):
+        elif (
+            len(chunk) >= LARGE_BUFFER_SIZE
+            and self._chunks
+            and self._chunks[-1].endswith(_opcode_of(chunk))
+        ):
             before = self._chunks[-1].removesuffix(_opcode_of(chunk))
             self._chunks[-1] = before + pickle.NEXT_BUFFER
             self._keep(chunk)
@@ -62,7 +66,7 @@ class PacketWriter:
 
     def buffer_callback(self, buffer: pickle.PickleBuffer) -> bool:
         """Keep a large buffer out of band. Return True for a small buffer, to pickle it inline."""
-        if buffer.raw().nbytes < LARGE:
+        if buffer.raw().nbytes < LARGE_BUFFER_SIZE:
             return True
         self._keep(buffer)
         return False
@@ -114,8 +118,8 @@ def copy_of(buffer: Buffer) -> bytes | bytearray:
 
 def pieces_of(view: memoryview) -> Iterator[memoryview]:
     """Split a buffer without copying it."""
-    for start in range(0, view.nbytes, PIECE):
-        yield view[start : start + PIECE]
+    for start in range(0, view.nbytes, PIECE_SIZE):
+        yield view[start : start + PIECE_SIZE]
 
 
 @final

@@ -64,7 +64,7 @@ class Link(Protocol):
     target: Cell
     message: object
     # A cache for deadlock detection: the actor at the end of this chain of asks, and the counter
-    # `system.settled` when we found that actor. The cache is valid only while the counter is
+    # `system.settled_ask_count` when we found that actor. The cache is valid only while the counter is
     # unchanged.
     end: tuple[Cell, int] | None
 
@@ -101,7 +101,7 @@ class Wait(Pause):
     def _finish(self) -> None:
         self.finished = True
         if self.target is not None:
-            self.target.system.settled += 1
+            self.target.system.settled_ask_count += 1
         if self.timer is not None:
             self.timer.cancel()
         if self.cell is not None:
@@ -210,7 +210,7 @@ class FiberWait:
         """End the wait and return the waiting fiber, or None if the wait had already ended."""
         fiber = self.fiber
         self.fiber = None
-        self.target.system.settled += 1
+        self.target.system.settled_ask_count += 1
         if self.timer is not None:
             self.timer.cancel()
         return fiber

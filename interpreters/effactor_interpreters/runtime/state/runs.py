@@ -149,7 +149,7 @@ class ProgramRun(FiberOwner):
 
 
 @contextmanager
-def acting(owner: Sender) -> Generator[None, None, None]:
+def acting_as(owner: Sender) -> Generator[None, None, None]:
     """Attribute the messages and timers created within the `with` block to *owner*."""
     system = owner.system
     previous = system.running

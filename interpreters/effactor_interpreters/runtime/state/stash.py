@@ -114,7 +114,7 @@ def take_user_messages(cell: Cell) -> list[object]:
 
     System messages stay in the mailbox.
     """
-    stashed = take_stashed(cell) + cell.system.world.take_under_way(cell)
+    stashed = take_stashed(cell) + cell.system.world.take_in_transit(cell)
     mailbox = cast("CellMailbox | None", cell.mailbox)
     if type(mailbox) is MessageQueue:
         return [*stashed, *mailbox.take_matching(lambda _: True, None)]

@@ -75,7 +75,7 @@ class StopRequest(SystemMessage):
     @property
     def reason(self) -> str:
         """The reason for the stop, for error messages."""
-        return self.why or asked_to_stop(self.by)
+        return self.why or describe_stop_request(self.by)
 
     @override
     def __repr__(self) -> str:
@@ -178,6 +178,6 @@ class DeathNotice(SystemMessage):
         return quoted(self.about)
 
 
-def asked_to_stop(by: str) -> str:
+def describe_stop_request(by: str) -> str:
     """Describe a stop request; *by* is the path of its sender, or "" for code outside of actors."""
     return f"asked to stop by {by}" if by else "asked to stop"

@@ -10,7 +10,7 @@ from weakref import ref
 if TYPE_CHECKING:
     from effactor_interpreters.runtime.state.system import System
 
-NAMELESS: Final = "system"
+DEFAULT_SYSTEM_NAME: Final = "system"
 """The name generated for the first unnamed system. The next gets "system-2", and so on.
 
 Every unnamed system also accepts paths that start with `/system/`.
@@ -29,7 +29,7 @@ class SystemNames:
         self._private = count(1)
         self._lock = threading.Lock()
 
-    def nameless(self, system: System) -> str:
+    def generate_name(self, system: System) -> str:
         """Name a system, with the lowest free number: `system`, `system-2` and so on."""
         with self._lock:
             for number in count(1):
@@ -37,7 +37,7 @@ class SystemNames:
                 holder = None if weak_holder is None else weak_holder()
                 if holder is None or holder.is_over:
                     self._nameless[number] = ref(system)
-                    return NAMELESS if number == 1 else f"{NAMELESS}-{number}"
+                    return DEFAULT_SYSTEM_NAME if number == 1 else f"{DEFAULT_SYSTEM_NAME}-{number}"
         raise AssertionError  # unreachable, because the loop is infinite
 
     def private(self) -> int:

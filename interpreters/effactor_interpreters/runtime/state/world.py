@@ -99,7 +99,7 @@ class World(Protocol):
         """Return the event loop on which handlers' coroutines run."""
         ...
 
-    def bound(self, system: System) -> LoopEnd | None:
+    def on_system_bound(self, system: System) -> LoopEnd | None:
         """Register a system that has attached to the event loop.
 
         If the loop could close before the system shuts down, return an object that watches for
@@ -113,7 +113,7 @@ class World(Protocol):
     async def let_others_run(self) -> None:
         """Yield to the event loop. Called when a coroutine sends many messages without waiting."""
 
-    def is_here(self) -> bool:
+    def is_on_loop(self) -> bool:
         """Return whether the caller is running on this world's event loop."""
         ...
 
@@ -160,15 +160,15 @@ class World(Protocol):
     def on_ask_cancelled(self, cell: Cell) -> None:
         """Called when an ask to *cell* is cancelled or times out, so its message can be removed."""
 
-    def count_under_way(self, cell: Cell) -> int:
+    def count_in_transit(self, cell: Cell) -> int:
         """Count the messages that were sent to *cell*, and have not reached its mailbox."""
         ...
 
-    def take_under_way(self, cell: Cell) -> list[object]:
+    def take_in_transit(self, cell: Cell) -> list[object]:
         """Remove and return, in order, the messages that are still in transit to *cell*."""
         ...
 
-    def is_reply_under_way(self, reply: object) -> bool:
+    def is_reply_in_transit(self, reply: object) -> bool:
         """Return whether an outcome for *reply* has been sent but has not arrived yet."""
         ...
 
@@ -200,7 +200,7 @@ class World(Protocol):
         """Call a user's function on behalf of `free_call`."""
         ...
 
-    def call_through(
+    def call_via_thread(
         self,
         in_thread: Callable[[Callable[[], object]], object],
         function: Callable[..., object],

@@ -38,7 +38,7 @@ WIRING: Final = Wiring(
 )
 
 
-def world_here(*, inline: bool = True) -> World:
+def default_world(*, inline: bool = True) -> World:
     """Return the default world: the simulated one in a scenario, otherwise the live one.
 
     If *inline* is false, every ask is queued instead of calling its handler directly.

@@ -15,7 +15,7 @@ from effactor.streams._iterated import Iterated
 from effactor_interpreters.runtime.actors.ephemeral_ask import create_ephemeral, start_ephemeral
 from effactor_interpreters.runtime.asking.reply_consumers import (
     ReplyStream,
-    on_its_thread,
+    call_on_system_thread,
 )
 from effactor_interpreters.runtime.lifecycle.start_and_stop import stop_cell
 from effactor_interpreters.runtime.system.run_free import run_as_actor
@@ -154,4 +154,4 @@ class ChildStream(Iterated[Any]):
             return
         # Remember not to stop the child twice. A second stop request would interrupt its cleanup.
         self._is_abandoned = True
-        on_its_thread(self._parent.system, stop_cell, binding_of(child), "now")
+        call_on_system_thread(self._parent.system, stop_cell, binding_of(child), "now")

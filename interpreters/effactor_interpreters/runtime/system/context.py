@@ -19,7 +19,7 @@ from effactor_interpreters.runtime.actors.spawning import spawn
 from effactor_interpreters.runtime.actors.watching import unwatch, watch
 from effactor_interpreters.runtime.handling.dispatchers import handled_in_thread
 from effactor_interpreters.runtime.state.envelope import envelope_of
-from effactor_interpreters.runtime.state.loop_checks import check_here
+from effactor_interpreters.runtime.state.loop_checks import check_on_loop
 from effactor_interpreters.runtime.state.mailbox import why_stopped
 from effactor_interpreters.runtime.state.stash import unstash_all
 from effactor_interpreters.runtime.system.become import become
@@ -30,7 +30,7 @@ from effactor_interpreters.runtime.system.scheduled_messages import (
     Scheduled,
     tell_after_delay,
 )
-from effactor_interpreters.runtime.turns.current_task import known_as
+from effactor_interpreters.runtime.turns.current_task import with_public_class_name
 from effactor_interpreters.runtime.turns.turn import RUNNING, STOPPED
 
 if TYPE_CHECKING:
@@ -49,7 +49,7 @@ if TYPE_CHECKING:
 
 def _check_in_own_handler(cell: Cell, what: str) -> None:
     """Raise RuntimeError unless the caller is one of this actor's own handlers."""
-    check_here(cell.system, f"context.{what}")
+    check_on_loop(cell.system, f"context.{what}")
     current = cell.system.current_cell()
     if cell.state != RUNNING and (current is None or current.front is not cell):
         raise RuntimeError(
@@ -70,7 +70,7 @@ def _check_temporary(actor: Actor[Any]) -> None:
         )
 
 
-@known_as("ActorContext")
+@with_public_class_name("ActorContext")
 class CellContext(Orchestrating):
     """Implements `ActorContext`. See that class for the full documentation.
 
@@ -158,13 +158,13 @@ class CellContext(Orchestrating):
 
     def watch(self, ref: ActorRef[Any]) -> None:
         """Receive the message `Terminated` when another actor has stopped."""
-        check_here(self._cell.system, "context.watch")
+        check_on_loop(self._cell.system, "context.watch")
         require_ref("context.watch", ref)
         watch("context.watch", self._cell, ref)
 
     def unwatch(self, ref: ActorRef[Any]) -> None:
         """Stop watching another actor."""
-        check_here(self._cell.system, "context.unwatch")
+        check_on_loop(self._cell.system, "context.unwatch")
         require_ref("context.unwatch", ref)
         unwatch(self._cell, ref)
 
@@ -212,7 +212,7 @@ class CellContext(Orchestrating):
 
 def _timer_target(where: str, cell: Cell, to: ActorRef[Any] | None) -> ActorRef[Any]:
     """Check that the actor may set a timer now, and return the receiver of the timer's message."""
-    check_here(cell.system, f"context.{where}")
+    check_on_loop(cell.system, f"context.{where}")
     if to is not None:
         require_ref(where, to, "to")
     if cell.state == STOPPED:  # nothing would ever cancel a stopped actor's timer

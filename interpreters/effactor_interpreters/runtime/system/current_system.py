@@ -68,7 +68,7 @@ def enter_system(system: System, *, is_default: bool = False) -> None:
     """
     # Skip the `on_bound` hooks, which would connect the broker, for example. Our caller starts
     # those features itself, so that it can shut the system down if one of them fails.
-    system.bind(tells_parts=False)
+    system.bind(notifies_parts=False)
     owners = OWNING_SYSTEMS.get()
     system.parts.attach(_Entered(ENTERED_SYSTEM.get(), owners, is_default))
     ENTERED_SYSTEM.set(system)
@@ -80,7 +80,7 @@ def enter_system(system: System, *, is_default: bool = False) -> None:
 def replace_default(old: System, new: System) -> None:
     """Replace the unused default system *old* with *new*, and attach *new* to the running loop."""
     old.parts.get(_Entered).replacement = new
-    old.start_nothing_more()
+    old.refuse_new_actors()
     old.is_closed = True
     new.parts.attach(_Entered(None, (), is_default=True))
     new.bind()
@@ -98,7 +98,7 @@ def note_new_system(system: System) -> None:
     _ALL_SYSTEMS[system] = None
 
 
-def binding_here(where: str, ref: ActorRef[Any]) -> Binding | MissingActor:
+def resolve_in_current_system(where: str, ref: ActorRef[Any]) -> Binding | MissingActor:
     """Resolve a virtual actor's ref in the current system.
 
     Raise `UnboundRef` if there is no current system, or more than one.

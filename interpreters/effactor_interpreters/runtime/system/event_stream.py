@@ -15,9 +15,9 @@ from weakref import WeakKeyDictionary
 from effactor import events
 from effactor._internal.arguments import check_callable, count
 from effactor._internal.quoting import quoted
-from effactor_interpreters.runtime.actors.configured import configure_later
+from effactor_interpreters.runtime.actors.configured import convert_to_configured
 from effactor_interpreters.runtime.asking.channel import Channel
-from effactor_interpreters.runtime.state.loop_checks import check_here
+from effactor_interpreters.runtime.state.loop_checks import check_on_loop
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -109,7 +109,7 @@ class Events:
                 raise TypeError(
                     f"subscribe: kinds must be classes of effactor.events, got {quoted(kind)}"
                 )
-        check_here(self._system, "subscribe")
+        check_on_loop(self._system, "subscribe")
         chosen = frozenset(kind for kind in _ALL_KINDS if not kinds or issubclass(kind, kinds))
         subscription = EventListener(self, listener, chosen)
         for kind in subscription.kinds:
@@ -144,7 +144,7 @@ class Events:
         """Remove a listener."""
         if subscription.ended:
             return
-        check_here(self._system, "cancel")
+        check_on_loop(self._system, "cancel")
         subscription.ended = True
         for kind in subscription.kinds:
             del self._of_kind[kind][subscription]
@@ -201,7 +201,7 @@ class EventStream:
     async def __anext__(self) -> Any:
         """Wait for the next event."""
         if not self._subscription.ended:
-            check_here(self._system, "events.stream")
+            check_on_loop(self._system, "events.stream")
         async with self._consumer_lock:
             return await anext(self._channel)
 
@@ -229,7 +229,7 @@ class EventStream:
         if subscription is None or subscription.ended:
             return
         system = self._system
-        if system.loop is None or system.world.is_here():
+        if system.loop is None or system.world.is_on_loop():
             subscription.cancel()
             return
         # Garbage collection can run on any thread. The RuntimeError means that the loop is closed.
@@ -247,7 +247,7 @@ def _give_envelopes_to_all(system: System) -> None:
     for cell in new_cells:
         cell.extras.is_traceable = True
         if cell.is_plain:
-            configure_later(cell)
+            convert_to_configured(cell)
 
 
 def events_of(system: System) -> Events:

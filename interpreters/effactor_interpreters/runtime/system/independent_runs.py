@@ -9,7 +9,7 @@ from effactor._internal.quoting import quoted
 from effactor.programs._again import in_rounds
 from effactor.programs._exits import Died, FailedWith
 from effactor.programs._names import name_of
-from effactor_interpreters.fibers.exception_notes import LOG, lost
+from effactor_interpreters.fibers.exception_notes import LOG, log_lost_error
 from effactor_interpreters.fibers.scopes import AmongHandlers
 from effactor_interpreters.runtime.state.held_sends import held_sends
 from effactor_interpreters.runtime.state.parts import Part
@@ -67,8 +67,8 @@ def _begin(system: System, run_id: str, program: AnyProgram) -> None:
 
 def _ended(run: ProgramRun, run_id: str, outcome: Exit[Any, Any]) -> None:
     if isinstance(outcome, FailedWith):
-        lost(run.fiber, f"the run {quoted(run_id)} has failed", outcome.error)
+        log_lost_error(run.fiber, f"the run {quoted(run_id)} has failed", outcome.error)
     elif isinstance(outcome, Died):
-        lost(run.fiber, f"the run {quoted(run_id)} has failed", outcome.defect)
+        log_lost_error(run.fiber, f"the run {quoted(run_id)} has failed", outcome.defect)
     if run in run.system.runs:
         run.system.forget_run(run)

@@ -86,7 +86,7 @@ class Orchestrating:
             raise ValueError(
                 "race: asks must be at least one pair of a target and a message, got none"
             )
-        return builder.run(self._cell, Lash(FirstSuccess(programs), _unwrapped))
+        return builder.run(self._cell, Lash(FirstSuccess(programs), _unwrap_handler_errors))
 
     def zip(self, a: object, b: object, **how: Any) -> Coroutine[Any, Any, Any]:
         """Ask two actors concurrently. A failure interrupts the other ask."""
@@ -108,7 +108,7 @@ class Orchestrating:
         return items
 
 
-def _unwrapped(failed: BranchesFailed[Any]) -> Program[Any, Any]:
+def _unwrap_handler_errors(failed: BranchesFailed[Any]) -> Program[Any, Any]:
     """Replace the wrapper errors with the handlers' own exceptions, so that `except*` matches."""
     errors = tuple(map(as_exception, failed.failures))
     return Fail(BranchesFailed(failed.needed, failed.of, errors))
@@ -224,7 +224,7 @@ async def _ask_child(cell: Cell, ask: Program[Any, Any]) -> Any:
     # fast path. The annotation is loose, because this function's signature differs from the others
     # in `system.table`.
     at_once: Callable[..., object] | None = system.table.get(AtOnce)
-    if at_once is None or system.current_cell() is not cell or not system.world.is_here():
+    if at_once is None or system.current_cell() is not cell or not system.world.is_on_loop():
         return await run_as_actor(cell, ask)
     try:
         answer = at_once(ask, cell, None, None)

@@ -19,7 +19,11 @@ from effactor_interpreters.runtime.state.cell import Cell
 from effactor_interpreters.runtime.state.system import System
 from effactor_interpreters.runtime.state.system_messages import StopRequest
 from effactor_interpreters.runtime.system.actor_system import wrap_in_actor_system
-from effactor_interpreters.runtime.system.assembly import WIRING, attach_standard_parts, world_here
+from effactor_interpreters.runtime.system.assembly import (
+    WIRING,
+    attach_standard_parts,
+    default_world,
+)
 
 if TYPE_CHECKING:
     from effactor.actors._actor import Actor
@@ -45,7 +49,7 @@ class PrivateSystem(System):
         # Queue all asks instead of calling handlers directly. The nesting limit is per system, so a
         # chain of private systems could overflow the stack. It also saves memory, because the
         # system then needs only one driver.
-        world = world_here(inline=False)
+        world = default_world(inline=False)
         self._number: int = world.names.private()
         super().__init__(f"private-{self._number}", world, WIRING)
         attach_standard_parts(self)
@@ -76,7 +80,7 @@ class PrivateSystem(System):
             if self._root is not None:
                 stop_cell(self._root, "now")
             else:
-                self.start_nothing_more()
+                self.refuse_new_actors()
             raise
 
     @override
@@ -107,7 +111,7 @@ class PrivateSystem(System):
         if cell is not self._root:
             return
         # The root actor has stopped, so end all other programs, timers and actors in its system.
-        self.start_nothing_more()
+        self.refuse_new_actors()
         for run in list(self.runs):
             run.fiber.interrupt()
         self.timers.end(None)

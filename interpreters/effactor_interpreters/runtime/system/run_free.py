@@ -10,11 +10,11 @@ from effactor.programs._again import Again, in_rounds
 from effactor.programs._exits import FailedWith
 from effactor.programs._step_keys import current_call, current_scope, unstored_work
 from effactor.programs._structure import require_program
-from effactor_interpreters.fibers.context_variables import using
+from effactor_interpreters.fibers.context_variables import using_values
 from effactor_interpreters.fibers.synchronous import answer_of
 from effactor_interpreters.runtime.lifecycle.join import call_when_stopped
-from effactor_interpreters.runtime.lifecycle.shutdown_gate import check_outside
-from effactor_interpreters.runtime.state.loop_checks import check_here
+from effactor_interpreters.runtime.lifecycle.shutdown_gate import check_accepts_outside_work
+from effactor_interpreters.runtime.state.loop_checks import check_on_loop
 from effactor_interpreters.runtime.state.mailbox import why_stopped
 from effactor_interpreters.runtime.state.runs import ProgramRun, end_of
 from effactor_interpreters.runtime.turns.turn import STOPPED
@@ -37,7 +37,7 @@ async def run_free(system: System, program: Program[Any, Any]) -> Any:
         result = await cell.run_program(program)
     else:
         if system.closing:
-            check_outside(system, "cannot run programs any more")
+            check_accepts_outside_work(system, "cannot run programs any more")
         run = ProgramRun(system, program)
         outcome = run.begin()
         if outcome is None:
@@ -52,7 +52,7 @@ async def run_free(system: System, program: Program[Any, Any]) -> Any:
 
 
 def _perform_with(keys: Carried, perform: Callable[..., object], *arguments: object) -> object:
-    with using(keys):
+    with using_values(keys):
         return perform(*arguments)
 
 
@@ -65,7 +65,7 @@ async def run_as_actor(cell: Cell, program: Program[Any, Any]) -> Any:
     Raises:
         RuntimeError: If called outside of the actor's thread or event loop.
     """
-    check_here(cell.system, "self.context")
+    check_on_loop(cell.system, "self.context")
     if cell.system.current_cell() is cell:
         return await cell.run_program(program)
     if cell.state == STOPPED:

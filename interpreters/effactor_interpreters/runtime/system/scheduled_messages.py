@@ -17,9 +17,13 @@ from effactor._internal.quoting import quoted
 from effactor.actors._timers import CancelTimer, ScheduleOnce, Timer
 from effactor_interpreters.runtime.actors.finding import known_cell, tell_from_timer
 from effactor_interpreters.runtime.state.cell import Cell
-from effactor_interpreters.runtime.state.envelope import MessageEnvelope, because_of, envelope_of
-from effactor_interpreters.runtime.state.loop_checks import check_here
-from effactor_interpreters.runtime.state.runs import acting
+from effactor_interpreters.runtime.state.envelope import (
+    MessageEnvelope,
+    attributed_to_message,
+    envelope_of,
+)
+from effactor_interpreters.runtime.state.loop_checks import check_on_loop
+from effactor_interpreters.runtime.state.runs import acting_as
 from effactor_interpreters.runtime.state.system_messages import SystemMessage
 
 if TYPE_CHECKING:
@@ -49,7 +53,7 @@ def tell_after_delay(
     def fire() -> None:
         system.timers.remove(timer)
         # Send the message on behalf of the actor that scheduled it, even if that actor has stopped.
-        with acting(sender), because_of(sender, envelope):
+        with acting_as(sender), attributed_to_message(sender, envelope):
             tell_from_timer(system, ref, message)
 
     what = f"schedule_once of {type(message).__name__} to {ref.path}"
@@ -87,7 +91,7 @@ class Scheduled:
 
     def cancel(self) -> bool:
         """Cancel the timer. Return whether it was still active."""
-        check_here(self._owner.system, "cancel")
+        check_on_loop(self._owner.system, "cancel")
         return self._owner.system.timers.remove(self)
 
     @override
@@ -127,7 +131,7 @@ class Recurring(Scheduled):
         owner.system.timers.add(self, owner, handle)
 
     def _fire(self) -> None:
-        with acting(self._owner):
+        with acting_as(self._owner):
             if self._last_tick is not None and self._last_tick.is_waiting:
                 self._schedule_next()
                 return

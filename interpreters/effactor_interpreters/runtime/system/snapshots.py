@@ -19,11 +19,11 @@ from effactor._internal.quoting import quoted
 from effactor.actors._actor import Actor
 from effactor.actors._errors import ActorStopped, HandlerFailed, UnknownActors
 from effactor_interpreters.fibers.exception_notes import note
-from effactor_interpreters.runtime.actors.finding import nearest
+from effactor_interpreters.runtime.actors.finding import similar_paths
 from effactor_interpreters.runtime.actors.pool import Worker
 from effactor_interpreters.runtime.lifecycle.start_and_stop import restore
 from effactor_interpreters.runtime.state.envelope import Question
-from effactor_interpreters.runtime.state.loop_checks import check_here
+from effactor_interpreters.runtime.state.loop_checks import check_on_loop
 from effactor_interpreters.runtime.state.replies import Callback, reject
 from effactor_interpreters.runtime.state.system_messages import SystemMessage
 
@@ -129,7 +129,7 @@ def load(system: System, states: Mapping[str, Any], unknown: Unknown) -> Corouti
 
 
 def _check_outside(system: System, where: str) -> None:
-    check_here(system, where)
+    check_on_loop(system, where)
     cell = system.current_cell()
     if cell is not None and cell.system is system:
         raise RuntimeError(
@@ -173,7 +173,7 @@ def _targets(system: System, states: Mapping[str, Any], unknown: Unknown) -> lis
         check_type("load_state", "the keys of states", path, str, "paths")
         cell = system.cells.get(path) or system.cells.get(system.relative(path))
         if cell is None or not cell.is_alive:
-            missing[path] = nearest(system, path)
+            missing[path] = similar_paths(system, path)
         elif cell in copies:
             raise ValueError(
                 f"load_state: states has {cell.ref.path!r} twice, also as {cell.full_path!r}"
@@ -185,13 +185,13 @@ def _targets(system: System, states: Mapping[str, Any], unknown: Unknown) -> lis
                 f"define {kind}.load_state(self, state), or leave {quoted(path)} out"
             )
         else:
-            copies[cell] = _copied(path, state)
+            copies[cell] = _copy_state(path, state)
     if missing and unknown == "fail":
         raise UnknownActors(missing)
     return [_StateToLoad(cell, copies[cell]) for cell in system.cells.values() if cell in copies]
 
 
-def _copied(path: str, state: object) -> object:
+def _copy_state(path: str, state: object) -> object:
     """Copy a state, so that the actor does not share it with the caller."""
     try:
         return deepcopy(state)

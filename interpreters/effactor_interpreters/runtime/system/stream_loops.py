@@ -14,7 +14,7 @@ from effactor.streams._sources import AwaitSource, Open, Opened
 from effactor.streams._stream import Stream
 from effactor.topics._topic import Subscription
 from effactor_interpreters.runtime.asking.channel import Channel
-from effactor_interpreters.runtime.asking.reply_consumers import on_its_thread
+from effactor_interpreters.runtime.asking.reply_consumers import call_on_system_thread
 from effactor_interpreters.runtime.asking.stream_sources import (
     AsyncIterableSource,
     IterableSource,
@@ -108,7 +108,7 @@ class Items(Iterated[Any]):
     def _on_abandoned(self) -> None:
         pump = self._pump
         if pump.task is not None and not pump.task.done() and not pump.system.loop.is_closed():
-            on_its_thread(pump.system, pump.task.cancel)
+            call_on_system_thread(pump.system, pump.task.cancel)
 
 
 @final

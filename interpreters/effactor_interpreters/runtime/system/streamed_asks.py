@@ -47,7 +47,7 @@ def _ask(operation: AskStream[Any, Any], fiber: Fiber) -> Replies[Any, Any]:
     replies: Replies[Any, Any] = Replies(ref, message, stream)
     # Remove the finalizer when the stream ends. Otherwise finalizers would pile up in a
     # long-running program.
-    remove_finalizer = fiber.its_scope().add_finalizer(CloseReplies(replies))
+    remove_finalizer = fiber.owning_scope().add_finalizer(CloseReplies(replies))
     stream.at_end.append(remove_finalizer)
     stream.send()
     return replies
@@ -76,13 +76,13 @@ class _FiberItemWait(FiberWait):
     @override
     def link(self) -> Link | None:
         """Return this wait for deadlock detection, unless an item is already on its way."""
-        return None if self.stream.is_coming else super().link()
+        return None if self.stream.has_pending_item else super().link()
 
 
 def _next_reply(operation: NextReply[Any, Any], fiber: Fiber) -> object:
     """Return the next item, or wait for it."""
     stream: StreamedReply = operation.replies.stream
-    stream.taken_by(_consumer(fiber))
+    stream.record_consumer(_consumer(fiber))
     if stream.items or stream.is_over:
         return _take_item(stream)
     wait_for_item(stream, Asker(fiber.owner.system, fiber), partial(_FiberItemWait, stream))

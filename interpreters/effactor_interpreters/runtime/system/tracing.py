@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 from effactor._internal.arguments import check_type
 from effactor._internal.lazy import lazy_module
 from effactor_interpreters.fibers.spans import Tracer
-from effactor_interpreters.runtime.state.loop_checks import check_here
+from effactor_interpreters.runtime.state.loop_checks import check_on_loop
 from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
 from effactor_interpreters.runtime.system.event_stream import EventListener
 from effactor_interpreters.runtime.topics.system_topics import Topics
@@ -54,7 +54,7 @@ def trace_messages(
     inner = system_of(system)
     topics = inner.parts.get(Topics)
     tracer = Tracer(tracer_provider, topics.messaging_system)
-    check_here(inner, "trace_messages")
+    check_on_loop(inner, "trace_messages")
     from effactor_interpreters.runtime.system.metrics import Metrics  # needs OpenTelemetry
 
     metrics = Metrics(inner, meter_provider)

@@ -16,8 +16,8 @@ from effactor._internal.arguments import to_seconds
 from effactor.actors._envelope import SendOptions
 from effactor.actors._errors import AskTimeout, MailboxFull, MessageDropped, Unhandled
 from effactor.topics._errors import Undecodable
-from effactor_interpreters.fibers.context_variables import using
-from effactor_interpreters.fibers.topic_spans import of_delivery
+from effactor_interpreters.fibers.context_variables import using_values
+from effactor_interpreters.fibers.topic_spans import delivery_attributes
 from effactor_interpreters.runtime.lifecycle.join import call_when_stopped
 from effactor_interpreters.runtime.state.replies import settle
 
@@ -169,7 +169,7 @@ class GroupConsumer:
             return True
         (message,) = decoded
         is_first = number == 0  # the broker counts attempts only for a batch's first message
-        if is_first and member.is_dead_lettered(batch, message):
+        if is_first and member.dead_letter_if_exhausted(batch, message):
             return True
         attempts: MessageAttempts | None = None  # created on the first failure
         while True:
@@ -225,12 +225,12 @@ class GroupConsumer:
         if tracer is not None:
             carried = dict(carried or {})
             context = carried.get(tracer.variable, tracer.empty_context)
-            attributes = of_delivery(str(self._subscription.group), batch, number)
+            attributes = delivery_attributes(str(self._subscription.group), batch, number)
             carried[tracer.variable] = tracer.for_next_span(context, attributes=attributes)
         if carried is None:
             await asking
         else:
-            with using(carried):
+            with using_values(carried):
                 await asking
 
 

@@ -71,7 +71,7 @@ class DeliveryServices(Protocol):
         """Decode a message, or raise `Undecodable`."""
         ...
 
-    def readable(self, topic: Topic[Any], message: object) -> object:
+    def decode_if_possible(self, topic: Topic[Any], message: object) -> object:
         """Decode a message for use in a dead letter. If that fails, return it unchanged."""
         ...
 
@@ -223,7 +223,7 @@ class Deliveries:
         if self.rules.undecodable == "stop":
             self.end()
 
-    def is_dead_lettered(self, batch: Batch, message: object) -> bool:
+    def dead_letter_if_exhausted(self, batch: Batch, message: object) -> bool:
         """Dead-letter the batch's first message if it was delivered too often.
 
         Return True if so. This happens when earlier consumers timed out or died while handling the
@@ -250,7 +250,9 @@ class Deliveries:
         received, _key = batch.messages[number]
         if type(received) is Resent and received.group != self.rules.group:
             return
-        self.system.dead_letter(self._services.readable(self._topic, message), target, reason, lost)
+        self.system.dead_letter(
+            self._services.decode_if_possible(self._topic, message), target, reason, lost
+        )
         if self.stores_dead_letters:
             output = self._member.dead_letter(batch, number, one_line(reason, _MAX_REASON_LENGTH))
             unstored = _UnstoredDeadLetter(batch, number, output)

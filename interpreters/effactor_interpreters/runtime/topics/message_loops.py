@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple, final
 from typing_extensions import override
 
 from effactor.streams._running import unacknowledged
-from effactor_interpreters.runtime.asking.reply_consumers import Pulled, on_its_thread
+from effactor_interpreters.runtime.asking.reply_consumers import Pulled, call_on_system_thread
 from effactor_interpreters.runtime.state.dead_letters import SLOW
 from effactor_interpreters.runtime.topics.group_retries import Deliveries
 
@@ -68,7 +68,7 @@ class Messages(Pulled[Any]):
     def _on_abandoned(self) -> None:
         source = self._source
         if source in source.subscriptions.loops and not source.system.loop.is_closed():
-            on_its_thread(source.system, source.leave)
+            call_on_system_thread(source.system, source.leave)
 
 
 class _MessageSource:
@@ -124,7 +124,7 @@ class BufferSource(_MessageSource):
         self._messages: deque[object] = deque()
         subscriptions.subscribe(subscription, self)
 
-    def published(self, name: str, message: object) -> None:
+    def on_published(self, name: str, message: object) -> None:
         """Buffer a message. If the buffer is full, record a dead letter instead."""
         if len(self._messages) < self._capacity:
             self._messages.append(message)
@@ -225,7 +225,7 @@ class GroupSource(_MessageSource):
             self._taken += 1
             if decoded:
                 (message,) = decoded
-                is_dead_letter = is_first and self._member.is_dead_lettered(batch, message)
+                is_dead_letter = is_first and self._member.dead_letter_if_exhausted(batch, message)
                 if not is_dead_letter:
                     yield message
                     continue

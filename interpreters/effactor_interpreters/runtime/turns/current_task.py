@@ -71,7 +71,7 @@ else:
     coroutine = types.coroutine
 
 
-def known_as(name: str) -> Callable[[type[C]], type[C]]:
+def with_public_class_name(name: str) -> Callable[[type[C]], type[C]]:
     """Return a class decorator that renames the class's async methods to `<name>.<method>`.
 
     Python's "never awaited" warning then shows the public class name instead of an internal name.
@@ -115,12 +115,12 @@ class _FakeTask:
 
 
 # The event loop classes for which `supported` has already returned True.
-_supporting: set[type[asyncio.AbstractEventLoop]] = set()
+_supported_loop_classes: set[type[asyncio.AbstractEventLoop]] = set()
 
 
 def supported(loop: asyncio.AbstractEventLoop) -> bool:
     """Test whether the running *loop* accepts an arbitrary object as its current task."""
-    if type(loop) in _supporting:
+    if type(loop) in _supported_loop_classes:
         return True
     fake_task = _FakeTask()
     try:
@@ -139,5 +139,5 @@ def supported(loop: asyncio.AbstractEventLoop) -> bool:
     except Exception:  # any error means that this Python does not support it
         return False
     if accepted:
-        _supporting.add(type(loop))
+        _supported_loop_classes.add(type(loop))
     return accepted

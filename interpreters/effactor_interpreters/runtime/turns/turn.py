@@ -59,7 +59,7 @@ the handler is waiting on.
 WAITS: Final = Marker("WAITS")
 """Returned by `take_turn` if the handler has suspended instead of finishing."""
 
-_BEGUN: Final = SimpleNamespace(
+_STARTED_COROUTINE: Final = SimpleNamespace(
     cr_running=False, cr_suspended=True, cr_frame=SimpleNamespace(f_lasti=0)
 )
 """A fake coroutine object that `inspect.getcoroutinestate` reports as started."""
@@ -115,7 +115,7 @@ class Driver:
         "answer",
         "cancellations",
         "grace",
-        "guarded",
+        "has_timeout",
         "message",
         "must_cancel",
         "reply",
@@ -134,7 +134,7 @@ class Driver:
         self.cancellations: int = 0  # the value of `Task.cancelling()`, for `asyncio.timeout`
         # True if the handler has called `Task.cancelling()`, as `asyncio.timeout` does. We then
         # assume that its waits can time out, so they do not count as deadlocks.
-        self.guarded: bool = False
+        self.has_timeout: bool = False
         self.grace: GraceTimer | None = None  # closes a cancelled handler that runs on for too long
         self.answer: object = None  # the result of a handler that finished without waiting
         # The message and reply object of an ask whose handler was called directly and then
@@ -173,7 +173,7 @@ class Driver:
 
     def reset(self) -> None:
         """Clear the cancellation state, so that the driver can be reused."""
-        self.guarded = False
+        self.has_timeout = False
         self.forget_cancel()
         self.end_grace()
 
@@ -195,7 +195,7 @@ class TurnScheduler(Protocol):
     """The members of `System` that `TurnTaker` uses."""
 
     loop: AbstractEventLoop
-    native: bool  # whether asyncio accepts an actor's cell as the current task
+    cells_are_tasks: bool  # whether asyncio accepts an actor's cell as the current task
     pool: list[Driver]
     time_slice: TimeSlice
 
@@ -310,7 +310,7 @@ class TurnTaker(Generic[S]):
             driver.answer = None
             # Reset the driver's cancellation state before the driver is reused. The handler never
             # waited, so there is nothing to reset unless one of these flags is set.
-            if driver.guarded or driver.must_cancel:
+            if driver.has_timeout or driver.must_cancel:
                 driver.reset()
             pool.append(driver)
             self.end_turn()
@@ -344,7 +344,7 @@ class TurnTaker(Generic[S]):
             if self.mailbox is not None:
                 self.check_mailbox()
 
-    def stand_by(self) -> None:
+    def become_idle(self) -> None:
         """Become idle even if messages are waiting. The caller must arrange to wake the actor."""
         self.state = IDLE
 
@@ -451,7 +451,7 @@ class TurnTaker(Generic[S]):
         if isinstance(error, CancelledError):
             self.on_wait_after_cancel()
 
-    def run_beside(self, function: Callable[[A], object], argument: A) -> None:
+    def run_outside_handler(self, function: Callable[[A], object], argument: A) -> None:
         """Call *function* with this actor as the current task, outside of any handler.
 
         Do nothing if the actor has stopped or crashed.
@@ -463,7 +463,7 @@ class TurnTaker(Generic[S]):
         if is_turn:
             self.state = RUNNING
         try:
-            if self.system.native:
+            if self.system.cells_are_tasks:
                 self.variables.run(as_task, self, self.system.loop, function, argument)
             else:
                 self.variables.run(function, argument)
@@ -485,8 +485,8 @@ class TurnTaker(Generic[S]):
         if self.driver is None:
             return 0
         # `asyncio.timeout` calls this method on entry, so assume that the handler has a timeout.
-        # Setting `guarded` exempts the handler from deadlock detection.
-        self.driver.guarded = True
+        # Setting `has_timeout` exempts the handler from deadlock detection.
+        self.driver.has_timeout = True
         return self.driver.cancellations
 
     def uncancel(self) -> int:
@@ -501,9 +501,9 @@ class TurnTaker(Generic[S]):
         return driver.cancellations
 
     @property
-    def guarded(self) -> bool:
+    def has_timeout(self) -> bool:
         """Whether the running handler appears to have a timeout, such as `asyncio.timeout`."""
-        return self.driver is not None and self.driver.guarded
+        return self.driver is not None and self.driver.has_timeout
 
     def done(self) -> bool:
         """Return whether the actor has stopped. This emulates `Task.done`."""
@@ -525,7 +525,7 @@ class TurnTaker(Generic[S]):
     def get_coro(self) -> object:
         """Return a fake coroutine that appears to have started."""
         # Before anyio cancels a task, it checks that the task's coroutine has started.
-        return _BEGUN
+        return _STARTED_COROUTINE
 
     _loop = property(get_loop)
 

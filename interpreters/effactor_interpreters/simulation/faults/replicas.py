@@ -281,7 +281,7 @@ class Replicas:
 
     def _end_system(self, system: System) -> None:
         self.stopped[system].suspended += system.runs
-        system.start_nothing_more()
+        system.refuse_new_actors()
         # Iterate over a copy, because a crash removes actors. Children crash with their parents.
         for cell in [cell for cell in system.cells.values() if cell.parent is None]:
             self._crashes.crash_actor(cell)

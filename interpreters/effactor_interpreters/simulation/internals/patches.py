@@ -196,9 +196,9 @@ class Patches:
         elif real is not None:
             self.put(owner, name, call)
 
-    def put_names(self, is_machinery: Callable[[str], bool]) -> None:
+    def put_names(self, is_stdlib_or_effactor: Callable[[str], bool]) -> None:
         """Apply our patches to the names that modules have bound with `from ... import ...`."""
-        for module, names in _holders(self._functions, is_machinery):
+        for module, names in _holders(self._functions, is_stdlib_or_effactor):
             space = vars(module)
             for name in names:
                 real = space.get(name)
@@ -240,22 +240,24 @@ class _Holders:
         self._own: tuple[str, ...] = ()
 
     def __call__(
-        self, known: Container[int], is_machinery: Callable[[str], bool]
+        self, known: Container[int], is_stdlib_or_effactor: Callable[[str], bool]
     ) -> Iterator[tuple[ModuleType, tuple[str, ...]]]:
         """Yield each module that refers to a patched function, with the names of those globals."""
         if len(sys.modules) != self._modules:
             self._modules = len(sys.modules)
             for name in list(sys.modules):
-                self._look(name, known, is_machinery)
+                self._look(name, known, is_stdlib_or_effactor)
             self._own = tuple(name for name in self._found if _is_own(sys.modules.get(name)))
         else:
             for name in self._own:
-                self._look(name, known, is_machinery)
+                self._look(name, known, is_stdlib_or_effactor)
         for each, _, names in list(self._found.values()):
             if names and (module := each()) is not None:
                 yield module, names
 
-    def _look(self, name: str, known: Container[int], is_machinery: Callable[[str], bool]) -> None:
+    def _look(
+        self, name: str, known: Container[int], is_stdlib_or_effactor: Callable[[str], bool]
+    ) -> None:
         module = sys.modules.get(name)
         # Avoid `isinstance`, because cffi's `lib` objects in `sys.modules` pretend to be modules.
         # We need this as long as their `__class__` returns the module type:
@@ -271,9 +273,9 @@ class _Holders:
         if before is not None and before[1] == len(space) and before[0]() is module:
             return
         file = space.get("__file__")
-        # Scan a module that has a file, unless `is_machinery(file)` is true. Scan a module without
+        # Scan a module that has a file, unless `is_stdlib_or_effactor(file)` is true. Scan a module without
         # a file only if it is `__main__`, where a notebook keeps the user's code.
-        if name == "__main__" if file is None else not is_machinery(str(file)):
+        if name == "__main__" if file is None else not is_stdlib_or_effactor(str(file)):
             names = tuple(n for n, v in space.items() if id(v) in known)
             names += ("set",) if is_wanted_in(space) else ()
             self._found[name] = ref(module), len(space), names

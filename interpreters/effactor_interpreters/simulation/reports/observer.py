@@ -36,9 +36,9 @@ from effactor.traces._snapshot import (
     snapshot_of_fields,
     words,
 )
-from effactor_interpreters.fibers.source_lines import frames_of, is_users, line_of
+from effactor_interpreters.fibers.parallel import branch_in
+from effactor_interpreters.fibers.source_lines import frames_of, is_user_file, line_of
 from effactor_interpreters.simulation.events.events import Firing, MessageArrival, TakingFromInbox
-from effactor_interpreters.simulation.events.turns import branch_in
 from effactor_interpreters.simulation.reports.accesses import MemoryPlace, instructions, places
 from effactor_interpreters.simulation.reports.statement_lines import (
     is_written_by_user,
@@ -568,7 +568,7 @@ def task_stack(world: SimulatedWorld, path: str) -> list[FrameType]:
 
 def _users_stack(frame: FrameType | None) -> tuple[str, ...]:
     lines: list[str] = []
-    while frame is not None and is_users(frame.f_code.co_filename):
+    while frame is not None and is_user_file(frame.f_code.co_filename):
         lines.append(line_of(frame))
         frame = frame.f_back
     return tuple(reversed(lines))
@@ -580,7 +580,7 @@ def _is_senders(frame: FrameType, world: SimulatedWorld) -> bool:
     This is not always the case. While one actor spawns another, the runtime calls methods of the
     new actor, such as `stop_policy`.
     """
-    while frame.f_back is not None and is_users(frame.f_back.f_code.co_filename):
+    while frame.f_back is not None and is_user_file(frame.f_back.f_code.co_filename):
         frame = frame.f_back
     if frame.f_code.co_flags & (CO_COROUTINE | CO_GENERATOR | CO_ASYNC_GENERATOR):
         return True
@@ -590,7 +590,7 @@ def _is_senders(frame: FrameType, world: SimulatedWorld) -> bool:
 
 
 def _is_setting_up(frame: FrameType | None) -> bool:
-    while frame is not None and is_users(frame.f_code.co_filename):
+    while frame is not None and is_user_file(frame.f_code.co_filename):
         if frame.f_code.co_name in _SETS_UP:
             return True
         frame = frame.f_back

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Final
 
 from effactor._internal.quoting import one_line
 from effactor.traces._steps import SourceLine
-from effactor_interpreters.fibers.source_lines import is_users, line_of
+from effactor_interpreters.fibers.source_lines import is_user_file, line_of
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -47,13 +47,13 @@ def is_written_by_user(code: CodeType) -> bool:
     """Return whether *code* is user code, and not generated like a dataclass's `__init__`."""
     file = code.co_filename
     is_generated = file == "<string>" or (file.startswith("<") and " generated " in file)
-    return is_users(file) and not is_generated
+    return is_user_file(file) and not is_generated
 
 
 def source_line(frame: FrameType) -> SourceLine:
     file = frame.f_code.co_filename
     text = linecache.getline(file, frame.f_lineno or 0).strip()
-    return SourceLine(line_of(frame), one_line(text, _LINE), file)
+    return SourceLine(file, frame.f_lineno, one_line(text, _LINE))
 
 
 def statement_line(stack: Sequence[FrameType]) -> SourceLine | None:

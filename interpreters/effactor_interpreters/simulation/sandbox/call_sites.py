@@ -15,8 +15,8 @@ from effactor.traces._steps import SourceLine
 from effactor_interpreters.fibers.source_lines import (
     OWN_FOLDERS,
     frames_of,
-    is_machinery,
-    is_users,
+    is_stdlib_or_effactor,
+    is_user_file,
     line_of,
 )
 
@@ -32,24 +32,29 @@ def call_site() -> str:
         File and line, such as `shop.py:41`. If no user code is involved, the line is from an
         installed library.
     """
+    return line_of(calling_frame())
+
+
+def calling_frame() -> FrameType:
+    """Return the frame whose line `call_site` reports."""
     frame = sys._getframe(1)  # noqa: SLF001  # pyright: ignore[reportPrivateUsage]
     library: FrameType | None = None
     while frame.f_back is not None:
         file = frame.f_code.co_filename
-        if is_users(file):
-            return line_of(frame)
+        if is_user_file(file):
+            return frame
         if library is None:
-            library = None if is_machinery(file) else frame
+            library = None if is_stdlib_or_effactor(file) else frame
         elif file.startswith(OWN_FOLDERS):
             break  # the frames further out only started the simulation
         frame = frame.f_back
-    return line_of(library or frame)
+    return library or frame
 
 
 def waits_at(task: asyncio.Task[Any]) -> str:
     """Describe where *task* is waiting, preferring the innermost line of the user's code."""
     frames = list(frames_of(task.get_coro()))
-    own = [frame for frame in frames if is_users(frame.f_code.co_filename)] or frames[:1]
+    own = [frame for frame in frames if is_user_file(frame.f_code.co_filename)] or frames[:1]
     is_new = not own or own[-1].f_lineno == own[-1].f_code.co_firstlineno
     return "at its start" if is_new else f"at {line_of(own[-1])}"
 
@@ -60,10 +65,10 @@ def raising_line(error: BaseException) -> SourceLine | None:
     Fall back to a line of an installed library, and then to None.
     """
     frames = traceback.extract_tb(error.__traceback__)[::-1]
-    others = [frame for frame in frames if not is_machinery(frame.filename)]
-    own = [frame for frame in others if is_users(frame.filename)]
+    others = [frame for frame in frames if not is_stdlib_or_effactor(frame.filename)]
+    own = [frame for frame in others if is_user_file(frame.filename)]
     for frame in own or others:
-        return SourceLine(f"{Path(frame.filename).name}:{frame.lineno}", frame.line or "")
+        return SourceLine(frame.filename, frame.lineno, frame.line or "")
     return None
 
 

@@ -36,7 +36,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, NoReturn
 
 from effactor._internal.private_names import PYTHON, Defined, PrivateNames
 from effactor_interpreters.fibers.source_lines import (
-    is_machinery,
+    is_stdlib_or_effactor,
 )
 from effactor_interpreters.runtime.interface import blocking
 from effactor_interpreters.simulation.internals.asyncio_internals import (
@@ -93,7 +93,7 @@ def _keeps_its_names(file: str) -> bool:
     garbage collection, whose timing differs between runs. It must be exempt as long as it does so:
     https://github.com/HypothesisWorks/hypothesis/blob/81792e4951100d3dc4fd3b4bffb1ca3d39ac8c25/hypothesis/src/hypothesis/internal/conjecture/junkdrawer.py
     """
-    return is_machinery(file) or _HYPOTHESIS in file
+    return is_stdlib_or_effactor(file) or _HYPOTHESIS in file
 
 
 def _note_holder(lock: asyncio.Lock) -> None:

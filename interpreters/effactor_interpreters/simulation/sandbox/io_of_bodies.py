@@ -14,7 +14,7 @@ import os
 import sys
 from typing import TYPE_CHECKING, Final
 
-from effactor_interpreters.fibers.source_lines import is_users
+from effactor_interpreters.fibers.source_lines import is_user_file
 from effactor_interpreters.simulation.internals.current import is_simulated
 from effactor_interpreters.simulation.sandbox.body_frames import body_frame, module_of
 from effactor_interpreters.simulation.sandbox.escapes import escape
@@ -50,13 +50,13 @@ def _is_opened_by_user(caller: FrameType) -> bool:
 
     Libraries load data such as time zones on first use, which is harmless.
     """
-    if "open" not in caller.f_code.co_names and is_users(caller.f_code.co_filename):
+    if "open" not in caller.f_code.co_names and is_user_file(caller.f_code.co_filename):
         # The nearest Python frame is user code that never uses the name `open`. So the real caller
         # must be a C library, whose functions have no frames.
         return False
     while module_of(caller).partition(".")[0] == "pathlib" and caller.f_back is not None:
         caller = caller.f_back
-    return is_users(caller.f_code.co_filename)
+    return is_user_file(caller.f_code.co_filename)
 
 
 def _check_open(_file: object = None, mode: object = "r", *_: object, **_more: object) -> None:

@@ -41,7 +41,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, Final, NamedTuple, TypeVar
 from typing_extensions import override
 
 from effactor._internal.arguments import imported
-from effactor_interpreters.fibers.phrases import joined, phrase
+from effactor_interpreters.fibers.phrases import join_phrases, phrase
 from effactor_interpreters.fibers.synchronous import SECOND
 from effactor_interpreters.simulation.choices.servers import WITHOUT_TLS
 from effactor_interpreters.simulation.events.events import mention
@@ -57,7 +57,7 @@ from effactor_interpreters.simulation.servers.links import (
     connect_to,
 )
 from effactor_interpreters.simulation.servers.requests import (
-    FETCH_MORE_ROWS,
+    ProtocolAction,
     RequestOutcome,
     RequestRole,
 )
@@ -331,7 +331,9 @@ class PostgresLink(ServerLink):
             return None
         if code == wire.CANCEL_CODE:
             pid = int.from_bytes(message[8:12])
-            return OutgoingRequest("(cancel the statement)", partial(self._cancel, pid))
+            return OutgoingRequest(
+                "(cancel the statement)", partial(self._cancel, pid), action=ProtocolAction.CANCEL
+            )
         self._has_started = True
         self._postgres.has_logins = True
         self.database: str = wire.database_of(message)
@@ -352,12 +354,16 @@ class PostgresLink(ServerLink):
                 return OutgoingRequest(text, partial(self._send_uncommitted, data, kinds, text))
             return OutgoingRequest(text, send, role, self._may_commit())
         if any(kind in wire.COPY_ENDS for kind in kinds):
-            return OutgoingRequest("(the data of COPY)", send)
+            return OutgoingRequest("(the data of COPY)", send, action=ProtocolAction.COPY_DATA)
         if wire.PARSE in kinds and role is RequestRole.STATEMENT:
             text = f"(prepare) {short_sql(self._sql, quotes_names=True)}"
-            return OutgoingRequest(text, send, RequestRole.PREPARATION)
+            return OutgoingRequest(
+                text, send, RequestRole.PREPARATION, action=ProtocolAction.PREPARE
+            )
         if wire.EXECUTE in kinds:
-            return OutgoingRequest(FETCH_MORE_ROWS, send, role)
+            return OutgoingRequest(
+                "(fetch more rows)", send, role, action=ProtocolAction.FETCH_MORE_ROWS
+            )
         return OutgoingRequest("(prepare)" if self.key else "(log in)", send, RequestRole.ROUTINE)
 
     def _read(self, message: wire.WireMessage) -> str | None:
@@ -601,7 +607,7 @@ class PostgresServer(RealServer[PostgresLink]):
     def describe_wait(self, link: ServerLink) -> RequestOutcome:
         pids = self._blockers[link.pid] if isinstance(link, PostgresLink) else []
         holders = tuple(other.sender for other in self.links if other.pid in pids)
-        names = joined(" and ", map(mention, holders))
+        names = join_phrases(" and ", map(mention, holders))
         return RequestOutcome("waits", phrase("waits for the lock of ", names), holders)
 
     @override

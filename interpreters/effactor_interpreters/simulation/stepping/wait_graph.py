@@ -26,8 +26,8 @@ from effactor_interpreters.fibers.coordination import WaitInLine
 from effactor_interpreters.fibers.endless_waits import EndlessWait, deadlock_of, waiter_name
 from effactor_interpreters.fibers.fork_and_join import ForkWait
 from effactor_interpreters.fibers.frames import ENSURE, branches_of
-from effactor_interpreters.fibers.phrases import joined, phrase
-from effactor_interpreters.fibers.source_lines import frames_of, is_users, line_of
+from effactor_interpreters.fibers.phrases import join_phrases, phrase
+from effactor_interpreters.fibers.source_lines import frames_of, is_user_file, line_of
 from effactor_interpreters.runtime.asking.deadlocks import awaited_reply
 from effactor_interpreters.runtime.handling.task_fallback import TaskDriver
 from effactor_interpreters.runtime.state.envelope import unpack_item
@@ -84,7 +84,7 @@ class AsyncioWait:
         # asyncio does not record what a task waits for, so we inspect the local variables of the
         # library frames on its stack.
         for frame in frames_of(suspended):
-            if is_users(frame.f_code.co_filename):
+            if is_user_file(frame.f_code.co_filename):
                 self.line = line_of(frame)
                 continue
             owner = frame.f_locals.get("self")
@@ -112,8 +112,10 @@ class AsyncioWait:
     @property
     def what(self) -> str:
         """A description of the awaited object, such as "a Lock"."""
-        tasks = joined(", ", (mention(task.effactor_path) for task in dict.fromkeys(self.tasks)))
-        calls = joined(", ", (call.name for call in self.calls))
+        tasks = join_phrases(
+            ", ", (mention(task.effactor_path) for task in dict.fromkeys(self.tasks))
+        )
+        calls = join_phrases(", ", (call.name for call in self.calls))
         return self._thing or tasks or calls or "a future that never completes"
 
 

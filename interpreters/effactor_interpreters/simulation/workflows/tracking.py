@@ -24,7 +24,7 @@ from functools import lru_cache
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeAlias, cast
 from weakref import ref
 
-from effactor_interpreters.fibers.source_lines import frames_of, is_machinery
+from effactor_interpreters.fibers.source_lines import frames_of, is_stdlib_or_effactor
 from effactor_interpreters.simulation.events.events import (
     SCENARIO,
     Arrival,
@@ -356,7 +356,9 @@ def _runs_users_code(event: SimulatedEvent) -> bool:
 
 def _lines_of(task: Task[Any]) -> tuple[int, ...]:
     frames = frames_of(task.get_coro())
-    return tuple(frame.f_lineno for frame in frames if not is_machinery(frame.f_code.co_filename))
+    return tuple(
+        frame.f_lineno for frame in frames if not is_stdlib_or_effactor(frame.f_code.co_filename)
+    )
 
 
 def _type_of(message: object) -> str:

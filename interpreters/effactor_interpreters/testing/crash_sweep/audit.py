@@ -34,7 +34,7 @@ from effactor._internal.quoting import class_of
 from effactor.programs._errors import RunStuck
 from effactor.programs._structure import is_program
 from effactor_interpreters.durable.state_machine import Machine
-from effactor_interpreters.fibers.source_lines import is_users, line_of
+from effactor_interpreters.fibers.source_lines import is_user_file, line_of
 from effactor_interpreters.simulation import internals, sandbox
 from effactor_interpreters.simulation.internals.patches import Patches
 from effactor_interpreters.testing.crash_sweep.coverage import ProgramCoverage
@@ -159,7 +159,7 @@ class Audit:
         """
         while _is_wrapper(frame) and frame.f_back is not None:
             frame = frame.f_back
-        if is_users(frame.f_code.co_filename) and not self._forbidden_call:
+        if is_user_file(frame.f_code.co_filename) and not self._forbidden_call:
             self._forbidden_call = (
                 f"a body {forbidden.action} at {line_of(frame)}, and another process gets another "
                 f"value; use {forbidden.way_out}"
@@ -216,7 +216,7 @@ def _body_frames(innermost: FrameType | None) -> Iterator[FrameType]:
 def _site_of(innermost: FrameType | None) -> str:
     """Return the file and line of the nearest user code on the stack, or ""."""
     for frame in _body_frames(innermost):
-        if is_users(frame.f_code.co_filename):
+        if is_user_file(frame.f_code.co_filename):
             return line_of(frame)
     return ""
 

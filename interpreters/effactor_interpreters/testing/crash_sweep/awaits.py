@@ -11,7 +11,7 @@ from dis import opmap
 from inspect import CO_COROUTINE
 from typing import TYPE_CHECKING, Final, final
 
-from effactor_interpreters.fibers.source_lines import OWN_FOLDERS, is_users, line_of
+from effactor_interpreters.fibers.source_lines import OWN_FOLDERS, is_user_file, line_of
 from effactor_interpreters.simulation.internals.handles import SimulatedHandle
 
 if TYPE_CHECKING:
@@ -47,7 +47,7 @@ class AwaitWatcher:
     def on_profile_event(self, frame: FrameType, event: str, _argument: object) -> None:
         """Handle a call or return event. This is the hook for `sys.setprofile`."""
         code = frame.f_code
-        if not code.co_flags & CO_COROUTINE or not is_users(code.co_filename):
+        if not code.co_flags & CO_COROUTINE or not is_user_file(code.co_filename):
             return
         if event == "call" and frame not in self._started:
             self._started.add(frame)
@@ -63,7 +63,7 @@ class AwaitWatcher:
 
     def _entered(self, frame: FrameType) -> None:
         caller = frame.f_back
-        if caller is not None and is_users(caller.f_code.co_filename):
+        if caller is not None and is_user_file(caller.f_code.co_filename):
             callee = frame.f_code.co_name
             self._on_point(f"when {caller.f_code.co_name} awaited {callee} at {line_of(caller)}")
 

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple, final
 from effactor._internal.quoting import class_of
 from effactor.programs._program import Block, Catch, FailWith, Lash
 from effactor_interpreters.durable.events import Reaction, TimeoutRank
-from effactor_interpreters.fibers.source_lines import is_users
+from effactor_interpreters.fibers.source_lines import is_user_file
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -69,7 +69,7 @@ class ProgramCoverage:
 
     def _lines_of(self, code: CodeType) -> set[int] | None:
         is_body = code.co_flags & CO_GENERATOR and code.co_name != "<genexpr>"
-        if not is_body or not is_users(code.co_filename):
+        if not is_body or not is_user_file(code.co_filename):
             return None
         return self._lines.setdefault(_GeneratorCode(code.co_filename, code), set())
 

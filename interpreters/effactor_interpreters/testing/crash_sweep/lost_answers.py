@@ -12,7 +12,7 @@ from effactor.programs._call import Call
 from effactor.programs._errors import Timeout
 from effactor.programs._exits import Died, FailedWith
 from effactor_interpreters.fibers import frames
-from effactor_interpreters.fibers.catching import frames_of, outwards
+from effactor_interpreters.fibers.catching import fiber_and_ancestors, frames_of
 from effactor_interpreters.fibers.timeouts import TimeoutWait
 
 if TYPE_CHECKING:
@@ -36,7 +36,7 @@ def loss_of(step: DurableStep, waiting: Fiber, text: str = _TEXT) -> Loss | None
     """
     ask_timeout = ask_timeout_of(step, text)
     losses: list[Loss] = [] if ask_timeout is None else [ask_timeout]
-    for fiber in outwards(waiting):
+    for fiber in fiber_and_ancestors(waiting):
         if not losses and isinstance(fiber.pending, TimeoutWait):
             losses = ["silence"]
         for kind, payload in frames_of(fiber):

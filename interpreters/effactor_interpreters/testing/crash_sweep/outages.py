@@ -34,7 +34,7 @@ from effactor.topics._errors import Unencodable
 from effactor_interpreters.durable.performer import StepOutcome, causes_of, error_of
 from effactor_interpreters.durable.state_machine import Machine
 from effactor_interpreters.fibers import frames
-from effactor_interpreters.fibers.catching import frames_of, is_caught, outwards
+from effactor_interpreters.fibers.catching import fiber_and_ancestors, frames_of, is_caught
 from effactor_interpreters.fibers.outcomes import DEFECT, FAILURE, INTERRUPT
 from effactor_interpreters.fibers.timeouts import TimeoutWait
 from effactor_interpreters.testing.crash_sweep.lost_answers import (
@@ -246,7 +246,7 @@ class Outages:
 
 def has_cleanup_around(waiting: Fiber) -> bool:
     """Return whether an error in this fiber would trigger a cleanup."""
-    kinds = {kind for fiber in outwards(waiting) for kind, _ in frames_of(fiber)}
+    kinds = {kind for fiber in fiber_and_ancestors(waiting) for kind, _ in frames_of(fiber)}
     return frames.ON_ERROR in kinds or frames.ENSURE in kinds
 
 
@@ -271,7 +271,7 @@ def _is_timeout(raised: RunRaised) -> bool:
 
 def _cause_of_cleanup(waiting: Fiber) -> type[object]:
     """Return the class of the error that triggered the cleanup, or `NoneType` if none did."""
-    for fiber in outwards(waiting):
+    for fiber in fiber_and_ancestors(waiting):
         for frame_kind, payload in frames_of(fiber):
             if frame_kind == frames.CLEANUP:
                 kind, value, _ = payload
@@ -287,7 +287,7 @@ def _timeout_in_cleanup(waiting: Fiber) -> Fiber | None:
 
     Timeouts outside of the cleanup don't count, because they cannot interrupt it.
     """
-    for fiber in outwards(waiting):
+    for fiber in fiber_and_ancestors(waiting):
         if isinstance(fiber.pending, TimeoutWait) and fiber.cleanup == waiting.cleanup:
             return fiber
     return None
@@ -318,7 +318,7 @@ def _error_for(step: DurableStep, waiting: Fiber) -> Loss:
 def _is_named_by_retry(error: BaseException, waiting: Fiber) -> bool:
     return any(
         kind == frames.RETRY and payload.takes(error, is_defect=True)
-        for fiber in outwards(waiting)
+        for fiber in fiber_and_ancestors(waiting)
         for kind, payload in frames_of(fiber)
     )
 
@@ -333,7 +333,7 @@ def _is_tolerated(outage: _Outage, before: Generation) -> bool:
         for _ in copy.replay():
             pass
         fiber = copy.fiber_at(outage.step.position)
-        for each in outwards(fiber):
+        for each in fiber_and_ancestors(fiber):
             _remove_retries(each)
         loss = outage.loss
         if loss == "silence":

@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from zlib import crc32
 
 from effactor._internal.quoting import text_of
-from effactor_interpreters.fibers.source_lines import is_users
+from effactor_interpreters.fibers.source_lines import is_user_file
 from effactor_interpreters.simulation.exploration.explore import Failure, failure_of, with_cause
 from effactor_interpreters.simulation.exploration.watching import observe
 from effactor_interpreters.simulation.reports.failure_page import compare_runs
@@ -121,7 +121,7 @@ def _what_differs(error: BaseException, failed: Sequence[str], root: Path) -> It
 
 def is_own_file(file: str) -> bool:
     """Return whether a file contains user code, as opposed to library code or generated code."""
-    return is_users(file) and not file.startswith("<")
+    return is_user_file(file) and not file.startswith("<")
 
 
 def frames_from_user(error: BaseException) -> list[FrameSummary]:
@@ -149,8 +149,7 @@ def _cause(failure: Failure, root: Path) -> Iterator[str]:
 
 
 def _place(line: SourceLine, root: Path) -> str:
-    number = line.place.rpartition(":")[2]
-    return f"{_shown_path(Path(line.file), root)}:{number}: {line.text}"
+    return f"{_shown_path(Path(line.file), root)}:{line.number}: {line.text}"
 
 
 def _shown_path(path: Path, root: Path) -> Path:

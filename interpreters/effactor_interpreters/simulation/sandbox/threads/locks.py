@@ -44,7 +44,7 @@ from typing import TYPE_CHECKING, Any, Final, TypeAlias
 from weakref import ref
 
 from effactor._internal.private_names import PYTHON, Defined, PrivateNames, Used
-from effactor_interpreters.fibers.source_lines import is_users
+from effactor_interpreters.fibers.source_lines import is_user_file
 from effactor_interpreters.simulation.internals.patches import Patches
 from effactor_interpreters.simulation.sandbox.threads.calls import ThreadWait
 from effactor_interpreters.simulation.sandbox.threads.lock_holders import LOCK, RLOCK, kind_of
@@ -117,7 +117,7 @@ def _offer_switch(
         caller = caller.f_back
     # Do not switch at the locks of libraries. They are too frequent, and rarely the code under
     # test.
-    if not is_users(caller.f_code.co_filename):
+    if not is_user_file(caller.f_code.co_filename):
         return
     if blocking or _is_free(lock):
         threads.let_others_run(_in_words(lock))
