@@ -15,8 +15,8 @@ that is not among the `programs`. The outcome is `succeeded(values, id)`.
 * If the run is awaited (`free_run`): start a child. If the id exists and this step did not create
   it, the outcome is `died(values, id_taken_error(id))`. When the child ends, in whatever way and
   after any number of `Again`s, send the signal `exit_signal(id)` to the parent once. Its body is
-  the child's encoded exit: `Ending.body`, or an encoded `Interrupted()` if the child was terminated.
-  The signal may arrive before the step's outcome.
+  the child's encoded exit: `Ending.body`, or an encoded `Interrupted()` if the child was
+  terminated. The signal may arrive before the step's outcome.
 
 `CancelRun`. Store the child's cancellation, unless the child has ended, and do not wait. The
 outcome is `succeeded(values, None)`. The parent then waits for the exit signal.
