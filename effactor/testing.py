@@ -13,10 +13,10 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from effactor._internal.arguments import imported
+from effactor._internal.arguments import import_optional
 from effactor._internal.lazy import public_names
 
-imported("effactor.testing", "hypothesis", "Hypothesis", "testing")
+import_optional("effactor.testing", "hypothesis", "Hypothesis", "testing")
 
 if TYPE_CHECKING:
     from effactor_interpreters.testing.hypothesis_worlds import World, worlds

@@ -7,7 +7,7 @@ import sys
 from collections.abc import Callable, Iterable
 from datetime import timedelta
 from inspect import iscoroutinefunction
-from typing import Any, Final, TypeAlias
+from typing import Any, Final, TypeAlias, TypeVar
 
 from effactor._internal.quoting import quoted
 
@@ -16,6 +16,28 @@ Duration: TypeAlias = float | timedelta
 
 _LARGEST: Final = sys.float_info.max
 _INSTALL_EXTRA: Final = "pip install 'effactor["
+
+_BAD_ARGUMENT: Final = "__effactor_bad_argument__"
+"""An exception's attribute that `bad_argument` sets and `problem_of` reads. It is not stored."""
+
+_E = TypeVar("_E", bound=Exception)
+
+
+def bad_argument(cls: type[_E], where: str, problem: str) -> _E:
+    """Create the error `where: problem`, and keep the two parts for `problem_of`.
+
+    Use this in each check that a flow's document can fail, because `from_dict` names the function
+    *where* in its own way.
+    """
+    error = cls(f"{where}: {problem}")
+    vars(error)[_BAD_ARGUMENT] = {where: problem}
+    return error
+
+
+def problem_of(error: Exception, where: str) -> str:
+    """Return the message of *error*, for a report that already names the function *where*."""
+    problems_by_function: dict[str, str] = vars(error).get(_BAD_ARGUMENT, {})
+    return problems_by_function.get(where, str(error))
 
 
 def count(
@@ -38,7 +60,9 @@ def count(
     else:
         error = ValueError
     bounds = f">= {least}" if most == math.inf else f"from {least} to {most}"
-    raise error(f"{where}: {argument} must be a whole number {bounds}, got {quoted(value)}{hint}")
+    raise bad_argument(
+        error, where, f"{argument} must be a whole number {bounds}, got {quoted(value)}{hint}"
+    )
 
 
 def number(
@@ -97,15 +121,18 @@ def in_seconds(
     elif isinstance(value, timedelta):
         length = value.total_seconds()
     else:
-        raise TypeError(
-            f"{where}: {argument} must be a number of seconds or a timedelta, got {quoted(value)}"
+        raise bad_argument(
+            TypeError,
+            where,
+            f"{argument} must be a number of seconds or a timedelta, got {quoted(value)}",
         )
     if (length > least if above else length >= least) and length <= most:
         return length
     bounds = _bounds(least, most, above=above)
-    raise ValueError(
-        f"{where}: {argument} must be a finite number of seconds{bounds}{others}, got "
-        f"{quoted(value)}"
+    raise bad_argument(
+        ValueError,
+        where,
+        f"{argument} must be a finite number of seconds{bounds}{others}, got {quoted(value)}",
     )
 
 
@@ -119,14 +146,14 @@ def seconds(where: str, argument: str, value: object) -> float | None:
     return None if value is None else in_seconds(where, argument, value, others=" or None")
 
 
-def time_left(where: str, argument: str, value: object) -> float:
+def checked_delay(where: str, argument: str, value: object) -> float:
     """Validate a delay and convert it to seconds. A negative delay becomes 0."""
     if (type(value) is float or type(value) is int) and 0 <= value <= _LARGEST:
         return value  # fast path for a plain, non-negative number
     return max(in_seconds(where, argument, value, least=-_LARGEST), 0)
 
 
-def waiting_time(where: str, value: Duration | None, argument: str = "timeout") -> float | None:
+def checked_timeout(where: str, value: Duration | None, argument: str = "timeout") -> float | None:
     """Validate an ask's timeout and convert it to seconds. None and `math.inf` are allowed."""
     if value is None:
         return None
@@ -146,7 +173,9 @@ def check_type(
     *expected* describes the type in the error message, for example "a string".
     """
     if not isinstance(value, kind):
-        raise TypeError(f"{where}: {argument} must be {expected}, got {quoted(value)}{hint}")
+        raise bad_argument(
+            TypeError, where, f"{argument} must be {expected}, got {quoted(value)}{hint}"
+        )
 
 
 def check_callable(
@@ -158,7 +187,7 @@ def check_callable(
     check_type(where, argument, value, Callable, expected)
 
 
-def check_plain(where: str, argument: str, value: object, hint: str = "") -> None:
+def check_not_async(where: str, argument: str, value: object, hint: str = "") -> None:
     """Raise `TypeError` if the callback *value* is an `async def`: we would never await it."""
     if iscoroutinefunction(value):
         name = getattr(value, "__qualname__", None) or quoted(value)
@@ -175,7 +204,7 @@ def check_choice(where: str, argument: str, value: object, choices: tuple[str, .
         raise ValueError(f"{where}: {argument} must be {allowed}, got {quoted(value)}")
 
 
-def imported(where: str, module: str, package: str, extra: str) -> Any:
+def import_optional(where: str, module: str, package: str, extra: str) -> Any:
     """Import an optional dependency. If it is missing, raise an error with the pip command."""
     try:
         return __import__(module, fromlist=["__name__"])  # quicker than `import_module`

@@ -113,26 +113,28 @@ def _writer(cls: Any) -> Writer:
     if issubclass(cls, AnnotatedText):
         return _scalar(str, str)
     if names_of(cls) is not None:
-        return _nested(_error if issubclass(cls, BaseException) else _fields)
+        return _with_recursion_limit(_error if issubclass(cls, BaseException) else _fields)
     for base in cls.__mro__:
         if base in _SCALARS:
             return _scalar(cls, base)
         if base in _SEQUENCES:
-            return _nested(partial(_sequence, cls))
+            return _with_recursion_limit(partial(_sequence, cls))
     if issubclass(cls, AbstractSet):
-        return _nested(partial(_set, cls))
+        return _with_recursion_limit(partial(_set, cls))
     if issubclass(cls, Mapping):
-        return _nested(partial(_mapping, cls))
+        return _with_recursion_limit(partial(_mapping, cls))
     if issubclass(cls, types.ModuleType):
         return lambda value, _ancestors: f"module {value.__name__}"
     if issubclass(cls, partial):
-        return _nested(_partial)
+        return _with_recursion_limit(_partial)
     if issubclass(cls, BaseContainer):
-        return _nested(lambda value, ancestors: f"{name}({_write(content_of(value), ancestors)})")
+        return _with_recursion_limit(
+            lambda value, ancestors: f"{name}({_write(content_of(value), ancestors)})"
+        )
     return _other
 
 
-def _nested(writer: Writer) -> Writer:
+def _with_recursion_limit(writer: Writer) -> Writer:
     """Wrap *writer* so that it returns `...` for a cycle, or when the nesting is too deep."""
 
     def write(value: object, ancestors: Ancestors) -> str:
@@ -174,7 +176,7 @@ def _error(value: object, ancestors: Ancestors) -> str:
     return without_addresses(_fields(value, ancestors))
 
 
-def _wrapped(cls: type[object], plain: tuple[type[object], ...], text: str) -> str:
+def _with_class_name(cls: type[object], plain: tuple[type[object], ...], text: str) -> str:
     """Return `ClassName(text)`, or just *text* if *cls* is in *plain*."""
     return text if cls in plain else f"{cls.__qualname__}({text})"
 
@@ -184,20 +186,20 @@ def _sequence(cls: type[object], value: Collection[object], ancestors: Ancestors
     if tuple in cls.__mro__:
         if len(value) == 1:
             inside += ","
-        return _wrapped(cls, (tuple,), f"({inside})")
-    return _wrapped(cls, (list,), f"[{inside}]")
+        return _with_class_name(cls, (tuple,), f"({inside})")
+    return _with_class_name(cls, (list,), f"[{inside}]")
 
 
 def _set(cls: type[object], value: Iterable[object], ancestors: Ancestors) -> str:
     inside = ", ".join(sorted(_write(content, ancestors) for content in value))
     text = "{" + inside + "}" if inside else "set()"
-    return _wrapped(cls, (set, frozenset), text)
+    return _with_class_name(cls, (set, frozenset), text)
 
 
 def _mapping(cls: type[object], value: Mapping[object, object], ancestors: Ancestors) -> str:
     pairs = sorted((_write(key, ancestors), _write(value[key], ancestors)) for key in value)
     inside = ", ".join(f"{key}: {content}" for key, content in pairs)
-    return _wrapped(cls, (dict,), f"{{{inside}}}")
+    return _with_class_name(cls, (dict,), f"{{{inside}}}")
 
 
 def _partial(value: partial[object], ancestors: Ancestors) -> str:

@@ -65,7 +65,7 @@ class EffactorError(Exception):
         return f"{type(self).__name__}({', '.join(map(quoted, arguments))})"
 
 
-def listed(values: Collection[T], separator: str, write: Callable[[T], str] = str) -> str:
+def join_truncated(values: Collection[T], separator: str, write: Callable[[T], str] = str) -> str:
     """Format and join the first ten *values*, and summarize the rest as "and N more"."""
     words = [write(value) for value in islice(values, _MAX_LISTED)]
     if len(values) > _MAX_LISTED:

@@ -93,7 +93,7 @@ def put_together(parts: ExceptionParts, *, text: str | None = None) -> BaseExcep
         cls = _subclass(StoredText, cls)
     if not _read_only_slots(cls).isdisjoint(parts.attributes):
         cls = _subclass(SkipInitSubclass, cls)
-    error = _allocated(cls, parts.arguments)
+    error = _allocate(cls, parts.arguments)
     BaseException.__init__(error, *parts.arguments)
     fill_in(error, parts)
     if text is not None:
@@ -145,7 +145,7 @@ def _original_of(cls: type[BaseException]) -> type[BaseException]:
     return original
 
 
-def _allocated(cls: Any, arguments: Sequence[object]) -> BaseException:
+def _allocate(cls: Any, arguments: Sequence[object]) -> BaseException:
     """Create an uninitialized exception, without running any `__new__` written in Python."""
     allocator = native_base(cls)
     while not has_native_allocator(allocator):
@@ -174,7 +174,7 @@ def _read_only_slots(cls: Any) -> frozenset[str]:
     if issubclass(cls, BaseExceptionGroup) or hasattr(cls, "__del__"):
         return frozenset()
     try:
-        probe = _allocated(cls, [])
+        probe = _allocate(cls, [])
     except TypeError:  # this class cannot be created without arguments
         return frozenset()
     names: set[str] = set()

@@ -13,7 +13,7 @@ from effactor._internal.declared import declared_fields, pydantic_extras
 from effactor._internal.quoting import class_of, names_in_repr, one_line, repr_fields
 from effactor.actors._ref import ActorRef
 from effactor.actors._timers import Timer
-from effactor.programs._names import shown
+from effactor.programs._names import format_value
 
 _ABSENT = object()
 
@@ -88,9 +88,9 @@ def brief(value: object, width: int = 60) -> str:
     For example, return `Look('tea')` instead of `Look(sku='tea')`.
     """
     if isinstance(value, BaseException):
-        return shown(value, width)
+        return format_value(value, width)
     fields = shown_fields(value)
     if fields is None:
-        return shown(value, width)
-    inside = ", ".join(shown(content, width) for _, content in fields)
+        return format_value(value, width)
+    inside = ", ".join(format_value(content, width) for _, content in fields)
     return one_line(f"{type(value).__name__}({inside})", width)

@@ -38,7 +38,7 @@ def module_of(definition: type[object] | Callable[..., object]) -> str:
     return importable_module(public_package(module))
 
 
-def is_of_effactor(module: str) -> bool:
+def is_effactor_module(module: str) -> bool:
     """Return whether a module is part of effactor or its interpreters."""
     return module.partition(".")[0] in {"effactor", "effactor_interpreters"}
 
@@ -48,7 +48,7 @@ def public_package(module: str) -> str:
 
     Modules outside of effactor are returned unchanged.
     """
-    if not is_of_effactor(module):
+    if not is_effactor_module(module):
         return module
     if module.startswith("effactor_interpreters"):
         return "effactor.interpreters"
@@ -75,7 +75,7 @@ def importable_module(module: str) -> str:
 
 def public_module(module: str, qualname: str) -> str:
     """Return the public effactor module that exports *qualname*, or *module* if none does."""
-    if not is_of_effactor(module) or module not in sys.modules:
+    if not is_effactor_module(module) or module not in sys.modules:
         return module
     return _exporting_module(module, qualname.partition(".")[0])
 

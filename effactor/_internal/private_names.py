@@ -60,7 +60,7 @@ class Defined(NamedTuple):
             found = getattr(owner, self.name)
         except (ImportError, AttributeError):
             return f"{full_name} is missing"
-        if self.arguments is not None and not _takes(found, self.arguments):
+        if self.arguments is not None and not _accepts_arguments(found, self.arguments):
             return f"{full_name} has other parameters"
         return ""
 
@@ -141,7 +141,7 @@ def _version_of(library: str) -> str:
         return str(getattr(sys.modules.get(library), "__version__", "(of an unknown version)"))
 
 
-def _takes(function: Callable[..., object], arguments: int) -> bool:
+def _accepts_arguments(function: Callable[..., object], arguments: int) -> bool:
     try:
         inspect.signature(function).bind(*range(arguments))
     except TypeError:

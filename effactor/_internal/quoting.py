@@ -30,11 +30,11 @@ REDACTED: Final = "[redacted]"
 
 _redaction: ContextVar[Callable[[str], str] | None] = ContextVar("redact", default=None)
 """The function that currently removes secrets from quoted text, or None. The web pages of durable
-runs and `explore` set it with `redact_with`. `redacting()` and `redacted()` read it.
+runs and `explore` set it with `redact_with`. `is_redacting()` and `redacted()` read it.
 """
 
 
-def redacting() -> bool:
+def is_redacting() -> bool:
     """Return whether a `redact=` option is in effect in the current context."""
     return _redaction.get() is not None
 
@@ -88,7 +88,7 @@ class SharedObjects:
             # objects whose class name occurs in *text*.
             cls = class_of(value)
             if cls in {str, bytes} or (cls.__module__ != "builtins" and cls.__name__ in text):
-                written = _guarded(repr, value)
+                written = _write_safely(repr, value)
                 if written:
                     text = text.replace(written, f"<{name}>")
         return text
@@ -164,23 +164,44 @@ def quoted(value: Any, width: int = 200) -> str:
     Memory addresses are removed, and `...` marks omitted parts. A value whose repr raises is shown
     as `<Type>`.
     """
-    room = _MAX_REDACTED_LENGTH if redacting() else width
+    room = _MAX_REDACTED_LENGTH if is_redacting() else width
     return one_line(_write(value, room, level=0), width)
 
 
 def error_text(error: object, width: int = 400) -> str:
     """Format an error as `Type: message`, in at most *width* characters."""
+    if _prints_hidden_field(error):
+        return quoted(error, width)
     name = type(error).__name__
-    content = error
-    if isinstance(error, BaseException) and type(error).__str__ is BaseException.__str__:
-        # Avoid the default `BaseException.__str__`. It prints every argument in full, even
-        # dataclass fields that have `repr=False`.
-        if any(field.is_hidden for field in declared_fields(class_of(error)) or ()):
-            return quoted(error, width)
-        content = _arguments_of(error)
-    text = _content_text(content, width)
+    text = _message_of(error, width)
     line = f"{name}: {text}" if text else name
     return one_line(without_addresses(line), width)
+
+
+def error_message(error: BaseException, width: int = 400) -> str:
+    """Like `error_text`, for a caller that writes `Type: ` itself. *width* includes that prefix."""
+    if _prints_hidden_field(error):
+        return quoted(error, width)
+    room = width - len(f"{type(error).__name__}: ")
+    return one_line(without_addresses(_message_of(error, width)), room)
+
+
+def _prints_hidden_field(error: object) -> bool:
+    """Return whether `str(error)` would show a field that its class hides from its repr.
+
+    The default `BaseException.__str__` prints every argument, even a field with `repr=False`.
+    """
+    cls = class_of(error)
+    if cls.__str__ is not BaseException.__str__:
+        return False
+    return any(field.is_hidden for field in declared_fields(cls) or ())
+
+
+def _message_of(error: object, width: int) -> str:
+    if isinstance(error, BaseException) and type(error).__str__ is BaseException.__str__:
+        # Avoid the default `BaseException.__str__`, which prints every argument in full.
+        return _content_text(_arguments_of(error), width)
+    return _content_text(error, width)
 
 
 def _arguments_of(error: BaseException) -> object:
@@ -207,13 +228,13 @@ def _content_text(content: object, width: int) -> str:
 
 def text_of(error: BaseException) -> str:
     """Return `str(error)`, redacted but not shortened, or `<Type>` if `str` raises."""
-    text = _guarded(str, error)
+    text = _write_safely(str, error)
     if _shared.get() is not None:
         for part in (*error.args, *vars(error).values()):
             name = _shared_name(part)
             if name is None:
                 continue
-            written = _guarded(str, part)
+            written = _write_safely(str, part)
             if written:
                 text = text.replace(written, f"<{name}>")
     return redacted(_without_shared(text))
@@ -234,12 +255,12 @@ def one_line(text: str, width: int) -> str:
 
 
 def without_credentials(text: str) -> str:
-    """Hide the user and the password of each URL in a text."""
+    """Hide the user name and password in each URL in *text*."""
     return _CREDENTIALS.sub("://***@", text)
 
 
 def without_addresses(text: str) -> str:
-    """Take memory addresses out of a repr."""
+    """Remove memory addresses from a repr."""
     return _ADDRESS.sub("", text)
 
 
@@ -314,10 +335,10 @@ def _write(value: object, room: int, level: int) -> str:
     if name is not None:
         return f"<{name}>"
     writer = _WRITERS_BY_REPR.get(class_of(value).__repr__, _other)
-    return _guarded(writer, value, room, level)
+    return _write_safely(writer, value, room, level)
 
 
-def _guarded(write: Callable[..., str], value: object, *arguments: int) -> str:
+def _write_safely(write: Callable[..., str], value: object, *arguments: int) -> str:
     """Return `write(value, *arguments)`, or `<Type>` if that call raises."""
     try:
         return write(value, *arguments)
@@ -334,14 +355,14 @@ def _other(value: object, room: int, level: int) -> str:
     name = type(value).__qualname__
     room -= len(name)
     texts = (f"{field}={_write(content, room, level)}" for field, content in fields)
-    return f"{name}({_joined(texts, room)})"
+    return f"{name}({_join_up_to(texts, room)})"
 
 
 def _error(value: BaseException, room: int, level: int) -> str:
     name = type(value).__name__
     room -= len(name)
     texts = (_write(argument, room, level) for argument in value.args)
-    return f"{name}({_joined(texts, room)})"
+    return f"{name}({_join_up_to(texts, room)})"
 
 
 def _method(value: MethodType | BuiltinMethodType, room: int, level: int) -> str:
@@ -353,7 +374,7 @@ def _partial(value: partial[object], room: int, level: int) -> str:
     room -= len("functools.partial")
     positional = (_write(argument, room, level) for argument in (value.func, *value.args))
     named = (f"{name}={_write(argument, room, level)}" for name, argument in value.keywords.items())
-    return f"functools.partial({_joined(chain(positional, named), room)})"
+    return f"functools.partial({_join_up_to(chain(positional, named), room)})"
 
 
 def _text(value: str | bytes | bytearray, room: int, _level: int) -> str:
@@ -388,7 +409,7 @@ def _container(value: Any, room: int, level: int) -> str:
     elif len(value) <= _MAX_SORTED_ITEMS:
         # Sort all items before we truncate, because a set's order depends on the hash seed.
         texts = sorted(_write(item, room, level) for item in value)[:_MAX_ITEMS]
-    inside = _joined(texts, room)
+    inside = _join_up_to(texts, room)
     if len(value) > _MAX_ITEMS:
         inside = f"{inside}, ..." if inside else "..."
     elif len(value) == 1 and brackets == "()":
@@ -397,7 +418,7 @@ def _container(value: Any, room: int, level: int) -> str:
     return text if cls in _LITERAL_CONTAINERS else f"{cls.__name__}({text})"
 
 
-def _joined(texts: Iterable[str], room: int) -> str:
+def _join_up_to(texts: Iterable[str], room: int) -> str:
     """Join *texts* with commas, and stop once the result exceeds *room* characters."""
     written: list[str] = []
     for text in texts:

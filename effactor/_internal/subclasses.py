@@ -100,7 +100,7 @@ def builtin_base(cls: Any) -> BuiltinBase | None:
     return BASES.get(native)
 
 
-def plain_equal(value: object) -> object | None:
+def as_builtin_value(value: object) -> object | None:
     """Convert an instance of a C subclass, such as `numpy.float64`, to an equal builtin value.
 
     Return None if there is no equal builtin value.

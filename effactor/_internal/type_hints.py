@@ -72,7 +72,7 @@ def unaliased(annotation: Annotation) -> Annotation:
     return unaliased(substitute(alias.__value__, values))
 
 
-def answer_of(annotation: Annotation) -> Annotation:
+def result_type_of(annotation: Annotation) -> Annotation:
     """Return the type of a function's final result, given its return annotation.
 
     For a program or an awaitable, such as `Program[int]`, this is its result type, or `Any` if that
@@ -82,7 +82,7 @@ def answer_of(annotation: Annotation) -> Annotation:
     kind = _without_arguments(annotation)
     arguments = typing.get_args(annotation)
     if kind in _UNIONS:
-        members = tuple(map(answer_of, arguments))
+        members = tuple(map(result_type_of, arguments))
         return annotation if members == arguments else union(members)
     if kind not in (Do, Generator) and not hasattr(kind, "__await__"):
         return annotation
@@ -145,7 +145,7 @@ def _arguments_fit(given: tuple[Annotation, ...], wanted: tuple[Annotation, ...]
     return all(map(fits, given, wanted))
 
 
-def named(kind: Annotation) -> str:
+def format_type(kind: Annotation) -> str:
     """Format a type as it is written in source code, such as `list[str]`."""
     if kind is None or kind is type(None):
         return "None"

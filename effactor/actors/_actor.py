@@ -268,7 +268,7 @@ class Actor(Generic[M_contra]):
         given = {name: value for name, value in options.items() if value is not _INHERITED}
         declared = props(cls.__qualname__, cast("SpawnOptions", given))
         if declared is not DEFAULT:
-            cls.__effactor_props__ = declared.over(cls.__effactor_props__)
+            cls.__effactor_props__ = declared.with_defaults(cls.__effactor_props__)
         if persistent is not _INHERITED:
             cls.__effactor_persistent__ = persistent
         if cls.__effactor_persistent__ is not None:

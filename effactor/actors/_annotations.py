@@ -15,8 +15,8 @@ from collections.abc import AsyncIterable, Iterator, Mapping
 from typing import Annotated, Any, NamedTuple, Never, NoReturn
 
 from effactor._internal.quoting import quoted
-from effactor._internal.type_hints import answer_of, fits, named, unaliased
-from effactor.actors._message import Priority, declared
+from effactor._internal.type_hints import fits, format_type, result_type_of, unaliased
+from effactor.actors._message import Priority, declaration_of
 
 
 class MessageType(NamedTuple):
@@ -63,7 +63,7 @@ def annotated_types(
             f"({error}); import the name at run time, not only under TYPE_CHECKING, or write "
             "@handler(MessageType)"
         ) from None
-    return _at_least_one(where, annotation)
+    return _require_message_types(where, annotation)
 
 
 def text(annotation: object) -> str:
@@ -99,7 +99,7 @@ def evaluate(owner: type[Any], function: Any, annotation: Any) -> Any:
     source = inspect.unwrap(function) if function is not None else owner
     module = sys.modules[source.__module__]
     scope: dict[str, Any] = getattr(source, "__globals__", None) or vars(module)
-    names = ChainMap[str, Any](*_enclosing(source.__qualname__, scope))
+    names = ChainMap[str, Any](*_enclosing_locals(source.__qualname__, scope))
     try:
         return eval(annotation, scope, names)  # noqa: S307 - the class's own annotation
     except NameError:
@@ -107,7 +107,7 @@ def evaluate(owner: type[Any], function: Any, annotation: Any) -> Any:
         return eval(annotation, scope, ChainMap({}, dict(vars(owner)), *names.maps))  # noqa: S307
 
 
-def _enclosing(qualname: str, scope: Mapping[str, Any]) -> Iterator[dict[str, Any]]:
+def _enclosing_locals(qualname: str, scope: Mapping[str, Any]) -> Iterator[dict[str, Any]]:
     """Yield the locals of each running function that encloses *qualname*, innermost first."""
     # `sys._getframe` is documented. We need it as long as we inspect the stack:
     # https://docs.python.org/3/library/sys.html#sys._getframe
@@ -127,11 +127,11 @@ def message_types(where: str, annotation: Any) -> Iterator[type[Any]]:
     The annotation may be a class, a union, a generic alias, a type alias, a `NewType` or a type
     variable. `Box[int]` yields `Box`, and a type variable yields its bound.
     """
-    for message_type, _ in _at_least_one(where, annotation):
+    for message_type, _ in _require_message_types(where, annotation):
         yield message_type
 
 
-def _at_least_one(where: str, annotation: Any) -> MessageTypes:
+def _require_message_types(where: str, annotation: Any) -> MessageTypes:
     """Return the message classes in *annotation*. Raise `TypeError` if there are none."""
     found = tuple(with_priorities(where, annotation))
     if not found:
@@ -185,7 +185,7 @@ def check_reply(owner: type[Any], name: str, function: Any, message_type: type[A
     We leave to type checkers the cases that cannot be decided at run time: type variables,
     protocols, and names imported under TYPE_CHECKING.
     """
-    declaration = declared(message_type)
+    declaration = declaration_of(message_type)
     annotation = signature(function).return_annotation
     if declaration.reply is Any or annotation is inspect.Signature.empty:
         return
@@ -194,16 +194,16 @@ def check_reply(owner: type[Any], name: str, function: Any, message_type: type[A
     except NameError:
         return
     streams = inspect.isasyncgenfunction(function)
-    reply = _streamed(evaluated) if streams else answer_of(evaluated)
+    reply = _stream_as_list(evaluated) if streams else result_type_of(evaluated)
     if reply is not Any and not fits(reply, declaration.reply):
         raise TypeError(
-            f"{owner.__qualname__}.{name} replies {named(reply)}, but {message_type.__name__} "
-            f"declares {named(declaration.reply)}; change the handler's return annotation, or "
-            f"the message to Message[{named(reply)}]"
+            f"{owner.__qualname__}.{name} replies {format_type(reply)}, but {message_type.__name__} "
+            f"declares {format_type(declaration.reply)}; change the handler's return annotation, or "
+            f"the message to Message[{format_type(reply)}]"
         )
 
 
-def _streamed(annotation: Any) -> Any:
+def _stream_as_list(annotation: Any) -> Any:
     """Convert `AsyncIterator[T]` or `AsyncGenerator[T, ...]` to `list[T]`.
 
     A plain ask of a streaming handler returns all items as a list.

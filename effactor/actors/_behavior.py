@@ -151,17 +151,19 @@ class Behavior:
         self.declared: tuple[type[Any], ...] = ()
         self.incomplete: str = ""
         is_persistent = getattr(cls, "__effactor_persistent__", None) is not None
-        self.has_started: bool = is_persistent or _overridden(cls, "on_started") is not None
-        self.has_stopped: bool = _overridden(cls, "on_stopped") is not None
+        self.has_started: bool = is_persistent or _overridden_hook(cls, "on_started") is not None
+        self.has_stopped: bool = _overridden_hook(cls, "on_stopped") is not None
         self.reads_envelopes: bool = reads_envelopes(cls)
         self.needs_configuration: bool = (
-            _overridden(cls, "stop_policy") is not None
+            _overridden_hook(cls, "stop_policy") is not None
             or self.reads_envelopes
             or is_persistent
             or getattr(cls, "__effactor_props__", DEFAULT) is not DEFAULT
         )
         self.topics: tuple[TopicLike[Any], ...] = topics_of(cls)
-        self.subscribes: bool = bool(self.topics) or _overridden(cls, "subscriptions") is not None
+        self.subscribes: bool = (
+            bool(self.topics) or _overridden_hook(cls, "subscriptions") is not None
+        )
         self.is_simple: bool = (
             not self.has_started
             and not self.subscribes
@@ -172,7 +174,7 @@ class Behavior:
             and cls.__new__ is _OBJECT_NEW
         )
         self.become_cache: dict[tuple[Method, ...], Behavior] = {}
-        self._fill(rules, priorities, _overridden(cls, "on_receive"))
+        self._fill(rules, priorities, _overridden_hook(cls, "on_receive"))
 
     def _fill(self, rules: Rules, priorities: Priorities, catch_all: Method | None) -> None:
         self._rules = rules
@@ -188,7 +190,7 @@ class Behavior:
         for message_type in rules:
             self.resolve(message_type)
 
-    def replaced(self, rules: Rules, priorities: Priorities) -> Behavior:
+    def with_handlers(self, rules: Rules, priorities: Priorities) -> Behavior:
         """Return a copy of this table with different handlers, for `become`.
 
         *priorities* are added to the existing priorities, and override them.
@@ -221,8 +223,10 @@ class Behavior:
             return False
         if any(rule.streams for rule in chain):
             streaming = [rule if rule.streams else Rule(_no_stream, rule.when) for rule in chain]
-            self.generators[message_type] = _dispatching(streaming)
-        function = _dispatching([Rule(_collected(rule), rule.when) for rule in chain])
+            self.generators[message_type] = _make_guard_dispatcher(streaming)
+        function = _make_guard_dispatcher(
+            [Rule(_as_list_handler(rule), rule.when) for rule in chain]
+        )
         self.every[message_type] = function
         if inspect.iscoroutinefunction(function):
             self.coroutine[message_type] = function
@@ -244,7 +248,7 @@ class Behavior:
         return priority
 
 
-def _overridden(cls: type[Any], name: str) -> Method | None:
+def _overridden_hook(cls: type[Any], name: str) -> Method | None:
     """Return the hook *name* of an actor class, or None if it does not override the default."""
     for base in cls.__mro__:
         attributes = vars(base)
@@ -253,21 +257,21 @@ def _overridden(cls: type[Any], name: str) -> Method | None:
     return None
 
 
-def _dispatching(rules: list[Rule]) -> Method:
+def _make_guard_dispatcher(rules: list[Rule]) -> Method:
     """Return a function that calls the first handler whose guard accepts the message."""
     if len(rules) == 1 and rules[0].when is None:
         return rules[0].function
 
     def dispatch(actor: object, message: object) -> object:
         for rule in rules:
-            if rule.when is None or _holds(rule.when(actor, message), rule.when):
+            if rule.when is None or _guard_accepts(rule.when(actor, message), rule.when):
                 return rule.function(actor, message)
         raise NoGuardHolds
 
     return dispatch
 
 
-def _holds(answer: object, when: Method) -> bool:
+def _guard_accepts(answer: object, when: Method) -> bool:
     if answer is True or answer is False:
         return answer
     if isinstance(answer, types.CoroutineType):
@@ -281,7 +285,7 @@ def _holds(answer: object, when: Method) -> bool:
     return bool(answer)
 
 
-def _collected(rule: Rule) -> Method:
+def _as_list_handler(rule: Rule) -> Method:
     """Wrap an async generator handler in a coroutine that returns all its items as a list.
 
     Any other handler is returned unchanged.

@@ -26,7 +26,7 @@ from effactor.actors._annotations import (
     with_priorities,
 )
 from effactor.actors._behavior import Behavior, Rule, Rules
-from effactor.actors._handler import completed, marked, refuse_generator
+from effactor.actors._handler import handler_mark_of, refuse_generator, resolve_handler_mark
 from effactor.actors._message import Terminated
 
 if TYPE_CHECKING:
@@ -64,7 +64,7 @@ def behavior_of(cls: type[Any]) -> Behavior:
                 # we skip the base class's declaration.
                 owner = next(ancestor for ancestor in cls.__mro__ if name in vars(ancestor))
                 method = owner.__dict__[name]
-                if owner is not base and (method is None or marked(method) is not None):
+                if owner is not base and (method is None or handler_mark_of(method) is not None):
                     continue
                 if owner is cls or not hasattr(owner, _BEHAVIOR):
                     _check_method(owner, name, method)
@@ -93,10 +93,10 @@ def _own_handlers(cls: type[Any]) -> dict[type[Any], dict[str, HandlerMark]]:
     """Return the handlers defined directly in *cls*, keyed by message type, then by method name."""
     handlers: dict[type[Any], dict[str, HandlerMark]] = {}
     for name, function in cls.__dict__.items():
-        if marked(function) is None:
+        if handler_mark_of(function) is None:
             continue
         _check_method(cls, name, function)
-        mark = completed(cls, name, function)
+        mark = resolve_handler_mark(cls, name, function)
         for message_type, priority in mark.messages:
             others = handlers.setdefault(message_type, {})
             for other, other_mark in others.items():
@@ -268,8 +268,8 @@ def _read_handled_types(handler: Any, source: Any) -> MessageTypes:
     if isinstance(handler, type):
         raise TypeError(f"become: expected a handler such as self.locked, got the class {name}")
     refuse_generator(name, source)
-    if marked(source) is not None:
-        messages = completed(owner, source.__name__, source).messages
+    if handler_mark_of(source) is not None:
+        messages = resolve_handler_mark(owner, source.__name__, source).messages
     else:
         try:
             parameters = list(signature(handler).parameters.values())
@@ -325,7 +325,7 @@ def behavior_for_become(
     joined = dict(guarded)
     for message_type, last_rules in unguarded.items():
         joined[message_type] = (*guarded.get(message_type, ()), *last_rules)
-    behavior = own.replaced(joined, priorities)
+    behavior = own.with_handlers(joined, priorities)
     if is_shared:
         own.become_cache[sources] = behavior
     return behavior
@@ -345,7 +345,7 @@ def _with_self(handler: Callable[[Any], Any], actor: object) -> Callable[[Any, A
 def _guard(handler: object) -> Callable[..., Any] | None:
     if not isinstance(handler, types.MethodType):
         return None
-    mark = marked(_source(handler))
+    mark = handler_mark_of(_source(handler))
     return None if mark is None else mark.when
 
 

@@ -15,7 +15,13 @@ from typing import TYPE_CHECKING, Any, Literal, Never, NoReturn, Protocol, Self,
 
 from typing_extensions import override
 
-from effactor._internal.arguments import Duration, check_callable, check_plain, check_type, seconds
+from effactor._internal.arguments import (
+    Duration,
+    check_callable,
+    check_not_async,
+    check_type,
+    seconds,
+)
 from effactor._internal.lazy import lazy_module
 from effactor._internal.quoting import quoted
 from effactor.actors._message import check_priority
@@ -122,7 +128,9 @@ class CancellationToken:
             A function that removes the callback.
         """
         check_callable("on_cancel", "callback", callback, "a function")
-        check_plain("on_cancel", "callback", callback, "; write a `def`, which may start a task")
+        check_not_async(
+            "on_cancel", "callback", callback, "; write a `def`, which may start a task"
+        )
         key = object()
         if self.cancelled:
             callback()

@@ -7,7 +7,7 @@ from typing import Any
 
 from typing_extensions import override
 
-from effactor._internal.errors import EffactorError, listed
+from effactor._internal.errors import EffactorError, join_truncated
 from effactor._internal.quoting import error_text, quoted
 
 
@@ -261,7 +261,7 @@ class UnknownActors(ActorNotFound):
 
     @override
     def __str__(self) -> str:
-        paths = listed(self.unknown.items(), ", ", _with_suggestions)
+        paths = join_truncated(self.unknown.items(), ", ", _with_suggestions)
         return (
             f"no actor at {paths}, so no state was loaded; spawn the actors first, or leave them "
             'out with unknown="skip"'
@@ -364,7 +364,7 @@ class Deadlock(EffactorError):
             advice = "circular wait: remove one of these awaits"
         else:
             advice = "circular wait: replace one ask by a tell, or declare reentrant=True"
-        return f"{listed(self.waiting, ', ')}; {advice}"
+        return f"{join_truncated(self.waiting, ', ')}; {advice}"
 
 
 class ChannelFull(EffactorError):

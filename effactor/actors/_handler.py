@@ -215,7 +215,7 @@ def refuse_generator(where: str, function: object) -> None:
         raise TypeError(f"@handler: {where} is a generator function; put @program below @handler")
 
 
-def marked(function: Any) -> HandlerMark | None:
+def handler_mark_of(function: Any) -> HandlerMark | None:
     """Return the data that `@handler` stored on *function*, or None if it is not a handler."""
     if isinstance(function, staticmethod | classmethod):
         function = function.__wrapped__  # pyright: ignore[reportUnknownMemberType, reportUnknownVariableType]
@@ -223,14 +223,14 @@ def marked(function: Any) -> HandlerMark | None:
     return mark
 
 
-def completed(cls: type[Any], name: str, function: Any) -> HandlerMark:
+def resolve_handler_mark(cls: type[Any], name: str, function: Any) -> HandlerMark:
     """Return a handler's `HandlerMark`, with `messages` filled in from the annotation.
 
     Raises:
         TypeError: If the annotation names no message class, or if the decorator and the annotation
             give different priorities.
     """
-    mark = marked(function) or HandlerMark()
+    mark = handler_mark_of(function) or HandlerMark()
     if not mark.messages:
         where = f"{cls.__qualname__}.{name}"
         # Cache the result. The annotation may refer to local variables that no longer exist when a
@@ -274,7 +274,7 @@ def topics_of(cls: type[Any]) -> tuple[TopicLike[Any], ...]:
     marks: dict[str, HandlerMark] = {}
     for base in reversed(cls.__mro__):
         for name, function in vars(base).items():
-            mark = marked(function)
+            mark = handler_mark_of(function)
             if mark is not None:
                 marks[name] = mark
     return tuple(dict.fromkeys(mark.topic for mark in marks.values() if mark.topic is not None))

@@ -35,7 +35,7 @@ M_co = TypeVar("M_co", covariant=True)
 R_co = TypeVar("R_co", covariant=True)
 E_co = TypeVar("E_co", covariant=True)
 
-PLAIN: Final[Any] = {type(None), bool, int, float, str, bytes, tuple, list, dict, set}
+PLAIN_REPLY_TYPES: Final[Any] = {type(None), bool, int, float, str, bytes, tuple, list, dict, set}
 """Reply types that are known to be final values, rather than awaitables or programs.
 
 This is a fast path: a lookup in this set takes half as long as `isinstance`. Other modules may
@@ -104,7 +104,7 @@ class Declaration(typing.NamedTuple):
     failures: tuple[type[Any], ...]
 
 
-def declared(message_type: type[Any]) -> Declaration:
+def declaration_of(message_type: type[Any]) -> Declaration:
     """Return the reply type and the failure classes that a message class declares.
 
     A class that is not a `Message` has the reply type `Any` and no failures.
@@ -114,16 +114,16 @@ def declared(message_type: type[Any]) -> Declaration:
         return Declaration(Any, ())
     reply = arguments[0]
     failures = arguments[1] if len(arguments) > 1 else Never
-    return Declaration(_evaluated(message_type, reply), _classes(message_type, failures))
+    return Declaration(_evaluate_annotation(message_type, reply), _classes(message_type, failures))
 
 
 def is_declared(message: object, error: BaseException) -> bool:
     """Return whether *error* is one of the failures that *message* declares in `Message[R, E]`."""
-    failures = declared(type(message)).failures
+    failures = declaration_of(type(message)).failures
     return is_one_of(error.error if isinstance(error, Failed) else error, failures)
 
 
-def _evaluated(cls: type[Any], annotation: Any) -> Any:
+def _evaluate_annotation(cls: type[Any], annotation: Any) -> Any:
     """Evaluate a string annotation, trying the modules of *cls* and its bases in turn.
 
     Return the annotation unchanged if none of the modules defines its names.
@@ -143,7 +143,7 @@ def _evaluated(cls: type[Any], annotation: Any) -> Any:
 
 def _classes(cls: type[Any], annotation: Any) -> tuple[type[Any], ...]:
     """List the classes in a failure annotation such as `NoStock | Declined`."""
-    annotation = unaliased(_evaluated(cls, annotation))
+    annotation = unaliased(_evaluate_annotation(cls, annotation))
     if isinstance(annotation, str | typing.ForwardRef):
         text = annotation if isinstance(annotation, str) else annotation.__forward_arg__
         raise TypeError(

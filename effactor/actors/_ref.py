@@ -14,7 +14,7 @@ Invariants:
 * On an instance, `ask`, `tell` and `tell_nowait` are the binding's own methods. `__getattr__`
   caches each in a slot on first use. The definitions in the class below only provide types and
   documentation, and never run. So argument checks belong in the binding.
-* A runtime that changes a ref's binding, or the binding's class, must call `forget_methods`.
+* A runtime that changes a ref's binding, or the binding's class, must call `clear_cached_methods`.
 
 Rejected:
 
@@ -38,7 +38,7 @@ from typing_extensions import TypeVar, Unpack, override
 
 import effactor.programs._structure as structure
 from effactor._internal import defaults
-from effactor._internal.arguments import Duration, count, waiting_time
+from effactor._internal.arguments import Duration, checked_timeout, count
 from effactor._internal.lazy import lazy_module
 from effactor._internal.quoting import quoted
 from effactor._internal.typevars import E, E_co, In, Out, R, T, T_co
@@ -130,7 +130,7 @@ class Binding(Protocol):
     def is_alive(self) -> bool: ...
 
 
-_BOUND = ("ask", "tell", "tell_nowait")
+_CACHED_METHODS = ("ask", "tell", "tell_nowait")
 """The names of the `ActorRef` methods that a ref takes directly from the runtime's object for the
 actor, as bound methods. They are called so often that we avoid the cost of a wrapper.
 """
@@ -147,16 +147,16 @@ class _RefType(type):
     def __new__(
         cls, name: str, bases: tuple[type[Any], ...], namespace: dict[str, Any]
     ) -> _RefType:
-        for method_name in _BOUND:
+        for method_name in _CACHED_METHODS:
             method = namespace.pop(method_name)
             # Keep the original method available as `ActorRef.ask` and so on, for `help` and mocks.
             # A property on the metaclass does that without affecting lookups on instances.
-            setattr(cls, method_name, property(partial(_shown, method)))
-        namespace["__slots__"] += _BOUND
+            setattr(cls, method_name, property(partial(_bind_to_dummy_ref, method)))
+        namespace["__slots__"] += _CACHED_METHODS
         return super().__new__(cls, name, bases, namespace)
 
 
-def _shown(method: Callable[..., Any], _cls: type[Any]) -> MethodType:
+def _bind_to_dummy_ref(method: Callable[..., Any], _cls: type[Any]) -> MethodType:
     """Bind *method* to a dummy ref, so that `help` and mocks see a signature without `self`."""
     return MethodType(method, _restore("/", None))
 
@@ -212,7 +212,7 @@ class ActorRef(Generic[M_contra], metaclass=_RefType):
         def __getattr__(self, name: str) -> Any:
             # Python calls `__getattr__` when a slot is empty. On the first use of `ask`, `tell` or
             # `tell_nowait`, we cache the runtime's method in the slot.
-            if name not in _BOUND:
+            if name not in _CACHED_METHODS:
                 text = f"{type(self).__name__!r} object has no attribute {name!r}"
                 raise AttributeError(text, name=name, obj=self)
             method = getattr(self._binding, name)
@@ -395,7 +395,7 @@ class ActorRef(Generic[M_contra], metaclass=_RefType):
             An async iterator. It sends the message when the first item is requested. An exception
             of the handler is raised after the earlier items.
         """
-        timeout = waiting_time("ask_stream", timeout)
+        timeout = checked_timeout("ask_stream", timeout)
         if options is not None:
             check_options("ask_stream", options)
         ahead = count("ask_stream", "credits", credits)
@@ -456,7 +456,7 @@ class ActorRef(Generic[M_contra], metaclass=_RefType):
         """Return `free_ask(ref, message)`."""
         if options is not None:
             check_options("free_ask", options)
-        return Ask(self, message, waiting_time("free_ask", timeout), options)
+        return Ask(self, message, checked_timeout("free_ask", timeout), options)
 
     def free_tell(self, message: M_contra, *, options: SendOptions | None = None) -> Program[None]:
         """Return `free_tell(ref, message)`."""
@@ -596,12 +596,12 @@ def binding_of(ref: ActorRef[Any]) -> Binding:
     return ref._binding  # noqa: SLF001  # pyright: ignore[reportPrivateUsage]
 
 
-def forget_methods(ref: ActorRef[Any]) -> None:
+def clear_cached_methods(ref: ActorRef[Any]) -> None:
     """Clear the `ask`, `tell` and `tell_nowait` methods that *ref* has cached.
 
     The runtime calls this after it replaces the object behind the ref, or changes its class.
     """
-    for name in _BOUND:
+    for name in _CACHED_METHODS:
         with suppress(AttributeError):
             delattr(ref, name)
 

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, final, overload
 from typing_extensions import Unpack, override
 
 import effactor.programs._structure as structure
-from effactor._internal.arguments import Duration, waiting_time
+from effactor._internal.arguments import Duration, checked_timeout
 from effactor._internal.lazy import lazy_module
 from effactor._internal.quoting import quoted
 from effactor._internal.typevars import E, E_co, In, M, Out, R
@@ -107,7 +107,7 @@ def free_ask(
     if not (is_ref or is_ephemeral):
         require_ref("free_ask", target, "target", wanted="an ActorRef or an actor class")
     if timeout is not None:
-        timeout = waiting_time("free_ask", timeout)
+        timeout = checked_timeout("free_ask", timeout)
     if options is not None:
         check_options("free_ask", options)
     if is_ephemeral:

@@ -52,7 +52,7 @@ class Props:
     dispatcher: str | None = None
     concurrency: float | None = None
 
-    def over(self, declared: Props) -> Props:
+    def with_defaults(self, declared: Props) -> Props:
         """Return these options, with each unset option taken from *declared*."""
         if declared is DEFAULT:
             return self

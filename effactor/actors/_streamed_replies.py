@@ -9,7 +9,7 @@ from returns.maybe import Maybe, Some
 from typing_extensions import Unpack, override
 
 import effactor.programs._structure as structure
-from effactor._internal.arguments import Duration, count, waiting_time
+from effactor._internal.arguments import Duration, checked_timeout, count
 from effactor._internal.quoting import quoted
 from effactor._internal.typevars import E2, E, E_co, M, T, T_co
 from effactor.actors._checks import check_options, require_ref
@@ -189,7 +189,7 @@ def free_ask_stream(
         ValueError: If *credits* is below 1, or *timeout* is negative or NaN.
     """
     require_ref("free_ask_stream", ref)
-    timeout = waiting_time("free_ask_stream", timeout)
+    timeout = checked_timeout("free_ask_stream", timeout)
     if options is not None:
         check_options("free_ask_stream", options)
     return AskStream(ref, message, timeout, count("free_ask_stream", "credits", credits), options)

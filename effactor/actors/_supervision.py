@@ -19,7 +19,7 @@ from typing_extensions import TypeIs, override
 from effactor._internal.arguments import (
     Duration,
     check_choice,
-    check_plain,
+    check_not_async,
     check_type,
     count,
     in_seconds,
@@ -113,10 +113,10 @@ class SupervisorStrategy:
         if _is_table(decider):
             # Copy the mapping, so that later changes to the caller's dict do not affect the
             # strategy.
-            object.__setattr__(self, "decider", _checked(name, decider))
+            object.__setattr__(self, "decider", _checked_table(name, decider))
         expected = "a function of the exception, or a mapping such as {OSError: Directive.STOP}"
         check_type(name, "decider", self.decider, Mapping | Callable, expected)
-        check_plain(name, "decider", self.decider, "; it must return a Directive")
+        check_not_async(name, "decider", self.decider, "; it must return a Directive")
         expected = "a Schedule such as exponential(0.1)"
         check_type(name, "backoff", self.backoff, Schedule | None, expected)
 
@@ -234,7 +234,7 @@ def require_strategy(where: str, value: object) -> SupervisorStrategy:
     return value
 
 
-def _checked(name: str, table: Table) -> dict[type[Any], Directive]:
+def _checked_table(name: str, table: Table) -> dict[type[Any], Directive]:
     for cls, directive in cast("Mapping[Any, Any]", table).items():
         if not (isinstance(cls, type) and issubclass(cls, BaseException)):
             raise TypeError(

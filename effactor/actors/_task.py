@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, Generic, Protocol, cast, final
 from typing_extensions import TypeVar, override
 
 from effactor._internal.quoting import quoted
-from effactor.actors._message import PLAIN, TaskMessage
+from effactor.actors._message import PLAIN_REPLY_TYPES, TaskMessage
 
 In_co = TypeVar("In_co", covariant=True)
 Out = TypeVar("Out")
@@ -208,7 +208,7 @@ class TaskResult(Generic[Out_co]):
         return function.flatMap(self.map)
 
 
-PLAIN.add(TaskResult)
+PLAIN_REPLY_TYPES.add(TaskResult)
 
 
 def require_task_result(answer: Any) -> TaskResult[Any]:

@@ -7,7 +7,7 @@ from typing import Any, Never, final
 from typing_extensions import override
 
 import effactor.programs._structure as structure
-from effactor._internal.arguments import Duration, time_left
+from effactor._internal.arguments import Duration, checked_delay
 from effactor._internal.quoting import quoted
 from effactor._internal.typevars import A_co, M
 from effactor.actors._checks import require_ref
@@ -94,6 +94,6 @@ def schedule_once(delay: Duration, ref: ActorRef[M], message: M) -> Program[Time
     Raises:
         ValueError: If *delay* is not finite.
     """
-    delay = time_left("schedule_once", "delay", delay)
+    delay = checked_delay("schedule_once", "delay", delay)
     require_ref("schedule_once", ref)
     return ScheduleOnce(delay, ref, message)

@@ -14,12 +14,12 @@ from typing import Final
 from effactor.actors._errors import HandlerFailed
 
 _MARK: Final = "__effactor_undeclared__"
-"""The name of the attribute that marks an exception as an undeclared failure. `undeclared` sets it,
+"""The name of the attribute that marks an exception as an undeclared failure. `mark_undeclared` sets it,
 and `is_undeclared_failure` reads it.
 """
 
 
-def undeclared(error: Exception) -> Exception:
+def mark_undeclared(error: Exception) -> Exception:
     """Mark an exception as a failure that no program has declared, and return it."""
     vars(error)[_MARK] = True
     return error
@@ -31,12 +31,12 @@ def unwrapped(error: Exception) -> Exception:
     Any other error is returned unchanged.
     """
     if isinstance(error, HandlerFailed) and isinstance(error.cause, Exception):
-        return undeclared(error.cause)
+        return mark_undeclared(error.cause)
     return error
 
 
 def is_undeclared_failure(error: object) -> bool:
-    """Return whether *error* is a `HandlerFailed`, or was marked by `undeclared`."""
+    """Return whether *error* is a `HandlerFailed`, or was marked by `mark_undeclared`."""
     if isinstance(error, HandlerFailed):
         return True
     return isinstance(error, BaseException) and _MARK in vars(error)

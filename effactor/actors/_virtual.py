@@ -43,7 +43,7 @@ class VirtualId(NamedTuple):
         Raises:
             ValueError: If *id* is empty.
         """
-        return name_of("VirtualId.of", actor, id)
+        return checked_virtual_id("VirtualId.of", actor, id)
 
     @classmethod
     def at(cls, path: str) -> VirtualId:
@@ -98,7 +98,7 @@ class VirtualId(NamedTuple):
         return self.key
 
 
-def name_of(where: str, actor: Any, id_: Any) -> VirtualId:
+def checked_virtual_id(where: str, actor: Any, id_: Any) -> VirtualId:
     """Validate an actor class and an id, and combine them into a `VirtualId`."""
     if not is_actor_class(actor):
         kind = class_of(actor)
@@ -153,7 +153,7 @@ def virtual(cls: type[Actor[M]], id: str) -> ActorRef[M]:  # noqa: A002 - the st
         >>> virtual(Cart, "ada") == virtual(Cart, "ada"), virtual(Cart, "ada").name
         (True, 'ada')
     """
-    path = name_of("virtual", cls, id).path
+    path = checked_virtual_id("virtual", cls, id).path
     return ActorRef(path, None, Address(path, cls))
 
 

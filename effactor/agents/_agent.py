@@ -13,14 +13,20 @@ from typing import Any, ClassVar, Final, Generic, cast, final
 
 from typing_extensions import TypeIs, TypeVar, override
 
-from effactor._internal.arguments import Duration, check_type, seconds
+from effactor._internal.arguments import Duration, bad_argument, check_type, seconds
 from effactor._internal.quoting import quoted
 from effactor._internal.type_hints import arguments_of
 from effactor.actors._actor import Actor
 from effactor.actors._handler import handler
 from effactor.actors._task import Assignment, Out, Task, TaskResult
 from effactor.actors._task_events import StreamResult, TaskEventType
-from effactor.agents._events import CURRENT, Followed, TaskSpan, add_to_progress_log, outlet_of
+from effactor.agents._events import (
+    CURRENT_SPAN,
+    TaskEnvelope,
+    TaskSpan,
+    add_to_progress_log,
+    outlet_of,
+)
 from effactor.programs._call import free_call
 from effactor.programs._errors import Failed
 from effactor.programs._program import Program
@@ -99,7 +105,7 @@ class AgentActor(Actor[Assignment[In, Out]], Generic[In, Out]):
     # `Task` has a different default strategy than other failed messages.
     __effactor_runs_tasks__: ClassVar[bool] = True
     # Whether `execute` is a plain `def`, which may block. Set by `__init_subclass__`, and read by
-    # `_execution` and by the code that validates an actor's dispatcher.
+    # `_execute_function` and by the code that validates an actor's dispatcher.
     __effactor_may_block__: ClassVar[bool] = False
 
     @override
@@ -183,7 +189,7 @@ class AgentActor(Actor[Assignment[In, Out]], Generic[In, Out]):
     @handler(Task)
     async def _perform(self, task: Task[In]) -> TaskResult[Out]:
         support = support_of(self)
-        envelope: Followed | None = support.current_envelope()
+        envelope: TaskEnvelope | None = support.current_envelope()
         task_id = task.id
         scope = current_scope.get()
         if scope is not None and scope.work.step is not None:
@@ -199,16 +205,16 @@ class AgentActor(Actor[Assignment[In, Out]], Generic[In, Out]):
             return await self._run_with_events(task, span, envelope)
         if self.time_limit is not None or self.retries is not None:
             return TaskResult(task_id, await self._execute_with_retries(task.input))
-        work: Any = self._execution()(task.input)
+        work: Any = self._execute_function()(task.input)
         # Fast path: `execute` is usually an `async def`, whose coroutine we can await directly.
         coroutine = work if type(work) is _COROUTINE else self._output(work)
         return TaskResult(task_id, await coroutine)
 
     async def _run_with_events(
-        self, task: Task[In], span: TaskSpan, envelope: Followed
+        self, task: Task[In], span: TaskSpan, envelope: TaskEnvelope
     ) -> TaskResult[Out]:
         """Run a task that has subscribers, and send them events for its start, progress and end."""
-        CURRENT.set(span)
+        CURRENT_SPAN.set(span)
         try:
             if not span.emit("task_started", task.input):
                 await span.room()
@@ -225,7 +231,7 @@ class AgentActor(Actor[Assignment[In, Out]], Generic[In, Out]):
             span.end("task_cancelled", None)
             raise
         finally:
-            CURRENT.set(None)
+            CURRENT_SPAN.set(None)
         if not span.end("task_completed", output):
             await span.room()
         result: TaskResult[Out] = TaskResult(span.task_id, output)
@@ -238,7 +244,7 @@ class AgentActor(Actor[Assignment[In, Out]], Generic[In, Out]):
         """Call `execute` with the time limit and the retries of the class."""
         limit = self.time_limit
         retries = self.retries
-        execute = self._execution()
+        execute = self._execute_function()
         if limit is None and retries is None:
             return await self._output(execute(given))
         attempt: Program[Any, Any] = free_call(self._attempt, given, execute).refine(Exception)
@@ -260,7 +266,7 @@ class AgentActor(Actor[Assignment[In, Out]], Generic[In, Out]):
         async with new_attempt():
             return await self._output(execute(given))
 
-    def _execution(self) -> Callable[[In], Any]:
+    def _execute_function(self) -> Callable[[In], Any]:
         """Return `self.execute`, or a wrapper that runs it in a thread.
 
         We use the wrapper if `execute` is a plain `def` and the actor has a thread dispatcher.
@@ -327,21 +333,23 @@ def check_agent(where: str, agent: Any) -> None:
     A factory function is accepted, because we cannot know what it will return.
     """
     if isinstance(agent, type) and not issubclass(agent, AgentActor):
-        raise TypeError(
-            f"{where}: {agent.__name__} is not an agent: derive it from AgentActor[input, output]"
+        raise bad_argument(
+            TypeError,
+            where,
+            f"{agent.__name__} is not an agent: derive it from AgentActor[input, output]",
         )
 
 
 async def _emit(agent: object, kind: TaskEventType, data: Any) -> None:
     add_to_progress_log(agent, kind, data)
-    span = CURRENT.get()
+    span = CURRENT_SPAN.get()
     if span is not None and not span.emit(kind, data):
         await span.room()
 
 
 async def _chunks(agent: object, work: AsyncGeneratorType[Any, None]) -> list[Any]:
     """Return all chunks that *work* yields, and send each to the subscribers as it arrives."""
-    span = CURRENT.get()
+    span = CURRENT_SPAN.get()
     chunks: list[Any] = []
     try:
         async for chunk in work:
@@ -369,4 +377,4 @@ def not_a_flow(where: str, argument: str, value: object) -> TypeError:
         hint = f"; write pure({value.__name__})"
     elif callable(value):
         hint = "; write pure(function)"
-    return TypeError(f"{where}: {argument} must be a Flow, got {quoted(value)}{hint}")
+    return bad_argument(TypeError, where, f"{argument} must be a Flow, got {quoted(value)}{hint}")

@@ -24,18 +24,18 @@ from effactor_interpreters.runtime.interface.handler_support import MessageInHan
 
 _LOG: Final = logging.getLogger("effactor.durable")
 
-_make: Final = tuple[Any, ...].__new__
+_new_tuple: Final = tuple[Any, ...].__new__
 """Builds a named tuple from a tuple of its fields, twice as fast as the named tuple's constructor.
 """
 
 
-Followed: TypeAlias = MessageInHandler["TaskSpan"]
+TaskEnvelope: TypeAlias = MessageInHandler["TaskSpan"]
 """The envelope (metadata) of a `Task` message. If somebody subscribes to the events of the parent
 task, the envelope's `trail` attribute holds the parent's `TaskSpan`.
 """
 
 
-def outlet_of(envelope: Followed) -> Outlet | None:
+def outlet_of(envelope: TaskEnvelope) -> Outlet | None:
     """Return the stream back to the task's sender, or None if the sender did not ask for events."""
     outlet = envelope.stream
     return outlet if outlet is not None and outlet.follows else None
@@ -86,7 +86,7 @@ class TaskSpan:
         subtasks: The spans of the subtasks that are still running, in the order they started.
     """
 
-    def __init__(self, envelope: Followed, task_id: str, agent_path: str) -> None:
+    def __init__(self, envelope: TaskEnvelope, task_id: str, agent_path: str) -> None:
         """Create the span, and store it in the task's *envelope*.
 
         Any task that the agent sends meanwhile finds the span there, and becomes its subtask.
@@ -103,7 +103,7 @@ class TaskSpan:
         self._parent_task_id = None if parent is None else parent.task_id
         self._parent_path = None if parent is None else parent.agent_path
         self._now = envelope.time_of_day
-        self.envelope: Followed = envelope
+        self.envelope: TaskEnvelope = envelope
         self.subscriber: _Subscriber = subscriber
         self._ended = False
         self.subtasks: dict[TaskSpan, None] = {}
@@ -131,7 +131,7 @@ class TaskSpan:
             self._now(),
             next(nearest.numbers),
         )
-        return self.broadcast(StreamEvent(_make(TaskEvent, fields)))
+        return self.broadcast(StreamEvent(_new_tuple(TaskEvent, fields)))
 
     def broadcast(self, event: StreamEvent) -> bool:
         """Push an event to all subscribers. Return False if a subscriber's buffer is full."""
@@ -230,7 +230,7 @@ def _remote_parent_span(task_id: str, agent_path: str, run_id: str, outlet: Outl
     return span
 
 
-CURRENT: Final[ContextVar[TaskSpan | None]] = ContextVar("effactor_task", default=None)
+CURRENT_SPAN: Final[ContextVar[TaskSpan | None]] = ContextVar("effactor_task", default=None)
 """The span of the task that the agent is running, or None if the task has no subscribers.
 
 The agent reads it to emit events. Each agent has its own context and runs one task at a time, so

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, Final, Literal, Protocol, final
 
 from typing_extensions import override
 
-from effactor._internal.arguments import check_choice, check_type, imported
+from effactor._internal.arguments import check_choice, check_type, import_optional
 from effactor._internal.lazy import lazy_module
 from effactor._internal.quoting import quoted
 from effactor.agents._agent import AgentActor
@@ -147,7 +147,9 @@ class LangChainModel:
     name: str = field(init=False)
 
     def __post_init__(self) -> None:
-        runnables = imported("LangChainModel", "langchain_core.runnables", "LangChain", "langchain")
+        runnables = import_optional(
+            "LangChainModel", "langchain_core.runnables", "LangChain", "langchain"
+        )
         given: Any = self.runnable
         if not isinstance(given, runnables.Runnable):
             raise TypeError(
@@ -176,7 +178,7 @@ class LangChainModel:
         async for part in self.runnable.astream(given):
             text = part
             if isinstance(part, BaseMessage):
-                self._check_whole(part)
+                self._check_complete(part)
                 text = _text_of(part)
             if not isinstance(text, str):
                 raise TypeError(
@@ -186,7 +188,7 @@ class LangChainModel:
             if text:
                 yield str(text)
 
-    def _check_whole(self, part: BaseMessage) -> None:
+    def _check_complete(self, part: BaseMessage) -> None:
         # Providers report why a response ended under different keys (`finish_reason`,
         # `stop_reason`, `done_reason`), so we check all metadata values.
         said = [each for each in part.response_metadata.values() if isinstance(each, str)]

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 from typing_extensions import TypeVar, override
 
-from effactor._internal.arguments import check_type, imported
+from effactor._internal.arguments import check_type, import_optional
 from effactor._internal.lazy import lazy_module
 from effactor._internal.quoting import quoted
 from effactor.actors._handler import handler
@@ -18,7 +18,7 @@ from effactor.actors._task import Task, TaskResult
 from effactor.agents._agent import AgentActor
 from effactor.agents._begun_calls import BegunCalls
 from effactor.agents._errors import ModelFailed
-from effactor.agents._events import CURRENT, add_to_progress_log
+from effactor.agents._events import CURRENT_SPAN, add_to_progress_log
 from effactor.agents._models import INCOMPLETE
 from effactor.programs._step_keys import UnstoredWork, current_scope, unstored_work
 
@@ -93,7 +93,9 @@ class PydanticAgent(AgentActor[In, Out]):
             ImportError: If pydantic-ai is missing.
         """
         name = type(self).__name__
-        kind = imported(name, "pydantic_ai.agent", "pydantic-ai", "pydantic-ai").AbstractAgent
+        kind = import_optional(
+            name, "pydantic_ai.agent", "pydantic-ai", "pydantic-ai"
+        ).AbstractAgent
         chosen: Any = agent or getattr(self, "agent", None)
         hint = f"; set it in the class, or create the agent with partial({name}, agent)"
         check_type(name, "agent", chosen, kind, "an Agent of pydantic-ai", hint)
@@ -220,14 +222,14 @@ class PydanticAgent(AgentActor[In, Out]):
             add_to_progress_log(self, "task_chunk", "")
 
     def _wants_chunks(self) -> bool:
-        return CURRENT.get() is not None if self.streams is None else self.streams
+        return CURRENT_SPAN.get() is not None if self.streams is None else self.streams
 
     def _capabilities(
         self, options: dict[str, Any], begun_calls: BegunCalls | None
     ) -> list[object]:
         from effactor.agents._pydantic_tool_calls import ToolCallKeys
 
-        report = self.emit_progress if self.streams or CURRENT.get() is not None else None
+        report = self.emit_progress if self.streams or CURRENT_SPAN.get() is not None else None
         theirs: Sequence[object] = options.get("capabilities") or ()
         return [*theirs, ToolCallKeys(report, begun_calls)]
 

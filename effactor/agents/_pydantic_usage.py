@@ -87,7 +87,7 @@ class UsageBook:
     def counting_run(self, scope: KeyScope) -> Generator[None]:
         """Record the usage of the agent run in this block, replacing any earlier attempt's."""
         name = _name_of(scope)
-        self._take_back(name)
+        self._subtract_share(name)
         share = RunUsage()
         self._running[name] = share
         self._add_to_calls_around(scope, {name: share})
@@ -141,7 +141,7 @@ class UsageBook:
         if len(self._ended) > _REMEMBERED_SHARES:
             del self._ended[next(iter(self._ended))]
 
-    def _take_back(self, name: str) -> None:
+    def _subtract_share(self, name: str) -> None:
         if name in self._running:  # an earlier attempt of this run was abandoned midway
             self._book(name, self._running.pop(name))
         share = self._ended.pop(name, None)

@@ -53,16 +53,16 @@ class AgentRun(Iterated[TaskEvent], Generic[Out_co]):
         self._timer: ScheduledCall | None = None
         self._result: TaskResult[Out_co] | None = None
         self._aborted = False
-        self._late = False
+        self._has_timed_out = False
         # Events that arrived after the top-level task ended, and have not been yielded yet.
-        self._rest: deque[TaskEvent] = deque()
+        self._remaining_events: deque[TaskEvent] = deque()
         self._error: Exception | None = None  # raised once, after the last event has been yielded
         self._over = False
         # The run's exception. Unlike `_error`, it is set immediately and never cleared, so everyone
         # who awaits the run gets it.
         self._failure: Exception | None = None
         self._is_followed = True
-        self._left = False  # whether the reader abandoned the run, for example with `break`
+        self._is_abandoned = False  # whether the reader abandoned the run, for example with `break`
         self._has_begun = False
 
     @property
@@ -87,7 +87,7 @@ class AgentRun(Iterated[TaskEvent], Generic[Out_co]):
             RuntimeError: If the run is already awaited, because then it creates no events.
         """
         # Check before creating the iterator, because discarding an iterator stops the run.
-        self._check_followed()
+        self._require_events()
         return super().__aiter__()
 
     @override
@@ -100,10 +100,10 @@ class AgentRun(Iterated[TaskEvent], Generic[Out_co]):
             AskTimeout: If the time limit has passed.
             Exception: Whatever the agent raised, once all events have been read.
         """
-        self._check_followed()
+        self._require_events()
         return await self._next()
 
-    def _check_followed(self) -> None:
+    def _require_events(self) -> None:
         if not self._is_followed and not self._over:
             raise RuntimeError(
                 f"run {self.run_id!r} is already awaited, so it creates no events; iterate over "
@@ -138,12 +138,12 @@ class AgentRun(Iterated[TaskEvent], Generic[Out_co]):
         else:
             if not self._over:
                 # If the run finished after its timeout, replace its result with a timeout error.
-                if self._late:
+                if self._has_timed_out:
                     self._result, self._failure = None, self._too_late()
                 await self._end("graceful")
                 self._error = self._failure
-        if self._rest:
-            return self._rest.popleft()
+        if self._remaining_events:
+            return self._remaining_events.popleft()
         last, self._error = self._error, None
         raise StopAsyncIteration if last is None else last
 
@@ -155,7 +155,7 @@ class AgentRun(Iterated[TaskEvent], Generic[Out_co]):
         mode: HowToStop = "now" if is_closed else "graceful"
         if isinstance(error, ActorStopped) and self._aborted:
             self._result = self._cancelled
-        elif self._late:
+        elif self._has_timed_out:
             self._failure = self._too_late()
         elif isinstance(error, StopAsyncIteration):
             # Wrap this exception, or `async for` would mistake it for the normal end of the events.
@@ -201,7 +201,7 @@ class AgentRun(Iterated[TaskEvent], Generic[Out_co]):
         # A run that already has its result has not timed out, even if some events are unread.
         items = self._actor.answer
         has_result = items is not None and items.is_ended
-        self._late = not (self._over or self._aborted or has_result)
+        self._has_timed_out = not (self._over or self._aborted or has_result)
         self._actor.interrupt()
 
     async def _end(self, mode: HowToStop) -> None:
@@ -213,14 +213,14 @@ class AgentRun(Iterated[TaskEvent], Generic[Out_co]):
         elif items is not None:
             items.remove_buffer_limit()
         try:
-            if not self._left:
+            if not self._is_abandoned:
                 self._actor.stop(mode)
-            await self._joined()
+            await self._wait_until_stopped()
             if items is not None and self._is_followed:
                 with suppress(Exception):  # the run's outcome has already been recorded
                     async for item in items:
                         if type(item) is StreamEvent:
-                            self._rest.append(item.event)
+                            self._remaining_events.append(item.event)
         finally:
             if items is not None:
                 items.close()
@@ -228,7 +228,7 @@ class AgentRun(Iterated[TaskEvent], Generic[Out_co]):
                 self._timer.cancel()
             self._ended(self)
 
-    async def _joined(self) -> None:
+    async def _wait_until_stopped(self) -> None:
         try:
             await self._actor.join()
         except CancelledError:
@@ -242,9 +242,9 @@ class AgentRun(Iterated[TaskEvent], Generic[Out_co]):
 
     def __await__(self) -> Generator[Any, Any, TaskResult[Out_co]]:
         """Run to the end, and return the result. An exception of the agent is raised."""
-        return self._finished().__await__()
+        return self._run_to_end().__await__()
 
-    async def _finished(self) -> TaskResult[Out_co]:
+    async def _run_to_end(self) -> TaskResult[Out_co]:
         if self._actor.answer is None and not self._actor.is_starting:
             self._is_followed = False
         try:
@@ -289,9 +289,11 @@ class AgentRun(Iterated[TaskEvent], Generic[Out_co]):
     @override
     def _on_abandoned(self) -> None:
         """Stop the run if it is still running. May be called from any thread."""
-        if self._over or self._left or not self._actor.exists:
+        if self._over or self._is_abandoned or not self._actor.exists:
             return
-        self._left = True  # stop only once: a second stop would interrupt the agent's cleanup
+        self._is_abandoned = (
+            True  # stop only once: a second stop would interrupt the agent's cleanup
+        )
         self._actor.stop_threadsafe()
 
     @override

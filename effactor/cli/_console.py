@@ -132,7 +132,7 @@ def text(lines: str) -> None:
     _write(f"{printable(lines)}\n")
 
 
-def styled(part: RenderableType, *, wraps: bool = True) -> None:
+def print_styled(part: RenderableType, *, wraps: bool = True) -> None:
     """Print a table or styled text. Color is off in files and pipes, and with `NO_COLOR`."""
     from rich.console import Console
 
@@ -149,10 +149,10 @@ def search_report(lines: str, color: str) -> None:
     from rich.text import Text
 
     finding, _, rest = printable(lines).partition("\n\n")
-    styled(Text.assemble((finding, color), f"\n\n{rest}"), wraps=False)
+    print_styled(Text.assemble((finding, color), f"\n\n{rest}"), wraps=False)
 
 
-def answer(content: str) -> None:
+def print_program_result(content: str) -> None:
     """Print the result of the user's program. On a terminal, replace control characters."""
     if sys.stdout.isatty():
         content = printable(content)
@@ -162,7 +162,7 @@ def answer(content: str) -> None:
 def document(content: str) -> None:
     """Print machine-readable output, such as YAML, to stdout. It is always encoded as UTF-8."""
     _reconfigure(encoding="utf-8")
-    answer(content)
+    print_program_result(content)
 
 
 def _write(content: str) -> None:

@@ -228,9 +228,9 @@ def run(target: str, path: str | None, *, as_json: bool) -> int:
             report["answer"] = jsonable(answer)
         console.text(json.dumps(report, indent=2))
     elif outcomes.total or lines is not None:
-        console.styled(outcomes.table(seconds))
+        console.print_styled(outcomes.table(seconds))
     elif answer is not None:
-        console.answer(answer if isinstance(answer, str) else repr(answer))
+        console.print_program_result(answer if isinstance(answer, str) else repr(answer))
     return SUCCESS
 
 

@@ -10,16 +10,22 @@ from typing import Final
 
 import click
 
-from effactor._internal.arguments import imported
+from effactor._internal.arguments import import_optional
 from effactor.cli import _console as console
 from effactor.cli._console import WrongInput
 from effactor.cli._run_databases import StoredRuns, run_on_database
 from effactor_interpreters.durable.pages.mounting import ui as make_page
 
 _DEFAULT_PORT: Final = 8470
+SUMMARY: Final = "Show and repair durable runs in a browser."
+_HELP: Final = f"""{SUMMARY}
+
+    DATABASE is a SQLite file or a `postgresql://` URL. The page listens on 127.0.0.1, and only the
+    printed address opens it. It imports none of your code, and needs the extra `ui`.
+"""
 
 
-@click.command()
+@click.command(help=_HELP)
 @click.argument("database")
 @click.option(
     "--port",
@@ -31,12 +37,7 @@ _DEFAULT_PORT: Final = 8470
 @click.option("--redact", metavar="REGEX", help="Text to remove from the pages.")
 @console.level_option
 def ui(database: str, port: int, store: str | None, redact: str | None) -> None:
-    """Show and repair durable runs in a browser.
-
-    DATABASE is a SQLite file or a `postgresql://` URL. The page listens on 127.0.0.1, and only the
-    printed address opens it. It imports none of your code, and needs the extra `ui`.
-    """
-    uvicorn = imported("the command ui", "uvicorn", "uvicorn", "ui")
+    uvicorn = import_optional("the command ui", "uvicorn", "uvicorn", "ui")
     user = _user_name()
 
     async def serve(stored: StoredRuns) -> None:

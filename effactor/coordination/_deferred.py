@@ -43,7 +43,7 @@ class DeferredState(Generic[W]):
         self.outcome = outcome
         return True
 
-    def lines(self) -> tuple[OrderedDict[W, Any], ...]:
+    def wait_queues(self) -> tuple[OrderedDict[W, Any], ...]:
         """Return all queues of waiting programs."""
         return (self.waiting,)
 

@@ -121,7 +121,7 @@ class QueueState(Generic[W]):
         del self.items[position]
         return True
 
-    def lines(self) -> tuple[OrderedDict[W, Any], ...]:
+    def wait_queues(self) -> tuple[OrderedDict[W, Any], ...]:
         """Return the programs that are blocked in `get`, in `put` and in `join`."""
         return self.getters, self.putters, self.joiners
 

@@ -54,7 +54,7 @@ class SemaphoreState(Generic[W]):
     def release(self, permits: int) -> None:
         self.available += permits
 
-    def lines(self) -> tuple[OrderedDict[W, int], ...]:
+    def wait_queues(self) -> tuple[OrderedDict[W, int], ...]:
         """Return all queues of waiting programs."""
         return (self.waiting,)
 
@@ -191,7 +191,7 @@ class SemaphoreAcquire(InternalOperation[None]):
 
     @override
     def describe(self) -> str:
-        return f"acquire {counted(self.permits)} of {self.semaphore.describe()}"
+        return f"acquire {format_permits(self.permits)} of {self.semaphore.describe()}"
 
 
 @structure.slotted
@@ -203,7 +203,7 @@ class SemaphoreRelease(InternalOperation[None]):
 
     @override
     def describe(self) -> str:
-        return f"release {counted(self.permits)} of {self.semaphore.describe()}"
+        return f"release {format_permits(self.permits)} of {self.semaphore.describe()}"
 
 
 @structure.slotted
@@ -217,6 +217,6 @@ class SemaphoreAvailable(InternalOperation[int]):
         return f"count the permits of {self.semaphore.describe()}"
 
 
-def counted(permits: int) -> str:
+def format_permits(permits: int) -> str:
     """Return "1 permit", "2 permits" and so on."""
     return "1 permit" if permits == 1 else f"{permits} permits"

@@ -23,10 +23,10 @@ Add `"effactor.django"` to `INSTALLED_APPS`, and list the modules of your workfl
 
 from typing import TYPE_CHECKING
 
-from effactor._internal.arguments import imported
+from effactor._internal.arguments import import_optional
 from effactor._internal.lazy import public_names
 
-imported("effactor.django", "django", "Django", "django")
+import_optional("effactor.django", "django", "Django", "django")
 
 from effactor.django._atomic import atomic  # noqa: E402
 from effactor.django._client import durable  # noqa: E402

@@ -117,7 +117,7 @@ class ProjectClient(DurableClient):
             super().start(program, id=id, connection=connection)
         elif _project.is_on_postgres():
             super().start(program, id=id, connection=default_connection())
-            _note(_Uncommitted(id, is_start=True))
+            _register_on_commit(_Uncommitted(id, is_start=True))
         elif _first_pending_start(id) or self._committed_status(id) is None:
             self._start_after_commit(program, id)
         else:
@@ -130,7 +130,7 @@ class ProjectClient(DurableClient):
         earlier = _first_pending_start(run)
         if earlier is None or earlier.call is None:
             start = partial(super().start, stored.program, id=run)
-            _note(_Uncommitted(run, is_start=True, store=start, call=stored.call))
+            _register_on_commit(_Uncommitted(run, is_start=True, store=start, call=stored.call))
         elif earlier.call.digest != stored.call.digest:
             raise ValueError(
                 f"start: the id {quoted(run)} belongs to {earlier.call.text}, not to "
@@ -157,7 +157,7 @@ class ProjectClient(DurableClient):
             signal(connection=connection)
         elif _project.is_on_postgres():
             signal(connection=default_connection())
-            _note(_Uncommitted(id, is_start=False))
+            _register_on_commit(_Uncommitted(id, is_start=False))
         else:
             copy = self._on_loop("signal", lambda each: stored_signal(each, id, name, value, key))
             store = partial(super().signal, id, name, copy, key=key)
@@ -169,10 +169,10 @@ class ProjectClient(DurableClient):
     def _signal_after_commit(self, run: str, key: str | None, store: Callable[[], None]) -> None:
         # If the run does not exist, `self.status` raises the usual `LookupError`.
         if (
-            _uncommitted(run)
+            _uncommitted_calls(run)
             or (self._committed_status(run) or self.status(run)).state in _UNFINISHED
         ):
-            _note(_Uncommitted(run, is_start=False, store=store))
+            _register_on_commit(_Uncommitted(run, is_start=False, store=store))
         elif not self._has_had_key(run, key):
             raise run_ended_error(run)
 
@@ -192,7 +192,7 @@ class ProjectClient(DurableClient):
         begins_round = status is None or status.state not in _UNFINISHED
         call = stored.call if begins_round else None
         store = partial(store, start=stored.program)
-        _note(_Uncommitted(run, is_start=False, store=store, call=call))
+        _register_on_commit(_Uncommitted(run, is_start=False, store=store, call=call))
 
     def _committed_status(self, run: str) -> RunStatus | None:
         try:
@@ -225,7 +225,7 @@ class ProjectClient(DurableClient):
 
     @override
     def _call_about(self, name: str, run: str, call: Callable[[Durable], Awaitable[A]]) -> A:
-        calls = _uncommitted(run)
+        calls = _uncommitted_calls(run)
         only_reads = name in {"status", "history"}
         if calls and not only_reads:
             raise _not_committed(name, run, "has started" if calls[0].is_start else "has signalled")
@@ -254,7 +254,7 @@ def _joins_transaction(name: str, given: object) -> bool:
     return bool(own.in_atomic_block)
 
 
-def _note(call: _Uncommitted) -> None:
+def _register_on_commit(call: _Uncommitted) -> None:
     if is_in_test_transaction(default_connection()):
         # This test's transaction will be rolled back, but the test may still run the `on_commit`
         # callbacks by hand. Make our callback do nothing, because the rollback would not remove a
@@ -263,7 +263,7 @@ def _note(call: _Uncommitted) -> None:
     transaction.on_commit(call)
 
 
-def _uncommitted(run: str) -> list[_Uncommitted]:
+def _uncommitted_calls(run: str) -> list[_Uncommitted]:
     connection = default_connection()
     # Outside of an `atomic` block, no start or signal is still waiting for a commit.
     callbacks = commit_callbacks(connection) if connection.in_atomic_block else []
@@ -272,7 +272,7 @@ def _uncommitted(run: str) -> list[_Uncommitted]:
 
 def _first_pending_start(run: str) -> _Uncommitted | None:
     """Return the first pending call that will start the run *run* on commit (SQLite only)."""
-    return next((each for each in _uncommitted(run) if each.call is not None), None)
+    return next((each for each in _uncommitted_calls(run) if each.call is not None), None)
 
 
 def _not_committed(name: str, run: str, has_done: str) -> RuntimeError:

@@ -18,7 +18,7 @@ from typing_extensions import override
 from effactor._internal.arguments import Duration, check_callable, check_type, count, in_seconds
 from effactor._internal.quoting import quoted
 from effactor.actors._ref import ActorRef
-from effactor.faults._fault import KINDS, LASTING, Fault, Kind, Where, path_of
+from effactor.faults._fault import DEFAULT_DURATION, KINDS, Fault, Kind, Where, path_of
 
 Permission: TypeAlias = bool | int | Where | Iterable[Where]
 """The value of an option such as `Faults(crash=...)`.
@@ -29,7 +29,7 @@ selects the actors that the fault may hit.
 
 # The fault kinds whose targets are not actors. Each value describes the valid targets, for error
 # messages.
-_BY_NAME: Final = {
+_NON_ACTOR_TARGETS: Final = {
     "external": "functions or their names",
     "buggify": "names of sites",
     "reset": "addresses such as '127.0.0.1:8000'",
@@ -114,7 +114,7 @@ class Faults:
         plan: Fault | Iterable[Fault] = (),
         heal: Iterable[Where] | None = None,
         heal_after: Duration = 100.0,
-        lasting: Duration = LASTING,
+        lasting: Duration = DEFAULT_DURATION,
     ) -> None:
         """Check the arguments."""
         permissions: dict[Kind, Permission] = {
@@ -180,7 +180,9 @@ class Faults:
             self.most[kind] = permission
             return
         targets: Iterable[object]
-        if isinstance(permission, str | ActorRef) or (callable(permission) and kind in _BY_NAME):
+        if isinstance(permission, str | ActorRef) or (
+            callable(permission) and kind in _NON_ACTOR_TARGETS
+        ):
             targets = (permission,)
         elif isinstance(permission, Iterable):  # pyright: ignore[reportUnnecessaryIsInstance]
             targets = permission
@@ -286,11 +288,11 @@ class Faults:
 
 
 def _name_of(kind: Kind, where: str, target: object) -> str:
-    if kind not in _BY_NAME:
+    if kind not in _NON_ACTOR_TARGETS:
         return path_of(where, target)
     name = getattr(target, "__qualname__", target)
     if not isinstance(name, str) or not name:
-        what = _BY_NAME[kind]
+        what = _NON_ACTOR_TARGETS[kind]
         raise TypeError(f"{where} must list {what}, got {quoted(target)}")
     return name
 

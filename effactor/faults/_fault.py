@@ -41,12 +41,12 @@ AnchorPlace: TypeAlias = Literal[
 ]
 
 KINDS: Final[tuple[Kind, ...]] = get_args(Kind)
-RECORDED: Final[tuple[Recorded, ...]] = (*KINDS[:-4], "heal", *KINDS[-4:])
+RECORDED_KINDS: Final[tuple[Recorded, ...]] = (*KINDS[:-4], "heal", *KINDS[-4:])
 """All fault kinds that a replay token can contain. A token stores each kind as its index in this
 tuple, so add new kinds at the end.
 """
 OUTCOMES: Final[tuple[Outcome, ...]] = get_args(Outcome)
-LASTING: Final = 10.0
+DEFAULT_DURATION: Final = 10.0
 """The default duration of a temporary fault, in seconds of virtual time."""
 SKEW: Final = 60.0
 """How many seconds a clock jumps in a clock fault that the simulator chooses by itself."""
@@ -132,7 +132,7 @@ def anchor_of(where: str, target: str, **when: Duration | None) -> Anchor:
     return Anchor(target, _PLACE_OF_ARGUMENT[name], count(where, name, value))
 
 
-def lasting_of(where: str, lasting: Duration | None) -> float | None:
+def checked_duration(where: str, lasting: Duration | None) -> float | None:
     """Validate a fault's duration and convert it to seconds. None means that it never ends."""
     if lasting is None:
         return None
@@ -267,7 +267,7 @@ def pause(
     before_event: int | None = None,
     after_event: int | None = None,
     at: Duration | None = None,
-    lasting: Duration | None = LASTING,
+    lasting: Duration | None = DEFAULT_DURATION,
 ) -> Fault:
     """Plan a pause: an actor does nothing for some time, as in a long garbage collection.
 
@@ -292,7 +292,7 @@ def slow(
     before_event: int | None = None,
     after_event: int | None = None,
     at: Duration | None = None,
-    lasting: Duration | None = LASTING,
+    lasting: Duration | None = DEFAULT_DURATION,
 ) -> Fault:
     """Plan a slow actor: for some time, messages to it arrive after all other messages.
 
@@ -340,7 +340,7 @@ def duplicate(actor: Where, *, before_event: int) -> Fault:
     return _planned("duplicate", actor, before_event=before_event)
 
 
-def delay(actor: Where, *, before_event: int, lasting: Duration | None = LASTING) -> Fault:
+def delay(actor: Where, *, before_event: int, lasting: Duration | None = DEFAULT_DURATION) -> Fault:
     """Plan a late message: the n-th event of an actor arrives late.
 
     Args:
@@ -375,7 +375,7 @@ def partition(
     after_event: tuple[Where, int] | None = None,
     at: Duration | None = None,
     one_way: bool = False,
-    lasting: Duration | None = LASTING,
+    lasting: Duration | None = DEFAULT_DURATION,
 ) -> Fault:
     """Plan a network partition: groups of actors cannot reach each other for some time.
 
@@ -413,7 +413,7 @@ def partition(
         after_event=event_number if after_event is not None else None,
         at=at,
     )
-    return Fault("partition", path, anchor, detail, lasting_of("partition", lasting))
+    return Fault("partition", path, anchor, detail, checked_duration("partition", lasting))
 
 
 def clock(
@@ -508,4 +508,4 @@ def _planned(
     **when: Duration | None,
 ) -> Fault:
     path = path_of(kind, actor)
-    return Fault(kind, path, anchor_of(kind, path, **when), detail, lasting_of(kind, lasting))
+    return Fault(kind, path, anchor_of(kind, path, **when), detail, checked_duration(kind, lasting))

@@ -18,7 +18,7 @@ import effactor.flow._flow as nodes
 from effactor._internal import type_hints
 from effactor._internal.type_hints import Annotation, origin_of, union
 from effactor.agents._agent import AgentActor, types_of
-from effactor.flow._flow import AnyFlow, Flow, a_flow, is_flow
+from effactor.flow._flow import AnyFlow, Flow, is_flow, require_flow
 from effactor.flow._loop_results import Continue, Done
 from effactor.flow._step_table import STEP_NAMES
 from effactor.flow._traversal import chains_inner_first, numbered_places, reading_order
@@ -86,7 +86,7 @@ def _types_of_function(function: Callable[..., object]) -> _StepTypes:
         # A flow awaits an `async def` only once. So the return annotation is the output type, even
         # if it is itself awaitable.
         return _StepTypes(argument, returned)
-    return _StepTypes(argument, type_hints.answer_of(returned))
+    return _StepTypes(argument, type_hints.result_type_of(returned))
 
 
 def _hints(function: Callable[..., object]) -> dict[str, Annotation]:
@@ -126,19 +126,19 @@ def _fits(given: Annotation, wanted: Annotation) -> bool:
             return type_hints.fits(given, wanted)
 
 
-def _named(annotation: Annotation) -> str:
+def _describe_type(annotation: Annotation) -> str:
     """Format a type for an error message."""
     match annotation:
         case _CommonInput(inputs):
-            return " and ".join(dict.fromkeys(map(_named, inputs)))
+            return " and ".join(dict.fromkeys(map(_describe_type, inputs)))
         case _ZipInput(left, right) if left == right:
-            return _named(left)
+            return _describe_type(left)
         case _ZipInput(left, right):
-            return f"tuple[{_named(left)}, {_named(right)}]"
+            return f"tuple[{_describe_type(left)}, {_describe_type(right)}]"
         case _ZipAllInput(inputs):
-            return f"tuple[{', '.join(map(_named, inputs))}]"
+            return f"tuple[{', '.join(map(_describe_type, inputs))}]"
         case _:
-            return type_hints.named(annotation)
+            return type_hints.format_type(annotation)
 
 
 @final
@@ -168,7 +168,7 @@ def check(flow: Flow[Any, Any]) -> tuple[Problem, ...]:
     Returns:
         The problems, in the order of the steps.
     """
-    return FlowChecker({}).check(a_flow("check", "flow", flow))
+    return FlowChecker({}).check(require_flow("check", "flow", flow))
 
 
 class FlowChecker:
@@ -223,7 +223,7 @@ class FlowChecker:
         """
         types = self._types_of(receiver) if is_flow(receiver) else _types_of_function(receiver)
         if not _fits(given, types.input):
-            what = f"takes {_named(types.input)}, but {origin} {_named(given)}"
+            what = f"takes {_describe_type(types.input)}, but {origin} {_describe_type(given)}"
             self._problems.append(Problem(place, what))
         return types.output
 
@@ -295,7 +295,7 @@ class FlowChecker:
             case nodes.GuardStep():
                 answer = self._check_input(place, node.check, given)
                 if not _fits(answer, bool):
-                    what = f"must return true or false, but returns {_named(answer)}"
+                    what = f"must return true or false, but returns {_describe_type(answer)}"
                     self._problems.append(Problem(place, what))
             case nodes.FilterStep(predicate=function) | nodes.AndThenStep(callback=function):
                 self._check_input(place, function, given)
@@ -312,7 +312,7 @@ class FlowChecker:
             if not any(
                 _fits(case, possible) or _fits(possible, case) for possible in possible_types
             ):
-                what = f"never runs: the step before returns {_named(given)}"
+                what = f"never runs: the step before returns {_describe_type(given)}"
                 self._problems.append(Problem(case_place, what))
         return union(tuple(outputs))
 
@@ -326,7 +326,7 @@ class FlowChecker:
         if origin_of(body.output) not in {None, Continue, Done} and get_args(body.output):
             outcomes = get_args(body.output)  # the members of a union
         if not all(_fits(outcome, union((Continue, Done))) for outcome in outcomes):
-            what = f"must return Continue or Done, but returns {_named(body.output)}"
+            what = f"must return Continue or Done, but returns {_describe_type(body.output)}"
             self._problems.append(Problem(f"{place}.{STEP_NAMES[type(node)]}.body", what))
         done_types = [outcome for outcome in outcomes if origin_of(outcome) is Done]
         if len(done_types) != 1:

@@ -10,13 +10,13 @@ from typing import Any, Final, overload
 from typing_extensions import TypeVar
 
 import effactor.flow._flow as nodes
-from effactor._internal.arguments import Duration, count, seconds
+from effactor._internal.arguments import Duration, bad_argument, count, seconds
 from effactor._internal.quoting import quoted
 from effactor.actors._actor import Actor
 from effactor.actors._checks import check_spawn
 from effactor.actors._task import Assignment
 from effactor.agents._agent import AgentActor, check_agent
-from effactor.flow._flow import AnyFlow, Flow, a_flow, require_function
+from effactor.flow._flow import AnyFlow, Flow, require_flow, require_function
 from effactor.flow._loop_results import Continue, Done
 from effactor.flow.quorum import QuorumResult
 
@@ -92,7 +92,7 @@ def loop(body: Flow[I, Continue[I] | Done[O]], *, max_iter: int = 10) -> Flow[I,
     Raises:
         ValueError: If *max_iter* is less than 1.
     """
-    return nodes.LoopStep(a_flow("loop", "body", body), count("loop", "max_iter", max_iter))
+    return nodes.LoopStep(require_flow("loop", "body", body), count("loop", "max_iter", max_iter))
 
 
 @overload
@@ -136,19 +136,21 @@ def loop_with_state(
             whole number.
         ValueError: If *max_iter* is less than 1.
     """
-    a_flow("loop_with_state", "body", body)
+    require_flow("loop_with_state", "body", body)
     count("loop_with_state", "max_iter", max_iter)
-    return nodes.LoopWithStateStep(body, _copied(init_state), max_iter)
+    return nodes.LoopWithStateStep(body, _copy_state(init_state), max_iter)
 
 
-def _copied(state: object) -> object:
+def _copy_state(state: object) -> object:
     """Copy a state, so that later changes to the original do not affect the flow."""
     try:
         return state if callable(state) else deepcopy(state)
     except Exception as error:
-        raise TypeError(
-            f"loop_with_state: init_state must be a value that can be copied, got {quoted(state)} "
-            f"({error}); use a function that returns it"
+        raise bad_argument(
+            TypeError,
+            "loop_with_state",
+            f"init_state must be a value that can be copied, got {quoted(state)} "
+            f"({error}); use a function that returns it",
         ) from error
 
 
@@ -343,19 +345,22 @@ def _check_needs_no_argument(factory: Callable[..., object]) -> None:
     advice = f"write lambda: {name}(...)"
     if not isinstance(factory, type):
         advice += f" if it makes an agent, or else map({name}) or pure({name})"
-    raise TypeError(
-        f"agent: {name} needs the argument {argument!r}, but agents are created without any; "
-        f"{advice}"
+    raise bad_argument(
+        TypeError,
+        "agent",
+        f"{name} needs the argument {argument!r}, but agents are created without any; {advice}",
     )
 
 
 def _checked_flows(where: str, flows: tuple[object, ...], least: int = 1) -> tuple[AnyFlow, ...]:
     """Check that *flows* holds only flows, and at least *least* of them. Return *flows*."""
     if len(flows) == 1 and isinstance(flows[0], list | tuple):
-        raise TypeError(
-            f"{where}: expected flows as separate arguments, got a collection; write *flows"
+        raise bad_argument(
+            TypeError, where, "expected flows as separate arguments, got a collection; write *flows"
         )
     if len(flows) < least:
         plural = "s" if least > 1 else ""
-        raise ValueError(f"{where}: expected at least {least} flow{plural}, got {len(flows)}")
-    return tuple(a_flow(where, f"flows[{index}]", flow) for index, flow in enumerate(flows))
+        raise bad_argument(
+            ValueError, where, f"expected at least {least} flow{plural}, got {len(flows)}"
+        )
+    return tuple(require_flow(where, f"flows[{index}]", flow) for index, flow in enumerate(flows))

@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Any, Final, Generic, TypeAlias, overload
 from typing_extensions import TypeIs, TypeVar
 
 import effactor.programs._structure as structure
-from effactor._internal.arguments import Duration, check_type, count, in_seconds
+from effactor._internal.arguments import Duration, bad_argument, check_type, count, in_seconds
 from effactor._internal.quoting import quoted
 from effactor.actors._actor import Actor
 from effactor.agents._agent import is_agent, not_a_flow
@@ -86,7 +86,7 @@ class Flow(structure.FunctionValue, Generic[I_contra, O_co]):
             A flow that returns the output of the second flow.
         """
         if isinstance(next, type) or not callable(next):
-            a_flow("flat_map", "next", next)
+            require_flow("flat_map", "next", next)
         return FlatMapStep(self, next)
 
     # The overloads of `zip` cover three cases:
@@ -95,8 +95,9 @@ class Flow(structure.FunctionValue, Generic[I_contra, O_co]):
     # 2. The left flow also accepts pairs, as in `a.zip(b).zip(c)`.
     # 3. The flows take different types. Their zip takes only a pair.
     #
-    # pyright 1.1.414 wrongly reports that the first overload hides the third, because it treats the
-    # class's type parameters as `Any`. Remove our `ignore` once pyright is fixed.
+    # pyright 1.1.414 wrongly reports that the first overload hides the third. Remove our `ignore`
+    # once pyright is fixed. The check is `_isOverlappingOverload` in:
+    # https://github.com/microsoft/pyright/blob/93a6550b2acc61d930edf54ad4621638cdc70777/packages/pyright-internal/src/analyzer/checker.ts
     @overload
     def zip(
         self, other: Flow[I_contra, O2]
@@ -120,7 +121,7 @@ class Flow(structure.FunctionValue, Generic[I_contra, O_co]):
             one element; any other input goes to both. (`broadcast` always gives the whole input to
             both.) The first failure interrupts the other flow immediately.
         """
-        return ZipStep(self, a_flow("zip", "other", other))
+        return ZipStep(self, require_flow("zip", "other", other))
 
     def branch(self, mapping: Mapping[type[Any], Flow[Any, O2]]) -> Flow[I_contra, O2]:
         """Continue with a flow that depends on the type of the output.
@@ -154,8 +155,8 @@ class Flow(structure.FunctionValue, Generic[I_contra, O_co]):
             The new flow.
         """
         require_function("branch_on", "predicate", predicate, "true or false")
-        a_flow("branch_on", "then", then)
-        a_flow("branch_on", "otherwise", otherwise)
+        require_flow("branch_on", "then", then)
+        require_flow("branch_on", "otherwise", otherwise)
         return BranchOnStep(self, predicate, then, otherwise)
 
     @overload
@@ -184,7 +185,7 @@ class Flow(structure.FunctionValue, Generic[I_contra, O_co]):
         Returns:
             The new flow.
         """
-        return RecoverWithStep(self, a_flow("recover_with", "handler", handler))
+        return RecoverWithStep(self, require_flow("recover_with", "handler", handler))
 
     def fallback_to(self, fallback: Flow[I_contra, O2]) -> Flow[I_contra, O_co | O2]:
         """Run another flow with the same input if this one fails.
@@ -195,7 +196,7 @@ class Flow(structure.FunctionValue, Generic[I_contra, O_co]):
         Returns:
             The new flow.
         """
-        return FallbackToStep(self, a_flow("fallback_to", "fallback", fallback))
+        return FallbackToStep(self, require_flow("fallback_to", "fallback", fallback))
 
     def divert_to(
         self, side: Flow[O_co, Any], when: Callable[[O_co], bool | Awaitable[bool]]
@@ -210,7 +211,7 @@ class Flow(structure.FunctionValue, Generic[I_contra, O_co]):
         Returns:
             A flow with the same output.
         """
-        a_flow("divert_to", "side", side)
+        require_flow("divert_to", "side", side)
         require_function("divert_to", "when", when, "true or false")
         return DivertToStep(self, side, when)
 
@@ -224,7 +225,7 @@ class Flow(structure.FunctionValue, Generic[I_contra, O_co]):
         Returns:
             A flow with the same output.
         """
-        return NotifyStep(self, a_flow("notify", "side", side))
+        return NotifyStep(self, require_flow("notify", "side", side))
 
     def tap(self, side: Flow[O_co, Any]) -> Flow[I_contra, O_co]:
         """Run another flow with the output, then continue with the same output.
@@ -235,7 +236,7 @@ class Flow(structure.FunctionValue, Generic[I_contra, O_co]):
         Returns:
             A flow with the same output.
         """
-        return TapStep(self, a_flow("tap", "side", side))
+        return TapStep(self, require_flow("tap", "side", side))
 
     def guard(self, check: Flow[O_co, bool]) -> Flow[I_contra, O_co]:
         """Check the output with another flow, and fail if the check returns False.
@@ -246,7 +247,7 @@ class Flow(structure.FunctionValue, Generic[I_contra, O_co]):
         Returns:
             A flow with the same output, or one that fails with `GuardFailed`.
         """
-        return GuardStep(self, a_flow("guard", "check", check))
+        return GuardStep(self, require_flow("guard", "check", check))
 
     def filter(self, predicate: Callable[[O_co], bool | Awaitable[bool]]) -> Flow[I_contra, O_co]:
         """Check the output with a function, and fail if the function returns false.
@@ -577,7 +578,7 @@ def is_flow(value: object) -> TypeIs[Flow[Any, Any]]:
     return isinstance(value, Flow)
 
 
-def a_flow(where: str, argument: str, value: object) -> AnyFlow:
+def require_flow(where: str, argument: str, value: object) -> AnyFlow:
     """Return *value* if it is a flow, or else raise `TypeError`."""
     if is_flow(value):
         return value
@@ -599,8 +600,10 @@ def require_function(where: str, argument: str, value: object, result: str) -> C
         if where != "pure":
             call = f"{METHOD_FOR_FLOWS[where]}({call})"
         hint = f"; write {call}"
-    raise TypeError(
-        f"{where}: {argument} must be a function that returns {result}, got {quoted(value)}{hint}"
+    raise bad_argument(
+        TypeError,
+        where,
+        f"{argument} must be a function that returns {result}, got {quoted(value)}{hint}",
     )
 
 
@@ -608,16 +611,17 @@ def _checked_cases(mapping: Mapping[Any, Any]) -> tuple[tuple[type[Any], Flow[An
     """Validate the argument of `Flow.branch`, and return it as (type, flow) pairs."""
     check_type("branch", "mapping", mapping, Mapping, "a dict of types and flows")
     if not mapping:
-        raise ValueError("branch: mapping must not be empty")
+        raise bad_argument(ValueError, "branch", "mapping must not be empty")
     pairs: list[tuple[type[Any], Flow[Any, Any]]] = []
     for kind, flow in mapping.items():
         check_type("branch", "the keys of mapping", kind, type, "types")
         try:
             isinstance(None, kind)  # raises for types such as `Any` or a `TypedDict`
         except TypeError as error:
-            raise TypeError(
-                f"branch: the keys of mapping must be types for isinstance, got {quoted(kind)}: "
-                f"{error}"
+            raise bad_argument(
+                TypeError,
+                "branch",
+                f"the keys of mapping must be types for isinstance, got {quoted(kind)}: {error}",
             ) from None
-        pairs.append((kind, a_flow("branch", f"mapping[{kind.__name__}]", flow)))
+        pairs.append((kind, require_flow("branch", f"mapping[{kind.__name__}]", flow)))
     return tuple(pairs)

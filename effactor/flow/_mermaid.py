@@ -5,7 +5,7 @@ from __future__ import annotations
 from itertools import count, pairwise
 from typing import Any, Final, NamedTuple
 
-from effactor.flow._flow import Flow, a_flow
+from effactor.flow._flow import Flow, require_flow
 from effactor.flow._shapes import (
     BoxShape,
     FlowShape,
@@ -39,7 +39,7 @@ def to_mermaid(flow: Flow[Any, Any]) -> str:
         rectangles. Dotted arrows lead to side flows, which do not change the value. The chart has
         at most 200 steps and 10 nested levels; one box replaces the rest.
     """
-    row = shapes_of(a_flow("to_mermaid", "flow", flow))
+    row = shapes_of(require_flow("to_mermaid", "flow", flow))
     writer = _ChartWriter()
     writer.write_row(row)
     return "\n".join(["flowchart LR", *writer.lines, *writer.arrows])

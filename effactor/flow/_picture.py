@@ -12,7 +12,7 @@ from effactor.flow._shapes import (
     SideShape,
     shapes_of,
 )
-from effactor.traces._html import element, safe
+from effactor.traces._html import element, safe_html
 
 
 def picture_of(flow: AnyFlow) -> str:
@@ -26,13 +26,13 @@ def _row(row: ShapeRow) -> str:
 
 
 def _caption(text: str) -> str:
-    return f'<span class="caption">{safe(text)}</span>' if text else ""
+    return f'<span class="caption">{safe_html(text)}</span>' if text else ""
 
 
 def _shape(shape: FlowShape) -> str:
     match shape:
         case BoxShape():
-            return f'<span class="{shape.outline}">{safe(shape.label)}</span>'
+            return f'<span class="{shape.outline}">{safe_html(shape.label)}</span>'
         case ForkShape():
             arms = (f'<div class="arm">{_caption(a.label)}{_row(a.row)}</div>' for a in shape.arms)
             return f'<div class="branches">{_caption(shape.label)}{"".join(arms)}</div>'

@@ -135,7 +135,7 @@ class _ShapeBuilder:
                 row = [BoxShape(name_of_function(node.agent), "agent")]
                 if node.time_limit is None:
                     return row
-                return _framed(row, f"at most {node.time_limit:g} s")
+                return _add_frame(row, f"at most {node.time_limit:g} s")
             case nodes.PureStep() | nodes.MapStep():
                 return [*row, *inner(node.function)]
             case nodes.FlatMapStep():
@@ -175,16 +175,16 @@ class _ShapeBuilder:
                     caption += ", with a state"
                 return [FrameShape(caption, inner(node.body))]
             case nodes.TimeoutStep():
-                return _framed(row, f"at most {node.seconds:g} s")
+                return _add_frame(row, f"at most {node.seconds:g} s")
             case nodes.RetryStep():
-                return _framed(row, f"retry {node.schedule!r}")
+                return _add_frame(row, f"retry {node.schedule!r}")
             case nodes.ConcurrencyStep():
-                return _framed(row, f"{node.limit} at once")
+                return _add_frame(row, f"{node.limit} at once")
             case _:  # a user's subclass of `Flow`
                 return [*row, BoxShape(type(node).__name__)]
 
 
-def _framed(row: ShapeRow, caption: str) -> ShapeRow:
+def _add_frame(row: ShapeRow, caption: str) -> ShapeRow:
     """Draw a frame around *row*. If the row is already framed, extend that frame's caption."""
     if len(row) == 1 and isinstance(row[0], FrameShape):
         frame = row[0]

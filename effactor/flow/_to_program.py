@@ -27,7 +27,7 @@ import effactor.programs._parallel as parallel
 from effactor._internal.quoting import quoted
 from effactor.actors._sending import AskEphemeral
 from effactor.actors._task import Task, require_task_result
-from effactor.actors._undeclared import is_undeclared_failure, undeclared, unwrapped
+from effactor.actors._undeclared import is_undeclared_failure, mark_undeclared, unwrapped
 from effactor.coordination._queue import Queue
 from effactor.coordination._semaphore import Semaphore
 from effactor.flow._errors import FilterFailed, GuardFailed, LoopExhausted, NoBranch
@@ -449,7 +449,7 @@ def _undeclared_if_all_are(failed: BranchesFailed[object]) -> Exception:
         return failed
     # Mark a fresh copy of *failed* as unexpected. We cannot use the original: it has already been
     # caught, so raising it again would count as an expected failure.
-    return undeclared(BranchesFailed(failed.needed, failed.of, failed.failures))
+    return mark_undeclared(BranchesFailed(failed.needed, failed.of, failed.failures))
 
 
 def _at_least(needed: int, branches: list[FlowProgram]) -> FlowProgram:
@@ -466,7 +466,7 @@ def _at_least(needed: int, branches: list[FlowProgram]) -> FlowProgram:
             # If this branch raised an unexpected exception, mark `too_many` as unexpected too. A
             # durable run then waits for a repair instead of failing. Once the bug is fixed, enough
             # branches may still succeed.
-            return Fail(undeclared(too_many) if is_undeclared_failure(error) else too_many)
+            return Fail(mark_undeclared(too_many) if is_undeclared_failure(error) else too_many)
         return Pure(None)
 
     def failures_in_order() -> tuple[Exception, ...]:

@@ -7,7 +7,7 @@ from contextvars import ContextVar
 
 from effactor._internal.quoting import quoted
 
-decides: ContextVar[Callable[[str], bool] | None] = ContextVar("buggify", default=None)
+buggify_decider: ContextVar[Callable[[str], bool] | None] = ContextVar("buggify", default=None)
 """The function that `buggify(site)` calls to get its result. Only the simulator sets it."""
 
 
@@ -28,5 +28,5 @@ def buggify(site: str) -> bool:
     """
     if not isinstance(site, str) or not site:  # pyright: ignore[reportUnnecessaryIsInstance]
         raise TypeError(f"buggify: site must be a non-empty string, got {quoted(site)}")
-    decide = decides.get()
+    decide = buggify_decider.get()
     return decide is not None and decide(site)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from datetime import UTC, datetime, timezone, tzinfo
 from typing import TYPE_CHECKING, Final, NamedTuple, cast
 
-from effactor._internal.arguments import check_type, imported
+from effactor._internal.arguments import check_type, import_optional
 from effactor._internal.quoting import quoted
 from effactor.programs._do import Do, program
 from effactor.programs._program import Program
@@ -101,7 +101,7 @@ def cron(expression: str, zone: str, after: datetime | None) -> Do[datetime]:
 
 
 def _next_time(expression: str, zone: str, after: datetime) -> datetime:
-    cronsim = imported("free_cron", "cronsim", "cronsim", "cron")
+    cronsim = import_optional("free_cron", "cronsim", "cronsim", "cron")
     wrong = (
         "free_cron: expression must be a cron expression with a time to come, such as "
         f"'30 6 * * MON', got {quoted(expression)}"

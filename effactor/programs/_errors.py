@@ -8,7 +8,7 @@ from typing import Any, Generic, Self, cast
 
 from typing_extensions import TypeVar, override
 
-from effactor._internal.errors import EffactorError, listed
+from effactor._internal.errors import EffactorError, join_truncated
 from effactor._internal.quoting import error_text, quoted
 
 E_co = TypeVar("E_co", covariant=True)
@@ -98,7 +98,7 @@ class BranchesFailed(EffactorError, ExceptionGroup[Exception], Generic[E_co]):
 
     @override
     def __str__(self) -> str:
-        failures = listed(self.failures, "; ", error_text)
+        failures = join_truncated(self.failures, "; ", error_text)
         count = f"{len(self.failures)} of {self.of} programs failed"
         return f"{count}, but {self.needed} must succeed: {failures}"
 

@@ -35,10 +35,10 @@ def name_of(program: object) -> str:
         if source is None:
             break
         program = source
-    return in_words(program.__class__).replace(" ", "_")
+    return in_words(program.__class__, separator="_")
 
 
-def shown(value: object, width: int = 120) -> str:
+def format_value(value: object, width: int = 120) -> str:
     """Format a value as one line of at most *width* characters, without memory addresses."""
     if isinstance(value, BaseException):
         return error_text(value, width)
@@ -63,7 +63,7 @@ def name_of_function(function: object) -> str:
         function = function.func
     name = getattr(function, "__qualname__", None)
     if not isinstance(name, str):
-        return shown(function, _REPR_WIDTH)
+        return format_value(function, _REPR_WIDTH)
     if name.endswith("<lambda>"):
         return "lambda"
     return name.rpartition("<locals>.")[2]

@@ -108,10 +108,10 @@ def check_programs(where: str, programs: tuple[Any, ...]) -> None:
         raise TypeError(
             f"{where}: expected programs as separate arguments, got a collection; write *programs"
         )
-    structure.all_programs(where, "programs", programs)
+    structure.require_programs(where, "programs", programs)
 
 
-def collected(where: str, argument: str, values: Any) -> tuple[Any, ...]:
+def checked_tuple(where: str, argument: str, values: Any) -> tuple[Any, ...]:
     """Convert an iterable argument to a tuple, with a helpful error if it is not iterable."""
     if structure.is_program(values):
         hint = f"write {where}([p, q])" if argument == "programs" else "put it into a list"
@@ -162,8 +162,8 @@ def gather(
     Raises:
         ValueError: If *concurrency* is less than 1, or *mode* is unknown.
     """
-    branches = collected("gather", "programs", programs)
-    structure.all_programs("gather", "programs", branches)
+    branches = checked_tuple("gather", "programs", programs)
+    structure.require_programs("gather", "programs", branches)
     check_concurrency("gather", concurrency)
     check_choice("gather", "mode", mode, _MODES)
     return Gather(branches, concurrency, mode)
@@ -206,7 +206,7 @@ def traverse(
     Raises:
         ValueError: If *concurrency* is less than 1, or *mode* is unknown.
     """
-    all_items = collected("traverse", "items", items)
+    all_items = checked_tuple("traverse", "items", items)
     structure.require_function("traverse", "function", function, "a program for an item")
     check_concurrency("traverse", concurrency)
     check_choice("traverse", "mode", mode, _MODES)

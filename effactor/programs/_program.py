@@ -21,7 +21,7 @@ from returns.result import Failure, Result, Success
 from typing_extensions import TypeVar, override
 
 import effactor.programs._structure as structure
-from effactor._internal.arguments import Duration, check_type, time_left
+from effactor._internal.arguments import Duration, check_type, checked_delay
 from effactor._internal.lazy import lazy_module
 from effactor._internal.quoting import quoted
 from effactor._internal.typevars import E2, F2, A, A_co, B, E, E_co, F_co
@@ -353,7 +353,7 @@ class Program(structure.ProgramNode, ResultLikeProgram[A_co, E_co, F_co]):
         Raises:
             ValueError: If it is not finite.
         """
-        return TimedOut(self, time_left("timeout", "seconds", seconds))
+        return TimedOut(self, checked_delay("timeout", "seconds", seconds))
 
     def deadline(self, seconds: Duration) -> Program[A_co, E_co | Timeout, F_co]:
         """Interrupt this program after a time limit, which also applies to all its asks.
@@ -372,7 +372,7 @@ class Program(structure.ProgramNode, ResultLikeProgram[A_co, E_co, F_co]):
         Raises:
             ValueError: If it is not finite.
         """
-        return Deadline(self, time_left("deadline", "seconds", seconds))
+        return Deadline(self, checked_delay("deadline", "seconds", seconds))
 
     def fork(self) -> Program[programs.Fiber[A_co, E_co], Never, F_co]:
         """Start this program in the background.
@@ -459,7 +459,7 @@ class Program(structure.ProgramNode, ResultLikeProgram[A_co, E_co, F_co]):
         Raises:
             ValueError: If it is not finite.
         """
-        return Delayed(self, time_left("delayed", "seconds", seconds))
+        return Delayed(self, checked_delay("delayed", "seconds", seconds))
 
     def pipe(self, function: Callable[[Program[A_co, E_co, F_co]], B]) -> B:
         """Apply *function* to this program: `p.pipe(f)` is `f(p)`.

@@ -124,7 +124,7 @@ class Provided(PartialHandler):
         return Provided(self.offers + other.offers)
 
 
-def is_need(value: object) -> TypeIs[Needs[Any]]:
+def is_service_request(value: object) -> TypeIs[Needs[Any]]:
     """Return whether *value* is a request for a service."""
     return isinstance(value, Needs)
 

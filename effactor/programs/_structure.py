@@ -147,7 +147,7 @@ def advice_for(value: object) -> str | None:
     return None
 
 
-def all_programs(where: str, argument: str, values: tuple[Any, ...]) -> None:
+def require_programs(where: str, argument: str, values: tuple[Any, ...]) -> None:
     """Check that all values are programs."""
     for index, value in enumerate(values):
         # Test first, so that we format the argument's name only if there is an error.
@@ -185,7 +185,7 @@ class ProgramNode:
     This class must not be generic. To test the monad laws, the `returns` library asks Hypothesis
     for instances of its `KindN` type. Hypothesis counts `Program` as a `KindN` only if `Program`
     has a base without type arguments. That holds until Hypothesis changes `try_issubclass`:
-    https://github.com/HypothesisWorks/hypothesis/blob/HEAD/hypothesis/src/hypothesis/strategies/_internal/types.py
+    https://github.com/HypothesisWorks/hypothesis/blob/03bbf8fbbcde469b0499cdcc75e93e8f37014906/hypothesis/src/hypothesis/strategies/_internal/types.py
     """
 
     __slots__ = ()
@@ -211,7 +211,7 @@ class ProgramNode:
             return children.get(id(leaf), leaf)
 
         def state(node: object) -> dict[str, Any]:
-            return {name: _replaced(value, child_or_leaf) for name, value in fields(node)}
+            return {name: _map_field(value, child_or_leaf) for name, value in fields(node)}
 
         return rebuild, ([(node.__class__, state(node)) for node in nodes],)
 
@@ -327,12 +327,12 @@ class ChildIndex:
     index: int
 
 
-def _replaced(value: Any, replace: Callable[[Any], Any], *, is_field: bool = True) -> Any:
+def _map_field(value: Any, replace: Callable[[Any], Any], *, is_field: bool = True) -> Any:
     """Apply *replace* to a field's value, or to each item in its tuples and keyword dicts."""
     if is_field and _is_keywords(value):
-        return {key: _replaced(part, replace, is_field=False) for key, part in value.items()}
+        return {key: _map_field(part, replace, is_field=False) for key, part in value.items()}
     if _is_tuple(value):
-        return tuple(_replaced(part, replace, is_field=False) for part in value)
+        return tuple(_map_field(part, replace, is_field=False) for part in value)
     return replace(value)
 
 
@@ -346,19 +346,19 @@ def rebuild(entries: list[tuple[Any, dict[str, Any]]]) -> object:
     for cls, state in entries:
         node = cls.__new__(cls)
         for name, value in state.items():
-            setattr(node, name, _replaced(value, node_or_leaf))
+            setattr(node, name, _map_field(value, node_or_leaf))
         nodes.append(node)
     return nodes[-1]
 
 
-def in_words(cls: type[object]) -> str:
+def in_words(cls: type[object], separator: str = " ") -> str:
     """Convert a class name such as `UnstashAll` to lower-case words: `unstash all`."""
-    return _split_camel_case(cls.__name__)
+    return _split_camel_case(cls.__name__, separator)
 
 
 @functools.cache
-def _split_camel_case(name: str) -> str:
-    return re.sub(r"(?<=[a-z])(?=[A-Z])", " ", name).lower()
+def _split_camel_case(name: str, separator: str) -> str:
+    return re.sub(r"(?<=[a-z])(?=[A-Z])", separator, name).lower()
 
 
 def function_name(function: object) -> str:

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Literal, final, get_args
 from typing_extensions import override
 
 import effactor.programs._structure as structure
-from effactor._internal.arguments import Duration, check_choice, time_left
+from effactor._internal.arguments import Duration, check_choice, checked_delay
 from effactor._internal.lazy import lazy_module
 from effactor._internal.quoting import quoted
 from effactor.programs._operation import Operation, R_co
@@ -110,7 +110,7 @@ def free_sleep(duration: Duration) -> Program[None]:
     Raises:
         ValueError: If it is not finite.
     """
-    return Sleep(time_left("free_sleep", "duration", duration))
+    return Sleep(checked_delay("free_sleep", "duration", duration))
 
 
 def free_now() -> Program[datetime]:

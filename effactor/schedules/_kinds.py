@@ -11,10 +11,10 @@ from typing_extensions import override
 from effactor._internal.arguments import Duration, count, in_seconds, number
 from effactor.schedules._schedule import Decision, Schedule, require_schedule
 
-LONGEST: Final = 1e9
+DEFAULT_MAX_DELAY: Final = 1e9
 """The default cap on exponential delays, in seconds (about 32 years)."""
 
-SHORTEST: Final = 1e-6
+MIN_INTERVAL: Final = 1e-6
 """The shortest allowed interval, in seconds. It is the resolution of `free_now`."""
 
 # The rounding error that `fixed` tolerates, as a fraction of its interval. Elapsed times are sums
@@ -104,7 +104,7 @@ class Exponential(Schedule[object]):
 
     @override
     def decide(self, state: int, given: object, elapsed: float, chance: float) -> Decision:
-        cap = float(max(self.base, LONGEST) if self.cap is None else self.cap)
+        cap = float(max(self.base, DEFAULT_MAX_DELAY) if self.cap is None else self.cap)
         try:
             delay = min(cap, self.base * float(self.factor) ** state)
         except OverflowError:
@@ -173,7 +173,7 @@ def fixed(seconds: Duration) -> Schedule[object]:
     Raises:
         ValueError: If it is below a microsecond or not finite.
     """
-    return Fixed(in_seconds("fixed", "seconds", seconds, least=SHORTEST))
+    return Fixed(in_seconds("fixed", "seconds", seconds, least=MIN_INTERVAL))
 
 
 def exponential(

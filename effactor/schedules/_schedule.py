@@ -20,8 +20,9 @@ from typing_extensions import TypeVar, override
 
 from effactor._internal.arguments import (
     Duration,
+    bad_argument,
     check_callable,
-    check_plain,
+    check_not_async,
     count,
     in_seconds,
     number,
@@ -118,7 +119,7 @@ class Schedule(Generic[In_contra]):
     def __and__(self: Schedule[In], other: Schedule[In]) -> Schedule[In]: ...
     def __and__(self, other: Schedule[Any]) -> Schedule[Any]:
         """Continue while both schedules continue, after the longer delay."""
-        return combined(AllOf, self, other, "&")
+        return combine(AllOf, self, other, "&")
 
     def __rand__(self: Schedule[In], other: Schedule[In]) -> Schedule[In]:
         """Let type checkers infer `other & self` when *self* has the narrower input type."""
@@ -130,7 +131,7 @@ class Schedule(Generic[In_contra]):
     def __or__(self: Schedule[In], other: Schedule[In]) -> Schedule[In]: ...
     def __or__(self, other: Schedule[Any]) -> Schedule[Any]:
         """Continue as long as either schedule continues. If both do, use the shorter delay."""
-        return combined(AnyOf, self, other, "|")
+        return combine(AnyOf, self, other, "|")
 
     def __ror__(self: Schedule[In], other: Schedule[In]) -> Schedule[In]:
         """Let type checkers infer `other | self` when *self* has the narrower input type."""
@@ -149,7 +150,7 @@ class Schedule(Generic[In_contra]):
         Returns:
             The combined schedule.
         """
-        return combined(InTurn, self, following, "then", "following")
+        return combine(InTurn, self, following, "then", "following")
 
     @overload
     def while_(self: Schedule[object], predicate: Callable[[In], bool]) -> Schedule[In]: ...
@@ -169,7 +170,7 @@ class Schedule(Generic[In_contra]):
             TypeError: If *predicate* cannot be called, or is a coroutine function.
         """
         check_callable("while_", "predicate", predicate, "a function that returns a bool")
-        check_plain("while_", "predicate", predicate)
+        check_not_async("while_", "predicate", predicate)
         return While((self,), predicate)
 
     def up_to(self, seconds: Duration) -> Schedule[In_contra]:
@@ -265,7 +266,7 @@ def require_schedule(
         hint = f"; write recurs({value})"
     elif callable(value):
         hint = "; call it: it is a function that returns a schedule"
-    raise TypeError(f"{where}: {argument} must be {kind}, got {quoted(value)}{hint}")
+    raise bad_argument(TypeError, where, f"{argument} must be {kind}, got {quoted(value)}{hint}")
 
 
 def _for_each_run(value: object) -> Iterable[Any]:
@@ -410,7 +411,7 @@ def parenthesized(schedule: Schedule[Any]) -> str:
     return f"({schedule!r})" if isinstance(schedule, AllOf | AnyOf) else repr(schedule)
 
 
-def combined(
+def combine(
     cls: type[Combined],
     one: Schedule[Any],
     other: object,

@@ -13,10 +13,10 @@ that such steps leave in your database.
 
 from typing import TYPE_CHECKING
 
-from effactor._internal.arguments import imported
+from effactor._internal.arguments import import_optional
 from effactor._internal.lazy import public_names
 
-imported("effactor.sqlalchemy", "sqlalchemy.ext.asyncio", "SQLAlchemy", "sqlalchemy")
+import_optional("effactor.sqlalchemy", "sqlalchemy.ext.asyncio", "SQLAlchemy", "sqlalchemy")
 
 from effactor.sqlalchemy._pruning import prune_transactions  # noqa: E402
 from effactor.sqlalchemy._transaction import transaction  # noqa: E402

@@ -155,19 +155,19 @@ class _OnLoop(TransactionStep):
             try:
                 async with session:
                     begin = partial(attempt.begin, takes_over=retries.may_take_over)
-                    earlier = await _blocking(session, begin)
+                    earlier = await _run_sync(session, begin)
                     if earlier is not None:
                         return earlier.value
                     with attempt.explaining_misuse():
                         returned = await self._function(session, *args, **kwargs)
-                    result = await _blocking(session, partial(attempt.finish, returned))
+                    result = await _run_sync(session, partial(attempt.finish, returned))
                     if call is not None:
                         await call.step.flush_progress()
                     # The task was cancelled, but the user's function swallowed the exception. Do
                     # not commit.
                     if task.cancelling() > cancellations:
                         raise asyncio.CancelledError
-                    await _blocking(session, attempt.commit)
+                    await _run_sync(session, attempt.commit)
                     return result
             except Exception as error:
                 pause = retries.pause_after(error, attempt)
@@ -178,6 +178,6 @@ class _OnLoop(TransactionStep):
             await asyncio.sleep(pause)
 
 
-async def _blocking(session: AsyncSession, function: Callable[[], A]) -> A:
+async def _run_sync(session: AsyncSession, function: Callable[[], A]) -> A:
     """Call *function* through `run_sync`, so that it may use the session's synchronous API."""
     return await session.run_sync(lambda _: function())

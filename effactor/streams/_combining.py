@@ -17,7 +17,7 @@ from effactor.streams._running import (
     AcknowledgeAll,
     Chunk,
     Running,
-    unacknowledged,
+    nothing_to_acknowledge,
 )
 
 if TYPE_CHECKING:
@@ -44,13 +44,13 @@ class ZipRun:
     @program
     def pull(self) -> Do[Chunk | None, Any, Any]:
         if self._has_ended:
-            if all(source.taken is unacknowledged for source in self._sources):
+            if all(source.taken is nothing_to_acknowledge for source in self._sources):
                 yield from self._forks.close(*self._sources)
             return None
         for side, reader in enumerate(self._readers):
             self._unpaired[side] = self._unpaired[side] or reader.take()
             if self._unpaired[side] is None and not reader.is_pulling:
-                if reader.skips_chunk():
+                if reader.consume_empty_pull():
                     return iter(())
                 yield from reader.pull()
         pair = [each for each in self._unpaired if each is not None]
@@ -102,7 +102,7 @@ class MergeMapRun:
         reader = self._reader
         self._begin_streams()
         if self._has_room() and reader.needs_pull:
-            if reader.skips_chunk():
+            if reader.consume_empty_pull():
                 return iter(())
             yield from reader.pull()
         for number, inner in self._inner.items():

@@ -22,11 +22,11 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Hashable
 
 
-_TIME: Final = "time"
+_TIMER_KEY: Final = "time"
 """The key under which `batch` registers its timer in `Forks`, its set of background tasks."""
 
 
-def merging(sources: list[Running]) -> Running:
+def merge_runs(sources: list[Running]) -> Running:
     """Merge running streams into one stream that yields their items as they arrive."""
     forks = Forks()
     runs: dict[Hashable, Running] = dict(enumerate(sources))
@@ -92,7 +92,7 @@ class ConcurrentTraversal:
                     yield from forks.start(number, self._program_for(read.item))
                 elif not reader.needs_pull:
                     break
-                elif not self._pending and reader.skips_chunk():
+                elif not self._pending and reader.consume_empty_pull():
                     return iter(())
                 else:
                     yield from reader.pull()
@@ -121,7 +121,7 @@ class ConcurrentTraversal:
         return self._reader.taken()
 
 
-def batching(run: Running, size: int, within: float | None) -> Running:
+def batch_items(run: Running, size: int, within: float | None) -> Running:
     """Group the items of *run* into lists of up to *size* items.
 
     An incomplete list is emitted once it has waited *within* seconds for more items.
@@ -148,7 +148,7 @@ def batching(run: Running, size: int, within: float | None) -> Running:
                 # empty chunk instead of waiting for more, so that our consumer can acknowledge the
                 # dropped messages now.
                 return iter(())
-        yield from forks.stop(_TIME)
+        yield from forks.stop(_TIMER_KEY)
         return iter((batch,)) if batch else None
 
     def fill(batch: list[object]) -> bool:
@@ -161,8 +161,8 @@ def batching(run: Running, size: int, within: float | None) -> Running:
         """Pull more items from the source. Return None if the batch's time runs out first."""
         if PULL not in forks.fibers:
             yield from forks.pull(PULL, run)
-        if batch and _TIME not in forks.fibers:
-            yield from forks.start(_TIME, free_sleep(within))
+        if batch and _TIMER_KEY not in forks.fibers:
+            yield from forks.start(_TIMER_KEY, free_sleep(within))
         more: Chunk | None
         _, more = yield from forks.next()
         return more
@@ -171,7 +171,7 @@ def batching(run: Running, size: int, within: float | None) -> Running:
     return Running(pull(), forks.close(run), taken).simplified_for(run)
 
 
-def throttling(run: Running, number: int, per: float) -> Running:
+def throttle_items(run: Running, number: int, per: float) -> Running:
     """Limit *run* to at most *number* items in any period of *per* seconds."""
     forks = Forks()
     numbers = count()
@@ -185,10 +185,12 @@ def throttling(run: Running, number: int, per: float) -> Running:
         yield from forks.start(next(numbers), free_sleep(per))
         return item
 
-    return running_each(run, let_through)._replace(close=forks.close(run))
+    return traverse_sequentially(run, let_through)._replace(close=forks.close(run))
 
 
-def running_each(run: Running, function: Callable[[object], Program[Any, Any, Any]]) -> Running:
+def traverse_sequentially(
+    run: Running, function: Callable[[object], Program[Any, Any, Any]]
+) -> Running:
     """Run the program `function(item)` for each item sequentially, and emit the results."""
     take = one_by_one(run)
 

@@ -14,7 +14,7 @@ from effactor.programs._program import Fail, Program, Pure
 from effactor.programs._time_random_log import free_sleep
 from effactor.streams._forks import PULL, Forks
 from effactor.streams._running import Acknowledge, Chunk, Running
-from effactor.streams._steps import ended
+from effactor.streams._steps import end_stream
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -66,21 +66,21 @@ class _Cutoff:
         return self._source.taken() if self._rest is None else self._acknowledge_earlier
 
 
-def taking_while(run: Running, keeps: Callable[[Any], object]) -> Running:
+def take_items_while(run: Running, keeps: Callable[[Any], object]) -> Running:
     """Implement `Stream.take_while`: end *run* at the first item that *keeps* rejects."""
     cutoff = _Cutoff(run)
 
     def wanted(items: Chunk) -> Chunk:
         for item in items:
             if not keeps(item):
-                cutoff.cut(ended(run))
+                cutoff.cut(end_stream(run))
                 return
             yield item
 
     return cutoff.running(run.pull, wanted)
 
 
-def refining(run: Running, classes: tuple[type[BaseException], ...]) -> Running:
+def refine_errors(run: Running, classes: tuple[type[BaseException], ...]) -> Running:
     """Implement `Stream.refine`: turn exceptions of the given *classes* into typed failures."""
     cutoff = _Cutoff(run)
 
@@ -95,7 +95,7 @@ def refining(run: Running, classes: tuple[type[BaseException], ...]) -> Running:
     return cutoff.running(run.pull.refine(*classes), guarded)
 
 
-def ensuring(source: Running, finalizer: Program[Any, Any, Any]) -> Running:
+def with_finalizer(source: Running, finalizer: Program[Any, Any, Any]) -> Running:
     """Implement `Stream.ensure`: run *finalizer* exactly once, after *source* is closed."""
     is_finalized = False
 
@@ -109,7 +109,7 @@ def ensuring(source: Running, finalizer: Program[Any, Any, Any]) -> Running:
     run = source._replace(close=source.close.ensure(Pure(None).bind(finalize_once)))
     # Close as soon as the source is exhausted. Otherwise, inside a merge, the finalizer would not
     # run until all the other streams had ended.
-    pull = run.pull.bind(lambda items: ended(run) if items is None else Pure(items))
+    pull = run.pull.bind(lambda items: end_stream(run) if items is None else Pure(items))
     return run._replace(pull=pull)
 
 
@@ -160,7 +160,7 @@ class TimedRun:
         if key != PULL:
             return (yield from Fail(self._timeout(key)))
         if items is not None:
-            return self._in_time(items)
+            return self._until_timeout(items)
         self._has_ended = True
         yield from forks.stop(_TOTAL, _IDLE)
         return None
@@ -180,7 +180,7 @@ class TimedRun:
             yield from self._forks.stop(_IDLE)
             yield from self._forks.start(_IDLE, free_sleep(self._idle))
 
-    def _in_time(self, items: Chunk) -> Chunk:
+    def _until_timeout(self, items: Chunk) -> Chunk:
         """Yield *items*, but stop early if a slow consumer uses up the total timeout."""
         for item in items:
             self._needs_idle_timer = True

@@ -12,7 +12,7 @@ from typing import (
     TypeAlias,
 )
 
-from effactor._internal.arguments import check_plain
+from effactor._internal.arguments import check_not_async
 from effactor._internal.quoting import quoted
 from effactor.programs._structure import require_function
 
@@ -28,11 +28,11 @@ The type is `Any` because of expressions such as `Transfer.cents`. At run time t
 """
 
 EPOCH: Final = datetime(1970, 1, 1, tzinfo=UTC)
-LONGEST: Final = 100 * 365 * 86400.0
+MAX_DURATION: Final = 100 * 365 * 86400.0
 """The maximum for the durations of windows and joins, in seconds."""
 
 
-def part_of(where: str, argument: str, given: Field) -> Callable[[Any], Any]:
+def field_getter(where: str, argument: str, given: Field) -> Callable[[Any], Any]:
     """Return a function that extracts a value from an item.
 
     *given* is either the name of the field to extract, or already such a function.
@@ -43,7 +43,7 @@ def part_of(where: str, argument: str, given: Field) -> Callable[[Any], Any]:
         return partial(_field, given)
     part: Callable[[Any], Any] = given
     require_function(where, argument, part, "a part of an item")
-    check_plain(where, argument, part)
+    check_not_async(where, argument, part)
     return part
 
 
@@ -53,7 +53,7 @@ def _field(name: str, item: object) -> object:
     return getattr(item, name)
 
 
-def moment(where: str, value: object) -> datetime:
+def as_datetime(where: str, value: object) -> datetime:
     """Convert an event time, an aware `datetime` or seconds since 1970, to a `datetime`."""
     if isinstance(value, datetime) and value.tzinfo is not None:
         return value

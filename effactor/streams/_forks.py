@@ -206,7 +206,7 @@ class ItemReader:
             return ReadItem(item, acknowledge_earlier)
         return None
 
-    def skips_chunk(self) -> bool:
+    def consume_empty_pull(self) -> bool:
         """Return whether the latest pull produced no items. This is reported only once per pull.
 
         A filter may have dropped all the items. The caller should then emit an empty chunk instead

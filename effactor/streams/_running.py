@@ -26,7 +26,7 @@ def _acknowledge_nothing() -> None:
     pass
 
 
-def unacknowledged() -> Acknowledge:
+def nothing_to_acknowledge() -> Acknowledge:
     """Return an acknowledgement callback that does nothing.
 
     A stream that has no messages to acknowledge uses this function as its `Running.taken`.
@@ -63,7 +63,7 @@ class Running(NamedTuple):
 
     pull: Program[Chunk | None, Any, Any]
     close: Program[None, Any, Any]
-    taken: Callable[[], Acknowledge] = unacknowledged
+    taken: Callable[[], Acknowledge] = nothing_to_acknowledge
 
     def acknowledge(self) -> None:
         """Acknowledge all items that have been taken so far."""
@@ -73,8 +73,8 @@ class Running(NamedTuple):
     def simplified_for(self, *sources: Running) -> Running:
         """Return this run, with acknowledgements turned off if none of *sources* needs them.
 
-        Later steps of the stream can detect this with `run.taken is unacknowledged`.
+        Later steps of the stream can detect this with `run.taken is nothing_to_acknowledge`.
         """
-        if all(source.taken is unacknowledged for source in sources):
-            return self._replace(taken=unacknowledged)
+        if all(source.taken is nothing_to_acknowledge for source in sources):
+            return self._replace(taken=nothing_to_acknowledge)
         return self

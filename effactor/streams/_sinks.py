@@ -28,7 +28,7 @@ Sink: TypeAlias = Topic[A] | ActorRef[A] | Queue[A] | Callable[[A], Awaitable[An
 """A destination for `Stream.to`: a topic, an actor, a queue, or a function."""
 
 
-def sending(sink: Sink[A]) -> Callable[[A], Program[Any]]:
+def sender_for(sink: Sink[A]) -> Callable[[A], Program[Any]]:
     """Return a function from an item to the program that sends it to *sink*."""
     if isinstance(sink, Topic):
         return partial(free_publish, sink)

@@ -18,11 +18,11 @@ from effactor.actors._ref import ActorRef
 from effactor.actors._streamed_replies import CREDITS, free_ask_stream
 from effactor.actors._streamed_replies import Replies as Handle
 from effactor.programs._do import Do, program
-from effactor.programs._names import shown
+from effactor.programs._names import format_value
 from effactor.programs._operation import InternalOperation
 from effactor.programs._program import Program, Pure
 from effactor.programs._structure import slotted
-from effactor.streams._running import Acknowledge, Chunk, Running, unacknowledged
+from effactor.streams._running import Acknowledge, Chunk, Running, nothing_to_acknowledge
 from effactor.streams._stream import Stream, Throttle
 from effactor.topics._topic import Subscription, Topic, subscription_of
 
@@ -122,7 +122,7 @@ class KnownItems:
     def leave(self) -> None:
         """Do nothing, because there is nothing to close."""
 
-    taken = staticmethod(unacknowledged)
+    taken = staticmethod(nothing_to_acknowledge)
 
 
 @final
@@ -154,7 +154,7 @@ class Source(Stream[A]):
 
         def taken() -> Acknowledge:
             if opened is None:
-                return unacknowledged()
+                return nothing_to_acknowledge()
             return opened.taken()
 
         run = Running(pull(), Pure(None).bind(close))
@@ -222,7 +222,7 @@ class ReplyItems(Stream[A]):
 
     @override
     def describe(self) -> str:
-        return f"replies: {shown(self.ask, 60)}"
+        return f"replies: {format_value(self.ask, 60)}"
 
 
 def _one_item(reply: Maybe[A]) -> Iterator[A] | None:

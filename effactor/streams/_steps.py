@@ -7,13 +7,19 @@ from typing import TYPE_CHECKING, Any
 
 from effactor.programs._do import Do, program
 from effactor.programs._program import Program, Pure
-from effactor.streams._running import Acknowledge, AcknowledgeAll, Chunk, Running, unacknowledged
+from effactor.streams._running import (
+    Acknowledge,
+    AcknowledgeAll,
+    Chunk,
+    Running,
+    nothing_to_acknowledge,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
 
-def scanning(run: Running, function: Callable[[Any, Any], object], initial: object) -> Running:
+def scan_items(run: Running, function: Callable[[Any, Any], object], initial: object) -> Running:
     """Implement `Stream.scan`: emit each intermediate result of folding the items."""
     result = initial
 
@@ -23,10 +29,10 @@ def scanning(run: Running, function: Callable[[Any, Any], object], initial: obje
             result = function(result, item)
             yield result
 
-    return changing(run, scanned)
+    return map_chunks(run, scanned)
 
 
-def taking(run: Running, number: int) -> Running:
+def take_items(run: Running, number: int) -> Running:
     """Implement `Stream.take`: end *run* after *number* items."""
     remaining = number
 
@@ -36,27 +42,27 @@ def taking(run: Running, number: int) -> Running:
             remaining -= 1
             yield item
 
-    pull_limited = changing(run, limited).pull
+    pull_limited = map_chunks(run, limited).pull
 
     def pull(_: None) -> Program[Chunk | None, Any, Any]:
-        return pull_limited if remaining else ended(run)
+        return pull_limited if remaining else end_stream(run)
 
     return run._replace(pull=Pure(None).bind(pull))
 
 
-def ended(run: Running) -> Program[None, Any, Any]:
+def end_stream(run: Running) -> Program[None, Any, Any]:
     """Return a program that signals the end of the stream.
 
     The program also closes *run*, unless *run*'s messages need to be acknowledged.
     """
-    if run.taken is unacknowledged:
+    if run.taken is nothing_to_acknowledge:
         return run.close
     # Keep the source open until the whole stream ends, because its messages still have to be
     # acknowledged.
     return Pure(None)
 
 
-def changing(run: Running, change: Callable[[Chunk], Chunk]) -> Running:
+def map_chunks(run: Running, change: Callable[[Chunk], Chunk]) -> Running:
     """Wrap the running stream *run*, applying *change* to each chunk of its items."""
     return run._replace(pull=run.pull.map(lambda items: None if items is None else change(items)))
 
@@ -83,7 +89,7 @@ def one_by_one(run: Running) -> Program[tuple[object, ...] | None, Any, Any]:
     return take()
 
 
-def flat_mapping(run: Running, begin_inner: Callable[[Any], Running]) -> Running:
+def flat_map_sequentially(run: Running, begin_inner: Callable[[Any], Running]) -> Running:
     """Implement a sequential `flat_map`. *begin_inner* starts the inner stream for an item."""
     take = one_by_one(run)
     inner: Running | None = None  # the inner stream that we are currently reading

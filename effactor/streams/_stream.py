@@ -40,7 +40,7 @@ from effactor._internal import defaults
 from effactor._internal.arguments import (
     Duration,
     check_choice,
-    check_plain,
+    check_not_async,
     check_type,
     count,
     in_seconds,
@@ -60,17 +60,17 @@ from effactor.programs._structure import (
 from effactor.streams._combining import MergeMapRun, ZipRun
 from effactor.streams._concurrent import (
     ConcurrentTraversal,
-    batching,
-    merging,
-    running_each,
-    throttling,
+    batch_items,
+    merge_runs,
+    throttle_items,
+    traverse_sequentially,
 )
-from effactor.streams._endings import TimedRun, ensuring, refining, taking_while
-from effactor.streams._event_fields import LONGEST, Field, part_of
+from effactor.streams._endings import TimedRun, refine_errors, take_items_while, with_finalizer
+from effactor.streams._event_fields import MAX_DURATION, Field, field_getter
 from effactor.streams._join import How, JoinRules, JoinRun
 from effactor.streams._running import Chunk, Running
-from effactor.streams._sinks import Sink, run_each, sending
-from effactor.streams._steps import changing, flat_mapping, scanning, taking
+from effactor.streams._sinks import Sink, run_each, sender_for
+from effactor.streams._steps import flat_map_sequentially, map_chunks, scan_items, take_items
 
 
 class Stream(FunctionValue, Generic[A_co, E_co, F_co]):
@@ -90,17 +90,17 @@ class Stream(FunctionValue, Generic[A_co, E_co, F_co]):
 
     def map(self, function: Callable[[A_co], B]) -> Stream[B, E_co, F_co]:
         """Apply a function to each item."""
-        a_plain_function("map", "function", function, "the new item")
+        require_plain_function("map", "function", function, "the new item")
         return MapItems(self, function)
 
     def filter(self, keeps: Callable[[A_co], bool]) -> Stream[A_co, E_co, F_co]:
         """Keep only the items for which a function returns true."""
-        a_plain_function("filter", "keeps", keeps, "whether to keep an item")
+        require_plain_function("filter", "keeps", keeps, "whether to keep an item")
         return Filter(self, keeps)
 
     def scan(self, function: Callable[[B, A_co], B], initial: B) -> Stream[B, E_co, F_co]:
         """Like `fold`, but return each intermediate result."""
-        a_plain_function("scan", "function", function, "the next result")
+        require_plain_function("scan", "function", function, "the next result")
         return Scan(self, function, initial)
 
     def take(self, number: int) -> Stream[A_co, E_co, F_co]:
@@ -112,7 +112,7 @@ class Stream(FunctionValue, Generic[A_co, E_co, F_co]):
 
         If that item is a message of a consumer group, it is not acknowledged.
         """
-        a_plain_function("take_while", "keeps", keeps, "whether to continue")
+        require_plain_function("take_while", "keeps", keeps, "whether to continue")
         return TakeWhile(self, keeps)
 
     def batch(self, size: int, *, within: Duration | None = None) -> Stream[list[A_co], E_co, F_co]:
@@ -143,7 +143,7 @@ class Stream(FunctionValue, Generic[A_co, E_co, F_co]):
         Raises:
             ValueError: If *concurrency* is below 1.
         """
-        a_plain_function("flat_map", "function", function, "a Stream")
+        require_plain_function("flat_map", "function", function, "a Stream")
         return FlatMapItems(self, function, count("flat_map", "concurrency", concurrency))
 
     def traverse(
@@ -164,7 +164,7 @@ class Stream(FunctionValue, Generic[A_co, E_co, F_co]):
         Raises:
             ValueError: If *concurrency* is below 1.
         """
-        a_plain_function("traverse", "function", function, "a program")
+        require_plain_function("traverse", "function", function, "a program")
         check_type("traverse", "ordered", ordered, bool, "True or False")
         return TraverseItems(self, function, count("traverse", "concurrency", concurrency), ordered)
 
@@ -184,7 +184,7 @@ class Stream(FunctionValue, Generic[A_co, E_co, F_co]):
         been handled.
         """
         for other in others:
-            a_stream("merge", "others", other)
+            require_stream("merge", "others", other)
         return Merge((self, *others))
 
     def zip(self, other: Stream[B, E2, F2]) -> Stream[tuple[A_co, B], E_co | E2, F_co | F2]:
@@ -194,7 +194,7 @@ class Stream(FunctionValue, Generic[A_co, E_co, F_co]):
         have been read from the other stream. If it is a consumer group's message, it is not
         acknowledged.
         """
-        a_stream("zip", "other", other)
+        require_stream("zip", "other", other)
         return ZipItems(self, other)
 
     def __and__(self, other: Stream[B, E2, F2]) -> Both[A_co, B, E_co | E2, F_co | F2]:
@@ -258,7 +258,7 @@ class Stream(FunctionValue, Generic[A_co, E_co, F_co]):
             function: Called with the failure; returns the stream. To reconnect each time, let that
                 stream end with `recover_with` again.
         """
-        a_plain_function("recover_with", "function", function, "a Stream")
+        require_plain_function("recover_with", "function", function, "a Stream")
         return RecoverItems(self, function)
 
     def ensure(self, finalizer: Program[Any, Never, F2]) -> Stream[A_co, E_co, F_co | F2]:
@@ -281,7 +281,7 @@ class Stream(FunctionValue, Generic[A_co, E_co, F_co]):
         Returns:
             A program that returns the last result.
         """
-        a_plain_function("fold", "function", function, "the next result")
+        require_plain_function("fold", "function", function, "the next result")
         return Fold(self, function, initial)
 
     def to_list(self) -> Program[list[A_co], E_co, F_co]:
@@ -300,7 +300,7 @@ class Stream(FunctionValue, Generic[A_co, E_co, F_co]):
             A program that returns the number of items.
         """
         require_function("for_each", "function", function, "a program")
-        check_plain("for_each", "function", function, "; write to(function)")
+        check_not_async("for_each", "function", function, "; write to(function)")
         return ForEach(self, function)
 
     def to(self, sink: Sink[A_co]) -> Program[int, E_co, F_co]:
@@ -312,7 +312,7 @@ class Stream(FunctionValue, Generic[A_co, E_co, F_co]):
         Returns:
             A program that returns the number of items.
         """
-        sending(sink)  # reject an invalid sink now, instead of when the program runs
+        sender_for(sink)  # reject an invalid sink now, instead of when the program runs
         return SendTo(self, sink)
 
     def __aiter__(self: Stream[A, E2]) -> AsyncIterator[A]:
@@ -379,7 +379,7 @@ class MapItems(Applying[A_co, E_co, F_co]):
         function = self.function
         # Avoid the built-in `map`: if `function` raised `StopIteration`, the items would silently
         # end there.
-        return changing(self.source.begin(), lambda items: (function(item) for item in items))
+        return map_chunks(self.source.begin(), lambda items: (function(item) for item in items))
 
 
 @final
@@ -393,7 +393,9 @@ class Filter(Applying[A_co, E_co, F_co]):
     @override
     def begin(self) -> Running:
         keeps = self.function
-        return changing(self.source.begin(), lambda items: (item for item in items if keeps(item)))
+        return map_chunks(
+            self.source.begin(), lambda items: (item for item in items if keeps(item))
+        )
 
 
 @final
@@ -407,7 +409,7 @@ class Scan(Applying[A_co, E_co, F_co]):
 
     @override
     def begin(self) -> Running:
-        return scanning(self.source.begin(), self.function, self.initial)
+        return scan_items(self.source.begin(), self.function, self.initial)
 
 
 @final
@@ -423,7 +425,7 @@ class Take(After[A_co, E_co, F_co]):
 
     @override
     def begin(self) -> Running:
-        return taking(self.source.begin(), self.number)
+        return take_items(self.source.begin(), self.number)
 
 
 @final
@@ -444,12 +446,12 @@ class FlatMapItems(Applying[A_co, E_co, F_co]):
     def begin(self) -> Running:
         run = self.source.begin()
         if self.concurrency == 1:
-            return flat_mapping(run, self._begin_inner)
+            return flat_map_sequentially(run, self._begin_inner)
         return MergeMapRun(run, self._begin_inner, self.concurrency).running()
 
     def _begin_inner(self, item: object) -> Running:
         stream: Stream[Any, Any, Any] = self.function(item)
-        a_stream("flat_map", "the result of function", stream)
+        require_stream("flat_map", "the result of function", stream)
         return stream.begin()
 
 
@@ -462,7 +464,7 @@ class Merge(Stream[A_co, E_co, F_co]):
 
     @override
     def begin(self) -> Running:
-        return merging([stream.begin() for stream in self.streams])
+        return merge_runs([stream.begin() for stream in self.streams])
 
     @override
     def describe(self) -> str:
@@ -496,7 +498,7 @@ class TraverseItems(Applying[A_co, E_co, F_co]):
     def begin(self) -> Running:
         run = self.source.begin()
         if self.concurrency == 1:
-            return running_each(run, self.program_for)
+            return traverse_sequentially(run, self.program_for)
         return ConcurrentTraversal(
             run, self.program_for, self.concurrency, is_ordered=self.ordered
         ).running()
@@ -518,7 +520,7 @@ class Batches(After[A_co, E_co, F_co]):
 
     @override
     def begin(self) -> Running:
-        return batching(self.source.begin(), self.size, self.within)
+        return batch_items(self.source.begin(), self.size, self.within)
 
 
 @final
@@ -535,7 +537,7 @@ class Throttle(After[A_co, E_co, F_co]):
 
     @override
     def begin(self) -> Running:
-        return throttling(self.source.begin(), self.number, self.per)
+        return throttle_items(self.source.begin(), self.number, self.per)
 
 
 @final
@@ -565,7 +567,7 @@ class TakeWhile(Applying[A_co, E_co, F_co]):
 
     @override
     def begin(self) -> Running:
-        return taking_while(self.source.begin(), self.function)
+        return take_items_while(self.source.begin(), self.function)
 
 
 @final
@@ -581,7 +583,7 @@ class RefineItems(After[A_co, E_co, F_co]):
 
     @override
     def begin(self) -> Running:
-        return refining(self.source.begin(), self.classes)
+        return refine_errors(self.source.begin(), self.classes)
 
 
 @final
@@ -604,7 +606,7 @@ class RecoverItems(Applying[A_co, E_co, F_co]):
             # consumer group, the replacement can then take over the partitions.
             yield from run.close
             stream: Stream[Any, Any, Any] = function(error)
-            a_stream("recover_with", "the result of function", stream)
+            require_stream("recover_with", "the result of function", stream)
             recovery = None
             if isinstance(stream, RecoverItems):
                 # The replacement stream has its own `recover_with` as its last step. Remove that
@@ -643,7 +645,7 @@ class EnsureItems(After[A_co, E_co, F_co]):
 
     @override
     def begin(self) -> Running:
-        return ensuring(self.source.begin(), self.finalizer)
+        return with_finalizer(self.source.begin(), self.finalizer)
 
 
 @final
@@ -774,17 +776,17 @@ def join_rules(
     keys: tuple[Field, Field] = on if isinstance(on, tuple) else (on, on)  # pyright: ignore[reportUnknownVariableType]
     left, right = keys
     return JoinRules(
-        on=(part_of("join", "on", left), part_of("join", "on", right)),
+        on=(field_getter("join", "on", left), field_getter("join", "on", right)),
         within=_length("within", within),
         how=how,
-        time=None if time is None else part_of("join", "time", time),
+        time=None if time is None else field_getter("join", "time", time),
         late=_length("late", late),
         ahead=None if ahead is None else _length("ahead", ahead),
     )
 
 
 def _length(argument: str, given: Duration) -> timedelta:
-    return timedelta(seconds=in_seconds("join", argument, given, most=LONGEST))
+    return timedelta(seconds=in_seconds("join", argument, given, most=MAX_DURATION))
 
 
 @slotted
@@ -858,15 +860,17 @@ class SendTo(Consume[A_co, E_co, F_co]):
 
     @override
     def consume(self, run: Running) -> Program[int, Any, Any]:
-        return run_each(sending(self.sink), run)
+        return run_each(sender_for(self.sink), run)
 
 
-def a_plain_function(where: str, argument: str, value: object, result: str) -> None:
+def require_plain_function(where: str, argument: str, value: object, result: str) -> None:
     """Check that *value* is a plain function, not a coroutine function."""
     require_function(where, argument, value, result)
-    check_plain(where, argument, value, "; write traverse(lambda item: free_call(function, item))")
+    check_not_async(
+        where, argument, value, "; write traverse(lambda item: free_call(function, item))"
+    )
 
 
-def a_stream(where: str, argument: str, given: object) -> None:
+def require_stream(where: str, argument: str, given: object) -> None:
     """Check that a value is a stream."""
     check_type(where, argument, given, Stream, "a Stream", "; write stream_of(...)")

@@ -19,14 +19,14 @@ from uuid import UUID
 
 from typing_extensions import TypeVar, override
 
-from effactor._internal.arguments import imported
+from effactor._internal.arguments import import_optional
 from effactor._internal.declared import declared_fields
 from effactor._internal.module_names import module_of
 from effactor._internal.quoting import error_text, quoted
-from effactor._internal.type_hints import named, unaliased
+from effactor._internal.type_hints import format_type, unaliased
 from effactor._internal.typevars import T
 from effactor.topics._errors import Undecodable, Unencodable
-from effactor.topics._reasons import why_changed, why_not
+from effactor.topics._reasons import explain_codec_error, why_changed
 
 if TYPE_CHECKING:
     from effactor.topics._json.formats import Formats, JsonFormat
@@ -172,7 +172,7 @@ class Codec:
         """
         if (encode is None) is not (decode is None):
             raise TypeError(
-                f"codec.with_({named(type)}): set both functions, encode and decode, or neither"
+                f"codec.with_({format_type(type)}): set both functions, encode and decode, or neither"
             )
         forms = (_Form(form.type, name or form.name, encode, decode) for form in _forms_of(type))
         return Codec(self, *forms)
@@ -203,7 +203,7 @@ class Codec:
         if not registered._forms and not registered._renames:
             return self
         if registered not in self._combined:
-            codec = Codec(self, *(form for form in registered._forms if self._lacks(form)))
+            codec = Codec(self, *(form for form in registered._forms if self._should_add(form)))
             object.__setattr__(codec, "_renames", registered._renames)
             object.__setattr__(codec, "_hint", self._hint)
             self._combined[registered] = self if codec == self else codec
@@ -261,10 +261,10 @@ class Codec:
             except Exception as error:
                 if write is writers[-1]:
                     # The last encoder is effactor's own, and its errors name the part of the
-                    # message that failed. So `why_not` need not search for that part.
-                    reason = why_not(message, error, None)
+                    # message that failed. So `explain_codec_error` need not search for that part.
+                    reason = explain_codec_error(message, error, None)
                 else:
-                    reason = why_not(message, error, write)
+                    reason = explain_codec_error(message, error, write)
                 cause = cause or error
             first_reason = first_reason or reason
         raise Unencodable(message, first_reason + self._hint) from cause
@@ -305,7 +305,9 @@ class Codec:
         # The topic has several types, so we must rely on the message's own type name.
         if cls is object:
             return encoded
-        named_class = self._classes.get(encoded.type_name) or self._renamed(encoded.type_name)
+        named_class = self._classes.get(encoded.type_name) or self._class_formerly_named(
+            encoded.type_name
+        )
         if named_class is not None and issubclass(named_class, (cls, TopicEnvelope)):
             return encoded
         form = self._forms_by_class.get(cls)
@@ -327,7 +329,7 @@ class Codec:
     @cached_property
     def _formats(self) -> dict[str, JsonFormat]:
         # If msgspec is missing, this raises an error that says how to install it.
-        imported("Codec", "msgspec", "msgspec", "topics")
+        import_optional("Codec", "msgspec", "msgspec", "topics")
         from effactor.topics._json.formats import Formats
 
         formats = Formats(self.conversions, dict(self._renames))
@@ -364,7 +366,7 @@ class Codec:
             if form.encode and form.decode and form.cls not in (list, tuple, dict, set, frozenset)
         }
 
-    def _renamed(self, name: str) -> type[Any] | None:
+    def _class_formerly_named(self, name: str) -> type[Any] | None:
         """Return the declared class whose name used to be *name*, or None."""
         for former, cls in self._renames:
             if former == name.replace(":", ".") and cls in self._forms_by_class:
@@ -373,7 +375,7 @@ class Codec:
 
     def _former_format(self, name: str) -> JsonFormat | None:
         """Return the format of a class that was renamed or moved."""
-        cls = self._renamed(name)
+        cls = self._class_formerly_named(name)
         if cls is not None:
             return self._formats[self._forms_by_class[cls].name]
         _, _, short_name = name.partition(":")
@@ -392,7 +394,7 @@ class Codec:
                 return forms[base]
         return None
 
-    def _lacks(self, form: _Form) -> bool:
+    def _should_add(self, form: _Form) -> bool:
         """Return whether *form*, a type from another codec, should be added to this codec.
 
         That is the case if this codec lacks the type or its custom conversion functions. But we
@@ -418,8 +420,8 @@ def _add_form(forms: dict[str, _Form], form: _Form) -> None:
     earlier = forms.get(form.name, form)
     if earlier.type != form.type:
         raise ValueError(
-            f"Codec: {named(earlier.type)} and {named(form.type)} are both called {form.name!r}; "
-            f"set a name with codec.with_({named(form.type)}, name=...)"
+            f"Codec: {format_type(earlier.type)} and {format_type(form.type)} are both called {form.name!r}; "
+            f"set a name with codec.with_({format_type(form.type)}, name=...)"
         )
     # Store the new form, unless that would replace custom encode and decode functions with the
     # defaults.

@@ -103,7 +103,7 @@ class ConsumerGroup(Generic[M]):
         """How many partitions a member may hold."""
         return ceil(len(self._partitions) / max(1, len(self.members)))
 
-    def _held(self, member: M, now: float) -> int:
+    def _count_leases(self, member: M, now: float) -> int:
         """Count the partitions on which *member* holds an unexpired lease."""
         return sum(
             1
@@ -162,7 +162,7 @@ class ConsumerGroup(Generic[M]):
         """Return whether *member* is allowed to start a new lease on *partition*."""
         if not partition.is_free(now):
             return partition.holder == member and not partition.is_busy
-        if self._held(member, now) < self.share:
+        if self._count_leases(member, now) < self.share:
             return True
         # The member already has its fair share of partitions. Give the other members one lease
         # period to take this partition first.
@@ -190,7 +190,7 @@ class ConsumerGroup(Generic[M]):
             partition.attempts = 0
         partition.until = now + self.members[member]
         # The member may hold more than its fair share of partitions if others have joined since.
-        has_too_many = len(self.members) > 1 and self._held(member, now) > self.share
+        has_too_many = len(self.members) > 1 and self._count_leases(member, now) > self.share
         if has_too_many or (releases and assigned.end == partition.taken):
             partition.holder = None
         partition.is_busy = partition.holder is not None and partition.next < partition.taken

@@ -6,7 +6,7 @@ from typing import Any, Never, final
 
 from typing_extensions import override
 
-from effactor._internal.arguments import Duration, check_type, waiting_time
+from effactor._internal.arguments import Duration, check_type, checked_timeout
 from effactor._internal.quoting import quoted
 from effactor._internal.typevars import M
 from effactor.actors._checks import require_ref
@@ -66,7 +66,7 @@ class Subscribe(Operation[None]):
         return f"subscribe {who}to {what}"
 
 
-def a_topic(where: str, given: Topic[M]) -> Topic[M]:
+def require_topic(where: str, given: Topic[M]) -> Topic[M]:
     """Return *given* if it is a `Topic`. Otherwise raise a `TypeError` with advice."""
     hint = ""
     # Recognize an `AppTopic` by an attribute, because this module cannot import that class.
@@ -97,7 +97,7 @@ def free_publish(topic: Topic[M], message: M, *, key: Key | None = None) -> Prog
         TypeError: If *topic* is not a topic, the message has the wrong type, or *key* is not a
             string or integer.
     """
-    a_topic("free_publish", topic)
+    require_topic("free_publish", topic)
     return Publish(topic, message, topic.key_of(message, key))
 
 
@@ -120,9 +120,9 @@ def free_publish_gather(
     Raises:
         ValueError: If *timeout* is negative or NaN.
     """
-    a_topic("free_publish_gather", topic)
+    require_topic("free_publish_gather", topic)
     topic.key_of(message)  # raises if the message does not fit the topic
-    timeout = waiting_time("free_publish_gather", timeout)
+    timeout = checked_timeout("free_publish_gather", timeout)
 
     def ask_all(refs: tuple[ActorRef[Any], ...]) -> Program[list[Exit[Any, AskFailed]], Never]:
         return gather([free_ask(ref, message, timeout=timeout) for ref in refs], mode="collect")

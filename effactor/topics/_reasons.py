@@ -26,15 +26,22 @@ class _Located(NamedTuple):
     value: str
 
 
-def why_not(message: object, error: Exception, encode: Callable[[Any], object] | None) -> str:
+def explain_codec_error(
+    message: object, error: Exception, encode: Callable[[Any], object] | None
+) -> str:
     """Explain why *message* failed to encode or decode, and in which of its parts.
 
     If *error* does not name the part, find it by calling *encode* on each part.
     """
+    from effactor.topics._json.shape import Mismatch  # imported late, because it needs msgspec
+
     text = error_text(error)
-    # Extract the location from a decoding error in msgspec's format: "Expected `float`, got `str` -
-    # at `$.lines[0].price`".
-    _, _, where = text.partition(" - at `")
+    if isinstance(error, Mismatch):
+        where = error.path
+    else:
+        # msgspec has the JSON path only in its message: "Expected `float`, got `str` - at
+        # `$.lines[0].price`".
+        _, _, where = text.partition(" - at `")
     # "[...]" stands for an unknown dict key, so we cannot follow the path further.
     where, _, _ = where.partition("[...]")
     path: Path = [name or int(index) for name, index in _STEP.findall(where)]
@@ -61,7 +68,7 @@ def _path_to_failure(message: object, encode: Callable[[Any], object]) -> Path:
 
 def why_changed(message: object, arrived: object) -> str:
     """Describe how *arrived*, the decoded copy of *message*, differs. Return "" if it is equal."""
-    path = _change(message, arrived)
+    path = _first_difference(message, arrived)
     if path is None:
         return ""
     sent = _locate(message, path)
@@ -89,7 +96,7 @@ def _parts(value: Any) -> dict[object, object]:
     return dict(value) if issubclass(cls, dict) else {}
 
 
-def _change(one: object, other: object) -> Path | None:
+def _first_difference(one: object, other: object) -> Path | None:
     """Return the path to the first difference between two values, or None if they are equal."""
     if _is_equal(one, other):
         return None
@@ -110,7 +117,7 @@ def _change(one: object, other: object) -> Path | None:
     if not parts and canonical(one) != canonical(other):
         return []
     for step, part in parts.items():
-        path = _change(part, others[step])
+        path = _first_difference(part, others[step])
         if path is not None:
             return [step, *path]
     return None

@@ -21,7 +21,7 @@ from effactor._internal.arguments import (
     in_seconds,
 )
 from effactor._internal.quoting import error_text, quoted
-from effactor._internal.type_hints import named
+from effactor._internal.type_hints import format_type
 from effactor.actors._annotations import message_types
 from effactor.schedules._kinds import exponential
 from effactor.schedules._schedule import Schedule, require_schedule
@@ -123,7 +123,7 @@ class Topic(Generic[Published]):
         """
         if not isinstance(message, self.classes) and not (message is None and self.external):
             raise TypeError(
-                f"topic {self.name!r} has messages of {named(self.type)}, got {quoted(message)}"
+                f"topic {self.name!r} has messages of {format_type(self.type)}, got {quoted(message)}"
             )
         if key is None and self.key is not None:
             key = self.key(message)
@@ -175,7 +175,7 @@ class Topic(Generic[Published]):
             encoded = self.codec.named_as(encoded, self._only)
         message = self.codec.decode(encoded)
         if not isinstance(message, self.classes):
-            what = f"topic {self.name!r} has messages of {named(self.type)}"
+            what = f"topic {self.name!r} has messages of {format_type(self.type)}"
             if not name:
                 what += "; the record names no class, so give the topic a single type, or dict"
             raise UndecodableError(name, data, what)
@@ -283,7 +283,7 @@ class Prefix:
         return name.startswith(self.text)
 
 
-MOST_WAITING: Final = 10_000
+MAX_QUEUED_MESSAGES: Final = 10_000
 """The maximum number of messages that may be queued for one subscriber.
 
 Further messages become dead letters, so that publishers never wait and mailboxes stay bounded.

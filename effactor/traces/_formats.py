@@ -28,8 +28,8 @@ from effactor._internal.canonical import canonical
 from effactor._internal.declared import content_of
 from effactor._internal.fields import shown_fields
 from effactor._internal.quoting import class_of, one_line
-from effactor.programs._names import shown
-from effactor.traces._record import factory_name, sentence
+from effactor.programs._names import format_value
+from effactor.traces._record import describe_record, factory_name
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
@@ -97,7 +97,7 @@ def jsonable(value: Any, path: tuple[int, ...] = ()) -> Any:
         return [jsonable(content, path) for content in sorted(value, key=canonical)]
     if issubclass(cls, dict):
         return _object(value, path)
-    return shown(value, _MAX_REPR_LENGTH)
+    return format_value(value, _MAX_REPR_LENGTH)
 
 
 def _object(value: Mapping[object, object], path: tuple[int, ...]) -> object:
@@ -178,7 +178,7 @@ def to_mermaid(records: Iterable[TraceRecord], marks: Mapping[int, str] | None =
             lines.append(f"{indent}{arrow}: {escaped(label(record))}")
         else:
             participant = alias(record.target if record.kind == "crash" else record.source)
-            lines.append(f"{indent}Note over {participant}: {escaped(sentence(record))}")
+            lines.append(f"{indent}Note over {participant}: {escaped(describe_record(record))}")
         if marks is not None and record.step in marks:
             lines.append(f"{indent}Note over {participant}: {escaped(marks[record.step])}")
         text = "\n".join(lines)
@@ -248,7 +248,7 @@ def label(record: TraceRecord) -> str:
         return f"stop ({record.subject})"
     if record.kind in {"start", "started"}:
         return record.kind
-    return shown(record.subject)
+    return format_value(record.subject)
 
 
 def escaped(text: str) -> str:

@@ -1,7 +1,7 @@
 """Escape text for HTML diagrams, and wrap a diagram as a notebook element or a whole page.
 
 The output runs no scripts and loads no files, so a page can be shared and opened anywhere. All user
-text goes through `safe`, and a content security policy forbids scripts and requests.
+text goes through `safe_html`, and a content security policy forbids scripts and requests.
 """
 
 from __future__ import annotations
@@ -13,19 +13,19 @@ from importlib.resources import files
 from effactor._internal.quoting import printable, redacted
 
 
-def safe(text: str) -> str:
+def safe_html(text: str) -> str:
     """Redact *text*, replace its control characters, and escape it for HTML."""
     return escape(printable(redacted(text)))
 
 
-def breakable(text: str) -> str:
+def breakable_html(text: str) -> str:
     """Redact and escape code for HTML, and allow line breaks after opening parentheses."""
-    return safe(text).replace("(", "(<wbr>").replace("<wbr>)", ")")
+    return safe_html(text).replace("(", "(<wbr>").replace("<wbr>)", ")")
 
 
 def code(text: str) -> str:
     """Escape *text* and wrap it in a `<code>` element."""
-    return f"<code>{breakable(text)}</code>"
+    return f"<code>{breakable_html(text)}</code>"
 
 
 @cache
@@ -47,7 +47,7 @@ def page(title: str, content: str) -> str:
 <meta name="viewport" content="width=device-width, initial-scale=1">
 <meta http-equiv="Content-Security-Policy"
   content="default-src 'none'; style-src 'unsafe-inline'; form-action 'none'">
-<title>{safe(title)}</title>
+<title>{safe_html(title)}</title>
 <style>:root {{ color-scheme: light dark; }}
 body {{ margin: 0; background: light-dark(#fff, #12151b); }}</style>
 </head>

@@ -8,7 +8,7 @@ from typing import Any, Final, Literal, NamedTuple
 
 from effactor._internal.quoting import class_of
 from effactor.programs._exits import Died, Exit, FailedWith, Interrupted, Succeeded
-from effactor.programs._names import shown
+from effactor.programs._names import format_value
 from effactor.programs._operation import Operation
 
 Kind = Literal[
@@ -107,13 +107,13 @@ _SENTENCES: Final[dict[Kind, str]] = {
 }
 
 
-def sentence(record: TraceRecord) -> str:
+def describe_record(record: TraceRecord) -> str:
     """Describe a record without naming who acts, as in "ask /shop Look()"."""
     target = record.target
     subject = record.subject
     match record.kind:
         case kind if kind in _SENTENCES:
-            return _SENTENCES[kind].format(target=target, subject=shown(subject))
+            return _SENTENCES[kind].format(target=target, subject=format_value(subject))
         case "start" | "join" | "watch" | "unwatch" | "crash":
             return f"{record.kind} {target}"
         case "spawn":
@@ -136,34 +136,34 @@ def sentence(record: TraceRecord) -> str:
             if issubclass(class_of(subject), Operation):
                 # Do not prepend `kind`, because an operation's own description already starts with
                 # it.
-                return shown(subject)
-            return kind if subject is None else f"{kind} {shown(subject)}"
+                return format_value(subject)
+            return kind if subject is None else f"{kind} {format_value(subject)}"
 
 
 def factory_name(factory: object) -> str:
     """Return the name of the class or function that creates an actor."""
     while isinstance(factory, partial):
         factory = factory.func
-    return shown(factory)
+    return format_value(factory)
 
 
 def seconds(value: object) -> str:
     """Format a duration, as in "1.5 s"."""
-    return f"{value:g} s" if isinstance(value, int | float) else shown(value)
+    return f"{value:g} s" if isinstance(value, int | float) else format_value(value)
 
 
 def _ending(outcome: Exit[object, object] | None) -> str:
     # The last case is needed because a user-made record can hold any value, not only an `Exit`.
     match outcome:
         case Succeeded():
-            return f"returns {shown(outcome.value)}"
+            return f"returns {format_value(outcome.value)}"
         case FailedWith():
-            return f"fails with {shown(outcome.error)}"
+            return f"fails with {format_value(outcome.error)}"
         case Died():
-            return f"raises {shown(outcome.defect)}"
+            return f"raises {format_value(outcome.defect)}"
         case Interrupted():
             return "is interrupted"
         case None:
             return "ends"
         case _:
-            return f"ends with {shown(outcome)}"
+            return f"ends with {format_value(outcome)}"

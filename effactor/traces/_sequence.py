@@ -14,13 +14,13 @@ from difflib import SequenceMatcher
 from itertools import zip_longest
 from typing import Final, NamedTuple, TypeAlias
 
-from effactor.traces._html import breakable, code, element, safe
+from effactor.traces._html import breakable_html, code, element, safe_html
 from effactor.traces._record import TraceRecord
 from effactor.traces._snapshot import ABSENT, ValueSnapshot
-from effactor.traces._steps import DiagramStep, KeyedSteps, StepKey, keyed, steps_of
+from effactor.traces._steps import DiagramStep, KeyedSteps, StepKey, index_steps, steps_of
 
 _LANES: Final = 4  # the maximum number of lanes (participants) per run, when comparing two runs
-_LANES_ALONE: Final = 6  # the maximum number of lanes (participants) for a single trace
+_SINGLE_RUN_LANES: Final = 6  # the maximum number of lanes (participants) for a single trace
 _ROWS: Final = 16  # how many rows of context we draw around the steps that explain a failure
 # The maximum number of records that we show for a trace or in a collapsed section.
 _RECORDS: Final = 200
@@ -57,14 +57,14 @@ def badge(step: DiagramStep) -> str:
     return f'<span class="n">{step.number}</span>' if step.number else ""
 
 
-def compared(
+def comparison_html(
     value: ValueSnapshot, other: ValueSnapshot | None, room: int, *, names: bool = False
 ) -> str:
     """Format *value* as HTML, highlighted if it differs from the other run's value *other*."""
     text = value.text(room, names=names, unlike=[other])
     if other is None or other == value:
         return code(text)
-    return f"<mark>{breakable(text)}</mark>"
+    return f"<mark>{breakable_html(text)}</mark>"
 
 
 def changes_of(step: DiagramStep, twin: DiagramStep | None) -> str:
@@ -77,11 +77,11 @@ def changes_of(step: DiagramStep, twin: DiagramStep | None) -> str:
     changes = sorted(step.changes, key=lambda each: theirs.get(each.path, each.new) == each.new)
     lines: list[str] = []
     for path, old, new in changes[:_CHANGES]:
-        before = "= " if old == ABSENT else f"<s>{safe(old.text(30, unlike=[new]))}</s> → "
+        before = "= " if old == ABSENT else f"<s>{safe_html(old.text(30, unlike=[new]))}</s> → "
         other = theirs.get(path, new)
-        text = breakable(new.text(36, names=True, unlike=[other, old]))
+        text = breakable_html(new.text(36, names=True, unlike=[other, old]))
         after = text if other == new else f"<mark>{text}</mark>"
-        lines.append(f'<div class="change"><b>{safe(path)}</b> {before}{after}</div>')
+        lines.append(f'<div class="change"><b>{safe_html(path)}</b> {before}{after}</div>')
     if len(changes) > _CHANGES:
         lines.append(f"<div>and {len(changes) - _CHANGES} more</div>")
     return "".join(lines)
@@ -109,8 +109,8 @@ def choose_lanes(ends: Sequence[set[str]], most: int, *, needed: int = 0) -> set
 
 def trace_html(records: Sequence[TraceRecord]) -> str:
     """Draw the first 200 records of a trace as a self-contained HTML element."""
-    steps = keyed(steps_of(records[:_RECORDS]))
-    chosen = choose_lanes([{key.source, key.target} for key in steps], _LANES_ALONE)
+    steps = index_steps(steps_of(records[:_RECORDS]))
+    chosen = choose_lanes([{key.source, key.target} for key in steps], _SINGLE_RUN_LANES)
     lanes = [lane for lane in _lanes_of(list(steps.values())) if lane in chosen]
     picture = _SequenceDiagram([DrawnRun(steps)], steps.keys(), lanes).html()
     if len(records) > _RECORDS:
@@ -192,7 +192,7 @@ def _row(cells: Iterable[str], kind: str = "") -> str:
 def _in_words(step: DiagramStep) -> str:
     target = "" if step.target == step.source else f" → {step.target}"
     reply = "" if step.reply is None else f", gets {step.reply.text(60)}"
-    return safe(f"{duration(step.time)} · {step.source}{target}: {step.label.text(80)}{reply}")
+    return safe_html(f"{duration(step.time)} · {step.source}{target}: {step.label.text(80)}{reply}")
 
 
 class _SequenceDiagram:
@@ -213,10 +213,12 @@ class _SequenceDiagram:
     def html(self) -> str:
         has_titles = bool(self._runs[0].title)
         rows = [self._titles()] if has_titles else []
-        heads = "".join(f'<b class="lane"><span>{safe(lane)}</span></b>' for lane in self._lanes)
+        heads = "".join(
+            f'<b class="lane"><span>{safe_html(lane)}</span></b>' for lane in self._lanes
+        )
         rows.append(_row([heads] * len(self._runs), "heads"))
         has_parted = False
-        for keys in self._aligned():
+        for keys in self._aligned_rows():
             is_first = not has_parted and keys[0] != keys[-1]
             has_parted = has_parted or is_first
             rows.append(self._fold_before(keys))
@@ -226,7 +228,9 @@ class _SequenceDiagram:
             rows.append(_row(cells, "first" if is_first else ""))
         rows.append(self._fold(self._undrawn))
         if has_titles:
-            ends = (f'<div class="end {_colour(run)}">{safe(run.end)}</div>' for run in self._runs)
+            ends = (
+                f'<div class="end {_colour(run)}">{safe_html(run.end)}</div>' for run in self._runs
+            )
             rows.append(_row(ends, "ends"))
         kinds = ["runs", "two" if len(self._runs) > 1 else "", "clock" if self._has_clock else ""]
         lanes = max(1, len(self._lanes))
@@ -242,10 +246,12 @@ class _SequenceDiagram:
         titles: list[str] = []
         for side, run in enumerate(self._runs):
             button = f'<input type="radio" name="side"{"" if side else " checked"}>'
-            titles.append(f'<label class="title {_colour(run)}">{button}{safe(run.title)}</label>')
+            titles.append(
+                f'<label class="title {_colour(run)}">{button}{safe_html(run.title)}</label>'
+            )
         return _row(titles, "titles")
 
-    def _aligned(self) -> Iterator[_KeysOfRow]:
+    def _aligned_rows(self) -> Iterator[_KeysOfRow]:
         if len(self._shown) == 1:
             yield from ([key] for key in self._shown[0])
             return
@@ -294,27 +300,29 @@ class _SequenceDiagram:
         return time + self._step(step, twin)
 
     def _step(self, step: DiagramStep, twin: DiagramStep | None) -> str:
-        remark = f" <em>{safe(step.remark)}</em>" if step.remark else ""
+        remark = f" <em>{safe_html(step.remark)}</em>" if step.remark else ""
         if step.kind == "crash":
-            title = f"<b>{safe(step.label.head)}</b>"
-            return f'<div class="crash">{badge(step)}{title} {safe(step.remark)}</div>'
+            title = f"<b>{safe_html(step.label.head)}</b>"
+            return f'<div class="crash">{badge(step)}{title} {safe_html(step.remark)}</div>'
         room = 120 if step.kind in {"statement", "wait", "note", "timer"} else 44
-        label = compared(step.label, twin.label if twin else None, room, names=step.kind == "reply")
+        label = comparison_html(
+            step.label, twin.label if twin else None, room, names=step.kind == "reply"
+        )
         if step.kind == "reply" and step.is_failure:
             label = f"<em>fails:</em> {label}"
         if not {step.source, step.target} <= set(self._lanes):
-            to = "" if step.target == step.source else f" → <b>{safe(step.target)}</b>"
-            who = f"{badge(step)}<b>{safe(step.source)}</b>{to}"
+            to = "" if step.target == step.source else f" → <b>{safe_html(step.target)}</b>"
+            who = f"{badge(step)}<b>{safe_html(step.source)}</b>{to}"
             gets = "" if step.reply is None else f", gets {code(step.reply.text(44))}"
             return f'<div class="aside">{who}: {label}{gets}{remark}{changes_of(step, twin)}</div>'
         source = self._lanes.index(step.source)
         target = self._lanes.index(step.target)
         if source == target:
-            text = f"{badge(step)}{safe(step.label.text(room))}{remark}"
+            text = f"{badge(step)}{safe_html(step.label.text(room))}{remark}"
             columns = f"grid-column:{2 * source + 1}/span 2"
             note = f'<div class="note {step.kind}" style="{columns}">{text}</div>'
             return note + self._state(step, twin, target)
-        aloud = f'<span class="aloud">{safe(step.source)} to {safe(step.target)}: </span>'
+        aloud = f'<span class="aloud">{safe_html(step.source)} to {safe_html(step.target)}: </span>'
         kind = f"{step.kind} late" if step.is_late else step.kind
         arrow = _arrow(source, target, kind, f"{aloud}{badge(step)}{label}{remark}")
         return arrow + self._state(step, twin, target) + _reply(step, twin, target, source)
@@ -352,5 +360,5 @@ def _reply(step: DiagramStep, twin: DiagramStep | None, source: int, target: int
     other = twin.reply if twin else None
     if step.reply is None:
         return ""
-    text = compared(step.reply, other, 50, names=True)
+    text = comparison_html(step.reply, other, 50, names=True)
     return _arrow(source, target, "reply", f"<em>fails:</em> {text}" if step.is_failure else text)

@@ -18,15 +18,22 @@ from enum import Enum
 from itertools import islice
 from typing import Any, Final, NamedTuple
 
-from effactor._internal.quoting import class_of, one_line, quoted, redacted, redacting, repr_fields
+from effactor._internal.quoting import (
+    class_of,
+    is_redacting,
+    one_line,
+    quoted,
+    redacted,
+    repr_fields,
+)
 from effactor.actors._ref import ActorRef
-from effactor.programs._names import shown
+from effactor.programs._names import format_value
 
 _DEPTH: Final = 6
 _ITEMS: Final = 100  # a container with more items is stored as a single string
 _PARTS: Final = 600  # The number of nodes after which a snapshot stops expanding nested values.
 _LEAF_LENGTH: Final = 4_000  # the maximum length of each string in a snapshot
-_LEAST_ROOM: Final = 24  # we never shorten a string to fewer characters than this
+_MIN_TEXT_WIDTH: Final = 24  # we never shorten a string to fewer characters than this
 # When we shorten two long strings, we keep this many characters before their first difference.
 _CONTEXT: Final = 8
 _CONTAINERS: Final[dict[Any, str]] = {
@@ -74,7 +81,7 @@ class ValueSnapshot:
         """
         others = [other for other in unlike if other is not None and other != self]
         if not self.tail:
-            return _leaf_text(self.head, max(room, _LEAST_ROOM), others)
+            return _leaf_text(self.head, max(room, _MIN_TEXT_WIDTH), others)
         alike = [other for other in others if other.head == self.head]
         needed = {self._first_difference(other) for other in alike}
         kept: dict[str, str] = {}
@@ -124,7 +131,7 @@ def _leaf_text(text: str, room: int, others: Sequence[ValueSnapshot]) -> str:
     return f"{beginning}..."
 
 
-def words(text: str) -> ValueSnapshot:
+def snapshot_of_text(text: str) -> ValueSnapshot:
     """Wrap plain text, such as an SQL statement, in a snapshot that prints without quotes."""
     return ValueSnapshot(one_line(text, _LEAF_LENGTH))
 
@@ -156,13 +163,13 @@ class _SnapshotMaker:
         except Exception:
             # One of the value's methods raised. Taking a snapshot must never break the run that we
             # observe.
-            return words(f"<{class_of(value).__name__}>")
-        if redacting():
+            return snapshot_of_text(f"<{class_of(value).__name__}>")
+        if is_redacting():
             # Each field has been redacted separately, but a pattern such as `card='\d+'` matches
             # only a field's name and value together. So we also redact the text of the whole value.
             whole = tree.text(_PARTS * _LEAF_LENGTH, names=True)
             if redacted(whole) != whole:
-                return words(whole)
+                return snapshot_of_text(whole)
         return tree
 
     def _tree_of(self, value: Any, depth: int) -> ValueSnapshot | None:
@@ -192,16 +199,16 @@ class _SnapshotMaker:
 def _leaf_of(value: Any) -> ValueSnapshot:
     cls = class_of(value)
     if issubclass(cls, ActorRef):
-        return words(value.path)
+        return snapshot_of_text(value.path)
     if issubclass(cls, Enum) and value.name is not None:  # an empty `Flag` has no name
-        return words(value.name)
+        return snapshot_of_text(value.name)
     if issubclass(cls, date | Decimal):
-        return words(str(value))
+        return snapshot_of_text(str(value))
     if cls.__repr__ is object.__repr__:
-        return words(f"<{cls.__name__}>")
+        return snapshot_of_text(f"<{cls.__name__}>")
     if cls in {*_DICTS, *_CONTAINERS} and len(value) > _ITEMS:
-        return words(f"{len(value):,} items: {quoted(value, _LEAF_LENGTH)}")
-    return ValueSnapshot(shown(value, _LEAF_LENGTH))
+        return snapshot_of_text(f"{len(value):,} items: {quoted(value, _LEAF_LENGTH)}")
+    return ValueSnapshot(format_value(value, _LEAF_LENGTH))
 
 
 class ValueChange(NamedTuple):

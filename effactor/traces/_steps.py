@@ -8,14 +8,15 @@ from __future__ import annotations
 
 from collections import Counter
 from dataclasses import dataclass, field
+from pathlib import Path
 from typing import TYPE_CHECKING, Final, Literal, NamedTuple, TypeAlias
 
 from effactor._internal.quoting import class_of
 from effactor.programs import Call
 from effactor.programs._names import name_of_function
 from effactor.traces._formats import ARROWS, label
-from effactor.traces._record import TraceRecord, sentence
-from effactor.traces._snapshot import ValueChange, ValueSnapshot, snapshot_of, words
+from effactor.traces._record import TraceRecord, describe_record
+from effactor.traces._snapshot import ValueChange, ValueSnapshot, snapshot_of, snapshot_of_text
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Hashable, Iterable, Sequence
@@ -53,16 +54,20 @@ class SourceLine(NamedTuple):
     """A line of the user's code.
 
     Attributes:
-        place: The short location, such as `bank.py:12`.
         file: The file's full path.
         endpoint: If this line sends an SQL statement from a helper function, the line in the web
             endpoint that led to the call.
     """
 
-    place: str
+    file: str
+    number: int | None
     text: str
-    file: str = ""
     endpoint: SourceLine | None = None
+
+    @property
+    def place(self) -> str:
+        """The short location, such as `bank.py:12`."""
+        return f"{Path(self.file).name}:{self.number}"
 
 
 @dataclass(slots=True, eq=False)
@@ -134,7 +139,7 @@ KeyedSteps: TypeAlias = dict[StepKey, DiagramStep]
 """A run's steps in order, by the keys that match them with the steps of another run."""
 
 
-def keyed(steps: Iterable[DiagramStep]) -> KeyedSteps:
+def index_steps(steps: Iterable[DiagramStep]) -> KeyedSteps:
     """Index a run's steps by `StepKey`, so that they can be matched with another run's steps."""
     counts: Counter[StepKey] = Counter()
     found: KeyedSteps = {}
@@ -218,14 +223,14 @@ class StepList:
             case "crash":
                 step.kind = "crash"
                 step.source = target
-                step.label = words(f"{target} crashes")
+                step.label = snapshot_of_text(f"{target} crashes")
             case kind if kind in ARROWS and source != target:
                 step.kind = "tell"
-                step.label = value if kind == "publish" else words(label(record))
+                step.label = value if kind == "publish" else snapshot_of_text(label(record))
             case kind:
                 step.kind = "timer" if kind == "timer" else "note"
                 step.target = source
-                step.label = words(sentence(record))
+                step.label = snapshot_of_text(describe_record(record))
         return step
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from effactor._internal.quoting import one_line
-from effactor.traces._record import seconds, sentence
+from effactor.traces._record import describe_record, seconds
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
@@ -68,8 +68,8 @@ def _tree_lines(records: Iterable[TraceRecord], *, with_sources: bool) -> list[_
                 lines.append(_TreeLine(depth, name))
         within = record.within
         depth = len(within)
-        text = sentence(record)
-        if _answers(previous, record):
+        text = describe_record(record)
+        if _is_outcome_of(previous, record):
             depth += 1
         else:
             if with_sources:
@@ -85,7 +85,7 @@ def _tree_lines(records: Iterable[TraceRecord], *, with_sources: bool) -> list[_
     return lines
 
 
-def _answers(before: TraceRecord | None, record: TraceRecord) -> bool:
+def _is_outcome_of(before: TraceRecord | None, record: TraceRecord) -> bool:
     """Return whether *record* is the outcome of the operation right before it."""
     return (
         before is not None

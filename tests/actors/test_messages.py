@@ -1,4 +1,4 @@
-"""`declared`: the reply and the failures that a class of messages declares."""
+"""`declaration_of`: the reply and the failures that a class of messages declares."""
 
 from dataclasses import dataclass
 from typing import Any, Generic, NamedTuple, Never, Union
@@ -10,7 +10,7 @@ from pydantic import BaseModel, ValidationError
 from typing_extensions import TypeAliasType, TypeVar
 
 from effactor import Message
-from effactor.actors._message import Declaration, declared
+from effactor.actors._message import Declaration, declaration_of
 
 T = TypeVar("T")
 R = TypeVar("R")
@@ -40,8 +40,8 @@ def test_a_dataclass_declares() -> None:
     class Reserve(Message[int, NoStock]):
         sku: str
 
-    assert declared(Get) == Declaration(int, ())
-    assert declared(Reserve) == Declaration(int, (NoStock,))
+    assert declaration_of(Get) == Declaration(int, ())
+    assert declaration_of(Reserve) == Declaration(int, (NoStock,))
     assert Reserve("tea") == Reserve("tea")
     assert not hasattr(Reserve("tea"), "__dict__")
 
@@ -51,7 +51,7 @@ def test_an_attrs_class_declares() -> None:
     class Reserve(Message[int, NoStock]):
         sku: str
 
-    assert declared(Reserve) == Declaration(int, (NoStock,))
+    assert declaration_of(Reserve) == Declaration(int, (NoStock,))
     assert Reserve("tea") == Reserve("tea")
 
 
@@ -62,12 +62,12 @@ def test_a_pydantic_model_declares() -> None:
     class Wanted(BaseModel, Message[T], Generic[T]):
         of: T
 
-    assert declared(Inc) == Declaration(int, (NoStock,))
+    assert declaration_of(Inc) == Declaration(int, (NoStock,))
     assert Inc(by=2).by == 2
     assert Inc() == Inc(by=1)
     with pytest.raises(ValidationError):
         Inc.model_validate({"by": "many"})
-    assert declared(type(Wanted[int](of=1))).failures == ()
+    assert declaration_of(type(Wanted[int](of=1))).failures == ()
 
 
 def test_other_classes_declare_any_reply_and_no_failure() -> None:
@@ -78,14 +78,14 @@ def test_other_classes_declare_any_reply_and_no_failure() -> None:
         pass
 
     for kind in (Point, Plain, str, int, type(None), object):
-        assert declared(kind) == Declaration(Any, ())
+        assert declaration_of(kind) == Declaration(Any, ())
 
 
 def test_none_is_a_reply() -> None:
     class Inc(Message[None]):
         pass
 
-    assert declared(Inc) == Declaration(type(None), ())
+    assert declaration_of(Inc) == Declaration(type(None), ())
 
 
 def test_unions_and_aliases_of_failures_are_listed() -> None:
@@ -104,11 +104,11 @@ def test_unions_and_aliases_of_failures_are_listed() -> None:
     class Optional(Message[int, NoStock | None]):
         pass
 
-    assert declared(New).failures == (NoStock, Declined)
-    assert declared(Old).failures == (NoStock, Declined)
-    assert declared(Aliased).failures == (NoStock, Declined, KeyError)
-    assert declared(WithArguments).failures == (NoStock, Declined)
-    assert declared(Optional).failures == (NoStock, type(None))
+    assert declaration_of(New).failures == (NoStock, Declined)
+    assert declaration_of(Old).failures == (NoStock, Declined)
+    assert declaration_of(Aliased).failures == (NoStock, Declined, KeyError)
+    assert declaration_of(WithArguments).failures == (NoStock, Declined)
+    assert declaration_of(Optional).failures == (NoStock, type(None))
 
 
 def test_failures_can_be_given_to_isinstance_whatever_is_declared() -> None:
@@ -121,23 +121,23 @@ def test_failures_can_be_given_to_isinstance_whatever_is_declared() -> None:
     class Listed(Message[int, list[int]]):
         pass
 
-    assert isinstance(KeyError(), declared(Anything).failures)
-    assert not isinstance(KeyError(), declared(Nothing).failures)
-    assert isinstance([1], declared(Listed).failures)
+    assert isinstance(KeyError(), declaration_of(Anything).failures)
+    assert not isinstance(KeyError(), declaration_of(Nothing).failures)
+    assert isinstance([1], declaration_of(Listed).failures)
 
 
 def test_a_subclass_declares_what_its_base_does() -> None:
     class Urgent(Get):
         pass
 
-    assert declared(Urgent) == declared(Get)
+    assert declaration_of(Urgent) == declaration_of(Get)
 
 
 def test_a_generic_message_declares_its_type_variable() -> None:
     class Fetch(Message[T], Generic[T]):
         pass
 
-    assert declared(Fetch) == Declaration(T, ())
+    assert declaration_of(Fetch) == Declaration(T, ())
 
 
 def test_arguments_of_a_generic_base_are_filled_in() -> None:
@@ -153,20 +153,20 @@ def test_arguments_of_a_generic_base_are_filled_in() -> None:
     class Last(Swapped[str]):
         pass
 
-    assert declared(Order) == Declaration(list[int], (NoStock, KeyError))
-    assert declared(Last) == Declaration(list[str], (Declined, KeyError))
-    assert declared(Call).failures == (KeyError,)
+    assert declaration_of(Order) == Declaration(list[int], (NoStock, KeyError))
+    assert declaration_of(Last) == Declaration(list[str], (Declined, KeyError))
+    assert declaration_of(Call).failures == (KeyError,)
 
 
 def test_a_type_variable_of_failures_stands_for_its_bound() -> None:
     class Compute(Message[int, Bound], Generic[Bound]):
         pass
 
-    assert declared(Compute).failures == (ArithmeticError,)
+    assert declaration_of(Compute).failures == (ArithmeticError,)
 
 
 def test_text_is_evaluated_in_the_module_of_the_message() -> None:
-    assert declared(Quoted) == Declaration(int, (NoStock, Later))
+    assert declaration_of(Quoted) == Declaration(int, (NoStock, Later))
 
 
 def test_a_failure_written_as_text_that_names_nothing_is_refused() -> None:
@@ -174,7 +174,7 @@ def test_a_failure_written_as_text_that_names_nothing_is_refused() -> None:
         pass
 
     with pytest.raises(TypeError, match=r"cannot evaluate the failure 'Nowhere'.*without quotes"):
-        declared(Local)
+        declaration_of(Local)
 
 
 def test_the_markers_for_type_checkers_are_not_for_calling() -> None:

@@ -17,7 +17,7 @@ import effactor
 from effactor._internal.canonical import canonical
 from effactor._internal.module_names import module_of, with_public_modules
 from effactor._internal.quoting import quoted
-from effactor._internal.type_hints import named
+from effactor._internal.type_hints import format_type
 
 PUBLIC_MODULES = [
     "effactor",
@@ -142,7 +142,7 @@ def test_a_digest_and_an_error_show_no_private_module() -> None:
     union = effactor.Actor | None
     assert canonical(union) == "effactor.Actor | None"
     assert quoted(union) == "effactor.Actor | None"
-    assert named(effactor.ActorRef[int]) == "effactor.ActorRef[int]"
+    assert format_type(effactor.ActorRef[int]) == "effactor.ActorRef[int]"
 
 
 if __name__ == "__main__":

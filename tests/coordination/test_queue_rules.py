@@ -141,7 +141,7 @@ class Queues(RuleBasedStateMachine):
                 [*self.getters, *(putter.waiter for putter in self.putters), *self.joiners]
             )
         )
-        (line,) = [line for line in self.tested.lines() if waiter in line]
+        (line,) = [line for line in self.tested.wait_queues() if waiter in line]
         del line[waiter]
         self.getters = [getter for getter in self.getters if getter != waiter]
         self.putters = [putter for putter in self.putters if putter.waiter != waiter]

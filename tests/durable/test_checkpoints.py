@@ -29,7 +29,7 @@ from effactor import (
     spaced,
     virtual,
 )
-from effactor._internal.arguments import imported
+from effactor._internal.arguments import import_optional
 from effactor.agents import AgentActor, Task
 from effactor.errors import RunStuck, StoreFailed
 from effactor.interpreters import Durable, Simulation, crash_sweep, simulate
@@ -52,7 +52,7 @@ if TYPE_CHECKING:
     from effactor.actors import MiddlewareContext, Next
     from effactor_interpreters.storage.checkpoints import CheckpointRow
 
-asyncpg = imported("these tests", "asyncpg", "asyncpg", "postgres")
+asyncpg = import_optional("these tests", "asyncpg", "asyncpg", "postgres")
 
 POSTGRES = "postgresql://db/shop"
 

@@ -16,7 +16,7 @@ from lives import DAY, as_main, engine_of, let_fail, outsider, process
 from waiting import until
 
 from effactor import Do, free_call, free_signal, program, pure
-from effactor._internal.arguments import imported
+from effactor._internal.arguments import import_optional
 from effactor.coordination import Limit
 from effactor.errors import RunStuck, StoreFailed
 from effactor_interpreters.durable.sql import run_ownership
@@ -29,7 +29,7 @@ if TYPE_CHECKING:
 
     from effactor_interpreters.storage.transactions import Transaction
 
-asyncpg = imported("these tests", "asyncpg", "asyncpg", "postgres")
+asyncpg = import_optional("these tests", "asyncpg", "asyncpg", "postgres")
 
 
 @program

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 from effactor.traces import Trace, TraceRecord
 from effactor.traces._sequence import DrawnRun, runs_html
-from effactor.traces._steps import keyed, steps_of
+from effactor.traces._steps import index_steps, steps_of
 from effactor_interpreters.simulation.reports.diagram import sequence
 
 if TYPE_CHECKING:
@@ -77,5 +77,5 @@ def test_the_busiest_get_the_lanes_of_a_trace() -> None:
 
 def test_the_busiest_get_the_lanes_of_a_failure_after_its_end() -> None:
     trace = tells("shop bank", "bank shop", "a b", "c d")
-    run = DrawnRun(keyed(steps_of(trace.records)))
+    run = DrawnRun(index_steps(steps_of(trace.records)))
     assert lanes_in(runs_html([run])) == {"shop", "bank", "c", "d"}

@@ -16,8 +16,8 @@ from effactor import free_call
 from effactor._internal.quoting import redact_with
 from effactor.errors import AskFailed
 from effactor.traces._record import TraceRecord
-from effactor.traces._snapshot import ValueChange, snapshot_of, words
-from effactor.traces._steps import DiagramStep, StepKind, keyed, steps_of
+from effactor.traces._snapshot import ValueChange, snapshot_of, snapshot_of_text
+from effactor.traces._steps import DiagramStep, StepKind, index_steps, steps_of
 from effactor_interpreters.simulation.reports.observer import StepObserver
 from effactor_interpreters.simulation.reports.story import story_of, story_of_crash
 
@@ -30,11 +30,11 @@ pytestmark = pytest.mark.search
 
 
 def step(kind: StepKind, source: str, target: str, label: str) -> DiagramStep:
-    return DiagramStep(kind, source, target, words(label))
+    return DiagramStep(kind, source, target, snapshot_of_text(label))
 
 
 def ask(sender: str, message: str, *, writes: bool) -> DiagramStep:
-    changes = [ValueChange("left", words("1"), words("0"))] if writes else []
+    changes = [ValueChange("left", snapshot_of_text("1"), snapshot_of_text("0"))] if writes else []
     return replace(step("ask", sender, "shop", message), resource="shop", changes=changes)
 
 
@@ -49,14 +49,18 @@ def test_a_race_is_a_swap_of_steps_of_two_senders_of_which_one_writes(sold_twice
     look = ask("bob", "look", writes=False)
     own_look = ask("ada", "look", writes=False)
     timer = step("timer", "eve", "eve", "sleep ends")
-    story = story_of(sold_twice, keyed([look, take]), keyed([take, look]))
+    story = story_of(sold_twice, index_steps([look, take]), index_steps([take, look]))
     assert story is not None
     assert story.sentence() == "look from bob came before take from ada"
-    assert story_of(sold_twice, keyed([timer, look, take]), keyed([look, take])) is None
-    assert story_of(sold_twice, keyed([own_look, take]), keyed([take, own_look])) is None
-    assert story_of(sold_twice, keyed([look, own_look]), keyed([own_look, look])) is None
+    assert story_of(sold_twice, index_steps([timer, look, take]), index_steps([look, take])) is None
+    assert (
+        story_of(sold_twice, index_steps([own_look, take]), index_steps([take, own_look])) is None
+    )
+    assert (
+        story_of(sold_twice, index_steps([look, own_look]), index_steps([own_look, look])) is None
+    )
     cancelled = replace(sold_twice, details=replace(sold_twice.details, has_cancellation=True))
-    assert story_of(cancelled, keyed([look, take]), keyed([take, look])) is None
+    assert story_of(cancelled, index_steps([look, take]), index_steps([take, look])) is None
 
 
 def test_a_run_that_fails_is_not_drawn_as_the_passing_one(sold_twice: Failure) -> None:
@@ -135,8 +139,8 @@ def test_a_timeout_is_not_blamed_on_an_ask_that_has_its_reply() -> None:
     reply = step("reply", "shop", "buy", "1")
     timer = replace(step("timer", "buy", "buy", "timeout expires"), detail="timeout")
     failure = failure_of(two_buyers)
-    assert story_of(failure, keyed([look, timer]), keyed([look])) is not None
-    assert story_of(failure, keyed([look, reply, timer]), keyed([look, reply])) is None
+    assert story_of(failure, index_steps([look, timer]), index_steps([look])) is not None
+    assert story_of(failure, index_steps([look, reply, timer]), index_steps([look, reply])) is None
 
 
 def test_a_step_that_a_program_takes_twice_is_not_blamed_on_the_crash() -> None:

@@ -18,7 +18,7 @@ from hypothesis import strategies as st
 from effactor import Actor, ActorRef, Do, free_ask, free_tell, program
 from effactor.errors import BadToken, EffactorError, NonDeterminism, Violation
 from effactor.faults import crash
-from effactor.faults._fault import RECORDED
+from effactor.faults._fault import RECORDED_KINDS
 from effactor.interpreters import Faults, explore, replay, simulate
 from effactor_interpreters.simulation.choices.conditions import DEFAULT_CONDITIONS, Conditions
 from effactor_interpreters.simulation.choices.script import (
@@ -155,7 +155,7 @@ PATHS = ("/account", "/scenario", "/faults", "/increments#1", "*", "", "/ü")
 DETAILS = (*PATHS, "/account | *", "60.0 0.5", "1e308 0", "0 nan", "0 -1", "0 -0.9999999999999999")
 STRANGE_FAULTS = st.builds(
     RecordedFault,
-    st.sampled_from(RECORDED),
+    st.sampled_from(RECORDED_KINDS),
     st.sampled_from(PATHS),
     st.sampled_from(get_args(FaultPlace)),
     at=NUMBERS,

@@ -24,7 +24,7 @@ from postgres_node import PASSWORD, USER, PostgresNode, with_search_path
 from waiting import until
 
 from effactor import ActorSystem, Do, free_call, free_signal, program, virtual
-from effactor._internal.arguments import imported
+from effactor._internal.arguments import import_optional
 from effactor.cli._migrations import migrations
 from effactor.coordination import Limit
 from effactor.errors import StoreFailed
@@ -41,7 +41,7 @@ if TYPE_CHECKING:
     from effactor.interpreters import Durable
     from effactor_interpreters.storage.database import Database
 
-asyncpg = imported("these tests", "asyncpg", "asyncpg", "postgres")
+asyncpg = import_optional("these tests", "asyncpg", "asyncpg", "postgres")
 
 # None of these statements can be applied twice.
 COLUMNS = """

@@ -11,7 +11,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from effactor.stream_agents import hopping, tumbling
-from effactor.streams._event_fields import moment, part_of
+from effactor.streams._event_fields import as_datetime, field_getter
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -52,7 +52,7 @@ def test_a_window_closes_when_a_later_time_has_come_and_no_earlier() -> None:
 
 
 def test_a_time_is_a_datetime_or_the_seconds_since_1970() -> None:
-    assert moment("test", 90) == moment("test", EPOCH + timedelta(seconds=90))
+    assert as_datetime("test", 90) == as_datetime("test", EPOCH + timedelta(seconds=90))
 
 
 class Transfer(NamedTuple):
@@ -61,7 +61,7 @@ class Transfer(NamedTuple):
 
 @pytest.mark.parametrize("item", [Transfer(5), {"at": 5}, SimpleNamespace(at=5)])
 def test_a_field_has_a_name_in_objects_and_mappings(item: Any) -> None:
-    assert part_of("test", "time", "at")(item) == 5
+    assert field_getter("test", "time", "at")(item) == 5
 
 
 def as_any(value: Any) -> Any:
@@ -71,9 +71,9 @@ def as_any(value: Any) -> Any:
 @pytest.mark.parametrize(
     ("wrong", "error", "text"),
     [
-        (lambda: moment("f", 1_700_000_000_000), ValueError, "must be in seconds since 1970"),
-        (lambda: moment("f", datetime(2020, 1, 1)), TypeError, "datetime with a time zone"),  # noqa: DTZ001
-        (lambda: moment("f", "noon"), TypeError, "got 'noon'"),
+        (lambda: as_datetime("f", 1_700_000_000_000), ValueError, "must be in seconds since 1970"),
+        (lambda: as_datetime("f", datetime(2020, 1, 1)), TypeError, "datetime with a time zone"),  # noqa: DTZ001
+        (lambda: as_datetime("f", "noon"), TypeError, "got 'noon'"),
         (lambda: tumbling(0), ValueError, "tumbling: size must be"),
         (lambda: tumbling(timedelta(0)), ValueError, "size"),
         (lambda: hopping(10, 11), ValueError, "hopping: step must be"),

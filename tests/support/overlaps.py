@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, NamedTuple, TypeVar
 from postgres_node import with_search_path
 from waiting import until
 
-from effactor._internal.arguments import imported
+from effactor._internal.arguments import import_optional
 from effactor_interpreters.storage.postgres import PostgresDatabase
 from effactor_interpreters.storage.transactions import execute
 from effactor_interpreters.storage.user_connections import OfAsyncpg
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
 A = TypeVar("A")
 
-asyncpg = imported("these tests", "asyncpg", "asyncpg", "postgres")
+asyncpg = import_optional("these tests", "asyncpg", "asyncpg", "postgres")
 
 _BLOCKED_BY_THIS_SESSION = """
     SELECT 1 FROM pg_locks WHERE NOT granted AND pg_backend_pid() = ANY(pg_blocking_pids(pid))

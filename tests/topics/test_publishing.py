@@ -204,7 +204,7 @@ def test_a_full_mailbox_holds_up_no_publisher(world: World) -> None:
 def test_a_mailbox_without_a_bound_does_not_grow_for_ever(
     world: World, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(subscriptions, "MOST_WAITING", 2)
+    monkeypatch.setattr(subscriptions, "MAX_QUEUED_MESSAGES", 2)
     assert world.run(lambda system: lost_by_slow(system, None)) == [3]
 
 

@@ -36,10 +36,10 @@ from effactor import (
 )
 from effactor._internal.quoting import one_line
 from effactor.interpreters import Trace
-from effactor.programs._names import shown
+from effactor.programs._names import format_value
 from effactor.traces import TraceRecord
 from effactor.traces._formats import ARROWS, escaped, jsonable, to_mermaid
-from effactor.traces._record import Kind, sentence
+from effactor.traces._record import Kind, describe_record
 
 
 @dataclass(frozen=True)
@@ -290,7 +290,7 @@ def test_a_diagram_in_html_has_each_record_and_each_participant() -> None:
         if record.kind not in {"begin", "wake"}:
             assert record.source.removeprefix("/") in text
         if record.kind not in {*ARROWS, "begin", "wake", "call", "crash"}:
-            assert sentence(record) in text
+            assert describe_record(record) in text
 
 
 def test_a_diagram_in_html_is_cut() -> None:
@@ -399,9 +399,9 @@ def test_another_hash_seed_draws_the_same() -> None:
 
 
 def test_a_long_value_is_shown_short() -> None:
-    assert len(shown("x" * 1_000_000)) == 120
-    assert shown(list(range(100)), 1_000).endswith("19, ...]")
-    assert shown([[[[[[1]]]]]]) == "[[[[...]]]]"
+    assert len(format_value("x" * 1_000_000)) == 120
+    assert format_value(list(range(100)), 1_000).endswith("19, ...]")
+    assert format_value([[[[[[1]]]]]]) == "[[[[...]]]]"
 
 
 def test_a_failing_repr_is_shown_by_its_type() -> None:
@@ -409,4 +409,4 @@ def test_a_failing_repr_is_shown_by_its_type() -> None:
         def __repr__(self) -> str:
             raise RuntimeError
 
-    assert shown(Broken()) == "<Broken>"
+    assert format_value(Broken()) == "<Broken>"

@@ -15,7 +15,7 @@ from effactor.actors._handler import handler
 from effactor.actors._spawn_options import props
 from effactor.actors._supervision import AfterIdle, Directive, OneForOneStrategy
 from effactor.compat.autogen._agents import Agent
-from effactor.compat.autogen._contexts import HANDLING, Delivery
+from effactor.compat.autogen._contexts import CURRENT_AGENT_ID, Delivery
 from effactor.compat.autogen._held_messages import HeldMessages
 from effactor_interpreters.runtime.interface.keyed_actors import KeyedActors
 from effactor_interpreters.runtime.interface.services import Services
@@ -54,10 +54,10 @@ class AgentHost(Actor[Delivery | Wake]):
     async def deliver(self, delivery: Delivery) -> object:
         try:
             if delivery.is_observed:
-                return await self._observer.handled(self._agent, delivery)
+                return await self._observer.observe_handler(self._agent, delivery)
             return await self._agent.on_message(delivery.message, delivery.context)
         except BaseException as error:
-            if not self._observer.keeps(self._id, delivery, error):
+            if not self._observer.record_error(self._id, delivery, error):
                 # The actor runtime passes the exception to a waiting sender, or logs it if there is
                 # none.
                 raise
@@ -78,7 +78,7 @@ class OverlappingHost(AgentHost, reentrant=True):
     @override
     async def on_started(self) -> None:
         """Wait until the agent is built."""
-        HANDLING.set(self._id)  # the handlers inherit this context variable
+        CURRENT_AGENT_ID.set(self._id)  # the handlers inherit this context variable
         self._agent = await self._agents.find(self._id)
 
     @override
@@ -91,7 +91,7 @@ class OverlappingHost(AgentHost, reentrant=True):
             await self._agents.forget(self._id)
 
 
-_RESUMES: Final = OneForOneStrategy(decider=lambda _: Directive.RESUME)
+_ALWAYS_RESUME: Final = OneForOneStrategy(decider=lambda _: Directive.RESUME)
 """The supervision strategy for agents. It never restarts an agent after a handler's exception, so
 the agent keeps its state.
 """
@@ -136,7 +136,7 @@ class AgentActors:
         """Return the registry of actors, creating it and its actor system if needed."""
         if self._actors is None:
             self._actors = self._context.run(
-                KeyedActors, _RESUMES, self._idle, propagate=self._propagate
+                KeyedActors, _ALWAYS_RESUME, self._idle, propagate=self._propagate
             )
         return self._actors
 
@@ -159,7 +159,9 @@ class AgentActors:
         # Only `RoutedAgent` defines `may_wait`. Assume that any other agent's handlers may await.
         if agent is None or not self._may_be_plain or getattr(agent, "may_wait", True):
             return actors.start_virtual(agent_id, partial(OverlappingHost, *arguments), self._props)
-        return actors.start_plain(agent_id, partial(AgentHost, *arguments), HANDLING, agent_id)
+        return actors.start_plain(
+            agent_id, partial(AgentHost, *arguments), CURRENT_AGENT_ID, agent_id
+        )
 
     async def agent(self, agent_id: AgentId) -> Agent:
         """Return the agent with this id, building it first if necessary."""

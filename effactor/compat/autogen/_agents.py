@@ -19,8 +19,8 @@ from effactor.compat.autogen._contexts import (
     AgentInstantiationContext,
     CancellationToken,
     MessageContext,
-    also_spelled,
     is_building,
+    keyword_aliases,
 )
 from effactor.compat.autogen._ids import (
     AgentId,
@@ -333,7 +333,7 @@ class RoutedAgent:
         """Release resources; by default do nothing."""
 
     @classmethod
-    @also_spelled(engine="runtime")
+    @keyword_aliases(engine="runtime")
     async def register(
         cls,
         runtime: autogen.AgentEngine,
@@ -371,7 +371,7 @@ class RoutedAgent:
             await runtime.subscribe(subscription)
         return agent_type
 
-    @also_spelled(engine="runtime")
+    @keyword_aliases(engine="runtime")
     async def register_instance(
         self,
         runtime: autogen.AgentEngine,
@@ -461,7 +461,7 @@ class ClosureAgent(RoutedAgent):
         return agent_type
 
 
-@also_spelled(topic="topic_type")
+@keyword_aliases(topic="topic_type")
 def topic_subscription(topic_type: str) -> Callable[[A], A]:
     """Subscribe the agents of a class to a topic when the class is registered.
 

@@ -25,10 +25,10 @@ F = TypeVar("F", bound="Future[Any]")
 C = TypeVar("C", bound="Callable[..., Any]")
 
 
-def also_spelled(**spellings: str) -> Callable[[C], C]:
+def keyword_aliases(**spellings: str) -> Callable[[C], C]:
     """Add aliases for the keyword arguments of a function or class.
 
-    With `@also_spelled(topic="type")`, a caller may write `topic=` instead of `type=`.
+    With `@keyword_aliases(topic="type")`, a caller may write `topic=` instead of `type=`.
     """
 
     def decorate(target: Any) -> Any:
@@ -74,7 +74,7 @@ class CancellationToken(envelope.CancellationToken):
         return future
 
 
-HANDLING: Final[ContextVar[autogen.AgentId | None]] = ContextVar(
+CURRENT_AGENT_ID: Final[ContextVar[autogen.AgentId | None]] = ContextVar(
     "effactor_engine_handling", default=None
 )
 """The id of the agent whose handler is running. The agent's actor sets this variable at startup,
@@ -89,7 +89,7 @@ _BUILDING: Final[ContextVar[tuple[autogen.AgentEngine, autogen.AgentId] | None]]
 """
 
 
-@also_spelled(message_channel="topic_id")
+@keyword_aliases(message_channel="topic_id")
 @dataclass(slots=True)
 class MessageContext:
     """The metadata of a message, for its handler.
@@ -124,7 +124,7 @@ class MessageHandlerContext:
         Raises:
             RuntimeError: Outside of handlers.
         """
-        agent = HANDLING.get()
+        agent = CURRENT_AGENT_ID.get()
         if agent is None:
             raise RuntimeError("agent_id: no handler of an agent is running here")
         return agent

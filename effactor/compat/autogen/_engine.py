@@ -23,7 +23,7 @@ from effactor.compat.autogen._contexts import (
     CancellationToken,
     Delivery,
     MessageContext,
-    also_spelled,
+    keyword_aliases,
 )
 from effactor.compat.autogen._ids import (
     AgentId,
@@ -127,8 +127,8 @@ class LocalAgentEngine:
             raise TypeError(f"send_message: recipient must be an AgentId, got {quoted(recipient)}")
         self._agents.check("send_message", recipient.type)
         delivery = self._delivery(message, None, sender, cancellation_token, message_id)
-        if self._observer.is_wanted:
-            return await self._observer.sent(recipient, delivery, self._send)
+        if self._observer.is_enabled:
+            return await self._observer.observe_send(recipient, delivery, self._send)
         return await self._send(recipient, delivery)
 
     async def _send(self, recipient: AgentId, delivery: Delivery) -> Any:
@@ -174,14 +174,16 @@ class LocalAgentEngine:
             # tasks.
             await system.let_others_run()
         delivery = self._delivery(message, channel, sender, cancellation_token, message_id)
-        if self._observer.is_wanted:
-            self._observer.published(delivery, self._publish)
+        if self._observer.is_enabled:
+            self._observer.observe_publish(delivery, self._publish)
         else:
             self._publish(delivery)
 
     def _publish(self, delivery: Delivery) -> None:
         """Deliver a message to its subscribers, or hold it if the engine has not started."""
-        tell = partial(self._observer.told, self._tell) if delivery.is_observed else self._tell
+        tell = (
+            partial(self._observer.observe_tell, self._tell) if delivery.is_observed else self._tell
+        )
         if self._is_running:
             tell(delivery)
         else:
@@ -288,7 +290,7 @@ class LocalAgentEngine:
 
     # ------------------------------------------------------------ agents
 
-    @also_spelled(agent_builder="agent_factory")
+    @keyword_aliases(agent_builder="agent_factory")
     async def register_agent_builder(
         self,
         type: str | AgentType,  # noqa: A002 - the name that AutoGen has for it

@@ -9,7 +9,11 @@ from typing import TYPE_CHECKING, Final, NamedTuple, Protocol, Self, TypedDict
 from typing_extensions import override
 
 from effactor._internal.quoting import quoted
-from effactor.compat.autogen._contexts import HANDLING, AgentInstantiationContext, also_spelled
+from effactor.compat.autogen._contexts import (
+    CURRENT_AGENT_ID,
+    AgentInstantiationContext,
+    keyword_aliases,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
@@ -79,7 +83,7 @@ class AgentMetadata(TypedDict):
     description: str
 
 
-@also_spelled(topic="type")
+@keyword_aliases(topic="type")
 @dataclass(frozen=True, slots=True)
 class MessageChannel:
     """A channel for published messages: a topic, which AutoGen calls its type, and a source.
@@ -121,7 +125,7 @@ TopicId = MessageChannel
 """AutoGen's name for `MessageChannel`."""
 
 
-@also_spelled(topic="type")
+@keyword_aliases(topic="type")
 def DefaultTopicId(type: str = "default", source: str | None = None) -> MessageChannel:  # noqa: A002, N802 - AutoGen's names
     """Return the channel of a topic with the publisher's key as the source.
 
@@ -134,7 +138,7 @@ def DefaultTopicId(type: str = "default", source: str | None = None) -> MessageC
         The channel.
     """
     if source is None:
-        agent = HANDLING.get()
+        agent = CURRENT_AGENT_ID.get()
         source = "default" if agent is None else agent.key
     return MessageChannel(type, source)
 
@@ -177,7 +181,7 @@ class Subscription(Protocol):
         ...
 
 
-@also_spelled(topic="topic_type")
+@keyword_aliases(topic="topic_type")
 @dataclass(unsafe_hash=True)
 class TopicSubscription:
     """Subscribes agents of a type to a topic. The source of a message is the agent's key.
@@ -206,7 +210,7 @@ class TopicSubscription:
         return AgentId(self.agent_type, topic_id.source)
 
 
-@also_spelled(topic="topic_type_prefix")
+@keyword_aliases(topic="topic_type_prefix")
 class TopicPrefixSubscription(TopicSubscription):
     """Subscribes agents of a type to all topics with a prefix."""
 

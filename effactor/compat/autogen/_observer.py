@@ -152,7 +152,7 @@ _NO_SPAN: Final = nullcontext()
 class Observer:
     """Logs and traces an engine's messages.
 
-    The engine checks `is_wanted` first, to skip the work if logging and tracing are both off.
+    The engine checks `is_enabled` first, to skip the work if logging and tracing are both off.
     """
 
     def __init__(self, provider: TracerProvider | None, *, ignores_errors: bool) -> None:
@@ -168,7 +168,7 @@ class Observer:
         self._serializers: dict[str, MessageSerializer[Any]] = {}
 
     @property
-    def is_wanted(self) -> bool:
+    def is_enabled(self) -> bool:
         """Whether tracing or event logging is enabled."""
         return self._tracer is not None or EVENTS.isEnabledFor(logging.INFO)
 
@@ -183,7 +183,7 @@ class Observer:
 
     # ------------------------------------------------------------ messages
 
-    async def sent(
+    async def observe_send(
         self,
         recipient: AgentId,
         delivery: Delivery,
@@ -201,7 +201,7 @@ class Observer:
             with self._span("ack", sender, reply):
                 return reply
 
-    def published(self, delivery: Delivery, publish: Callable[[Delivery], None]) -> None:
+    def observe_publish(self, delivery: Delivery, publish: Callable[[Delivery], None]) -> None:
         """Call *publish* with logging and tracing. *publish* may hold the message for later."""
         channel = delivery.context.topic_id
         message = delivery.message
@@ -211,14 +211,14 @@ class Observer:
             self._mark(delivery)
             publish(delivery)
 
-    def told(self, tell: Callable[[Delivery], None], delivery: Delivery) -> None:
+    def observe_tell(self, tell: Callable[[Delivery], None], delivery: Delivery) -> None:
         """Call *tell*, which delivers a published message to its recipients, inside a span."""
         channel = delivery.context.topic_id
         with self._span("publish", channel, delivery.message, delivery.trace):
             self._mark(delivery)
             tell(delivery)
 
-    async def handled(self, agent: Agent, delivery: Delivery) -> object:
+    async def observe_handler(self, agent: Agent, delivery: Delivery) -> object:
         """Call the agent's handler with logging and tracing, and return its reply."""
         message = delivery.message
         context = delivery.context
@@ -276,7 +276,7 @@ class Observer:
 
     # ------------------------------------------------------------ errors
 
-    def keeps(self, agent: AgentId, delivery: Delivery, error: BaseException) -> bool:
+    def record_error(self, agent: AgentId, delivery: Delivery, error: BaseException) -> bool:
         """Log a handler's exception, and save it if `raise_errors` should raise it later.
 
         Returns:

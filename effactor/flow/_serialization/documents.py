@@ -83,7 +83,7 @@ def _find_endless_part(
     return None
 
 
-def endless_data(data: object) -> str | None:
+def data_expansion_problem(data: object) -> str | None:
     """Return an error message if *data* is cyclic or expands excessively, or else None."""
     endless = _find_endless_part(data, _inner_mappings_and_lists, lambda _: 1)
     if endless is None:
@@ -103,7 +103,7 @@ def _inner_mappings_and_lists(data: object) -> list[object]:
     return [value for value in values if is_mapping(value) or is_list(value)]
 
 
-def endless_aliases(tree: YamlNode) -> str | None:
+def alias_expansion_problem(tree: YamlNode) -> str | None:
     """Return an error message if YAML aliases are cyclic or expand excessively, or else None."""
     endless = _find_endless_part(tree, _child_nodes, _node_size)
     if endless is None:

@@ -7,19 +7,19 @@ from collections import Counter
 from itertools import islice
 from typing import Any, Final
 
-from effactor._internal.arguments import check_type, imported
+from effactor._internal.arguments import check_type, import_optional
 from effactor._internal.quoting import one_line, quoted
 from effactor.flow._checking import FlowChecker, Problem
 from effactor.flow._errors import BadFlow
 from effactor.flow._flow import AnyFlow, Flow
-from effactor.flow._serialization.documents import YamlNode, endless_aliases, line_of
+from effactor.flow._serialization.documents import YamlNode, alias_expansion_problem, line_of
 from effactor.flow._serialization.names import Names, registry_of
 from effactor.flow._serialization.reading import (
     MAX_PROBLEM_WIDTH,
     MAX_PROBLEMS,
     TOO_DEEP,
     FlowReader,
-    written_place,
+    format_path,
 )
 from effactor.flow._serialization.writing import to_dict
 
@@ -56,7 +56,7 @@ def to_yaml(flow: Flow[Any, Any], registry: Names | None = None) -> str:
         BadFlow: As for `to_dict`.
         ModuleNotFoundError: If PyYAML is not installed.
     """
-    yaml = imported("to_yaml", "yaml", "PyYAML", "yaml")
+    yaml = import_optional("to_yaml", "yaml", "PyYAML", "yaml")
     # A round trip through JSON removes shared objects, which PyYAML would write as aliases.
     plain = json.loads(json.dumps(to_dict(flow, registry)))
     text: str = yaml.safe_dump(plain, sort_keys=False, allow_unicode=True, width=100)
@@ -111,7 +111,7 @@ def from_yaml(text: str, registry: Names) -> Flow[Any, Any]:
 
 
 def _read_yaml(text: str, reader: FlowReader) -> AnyFlow:
-    yaml = imported("from_yaml", "yaml", "PyYAML", "yaml")
+    yaml = import_optional("from_yaml", "yaml", "PyYAML", "yaml")
     try:
         tree, data = _parse_yaml(text)
     except yaml.YAMLError as error:
@@ -123,7 +123,7 @@ def _read_yaml(text: str, reader: FlowReader) -> AnyFlow:
         raise BadFlow((f"not valid YAML: {error}",)) from None
     except RecursionError:
         raise BadFlow((TOO_DEEP,)) from None
-    reader.describe_place = lambda path: f"line {line_of(tree, path)}: {written_place(path)}"
+    reader.describe_place = lambda path: f"line {line_of(tree, path)}: {format_path(path)}"
     return reader.document(data)
 
 
@@ -137,7 +137,7 @@ def _parse_yaml(text: str) -> tuple[YamlNode | None, object]:
     if tree is None:
         return None, None
     # Check the aliases before constructing the data, which could otherwise take forever.
-    problem = endless_aliases(tree)
+    problem = alias_expansion_problem(tree)
     if problem is not None:
         raise BadFlow((problem,))
     if loader.repeated_keys:
@@ -162,7 +162,7 @@ def check_text(text: str, registry: Names, *, is_json: bool = False) -> tuple[Pr
     """
     reader = FlowReader(registry_of("check_text", registry))
     flow = _read_json(text, reader) if is_json else _read_yaml(text, reader)
-    places = {flow_id: written_place(path) for flow_id, path in reader.paths_by_id.items()}
+    places = {flow_id: format_path(path) for flow_id, path in reader.paths_by_id.items()}
     return FlowChecker(places).check(flow)
 
 

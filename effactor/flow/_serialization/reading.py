@@ -11,7 +11,7 @@ from graphlib import CycleError, TopologicalSorter
 from typing import Any, Final
 
 import effactor.flow._constructors as constructors
-from effactor._internal.arguments import did_you_mean
+from effactor._internal.arguments import did_you_mean, problem_of
 from effactor._internal.quoting import one_line, quoted
 from effactor._internal.typevars import T
 from effactor.agents._agent import is_agent
@@ -19,7 +19,7 @@ from effactor.flow._errors import BadFlow
 from effactor.flow._flow import METHOD_FOR_FLOWS, AnyFlow, Flow, is_flow
 from effactor.flow._serialization.documents import (
     DocumentPath,
-    endless_data,
+    data_expansion_problem,
     is_json_data,
     is_list,
     is_mapping,
@@ -61,13 +61,13 @@ def from_dict(data: Mapping[str, Any], registry: Names) -> Flow[Any, Any]:
         BadFlow: If it is not a valid flow. The error lists the problems with their places.
     """
     reader = FlowReader(registry_of("from_dict", registry))
-    problem = endless_data(data)
+    problem = data_expansion_problem(data)
     if problem is not None:
         raise BadFlow((problem,))
     return reader.document(data)
 
 
-def written_place(path: DocumentPath) -> str:
+def format_path(path: DocumentPath) -> str:
     """Format a document path for an error message, such as `flow[2].map`."""
     text = ""
     for key in path:
@@ -88,7 +88,7 @@ class FlowReader:
 
     def __init__(self, names: Registry) -> None:
         self.paths_by_id: dict[int, DocumentPath] = {}
-        self.describe_place: Callable[[DocumentPath], str] = written_place
+        self.describe_place: Callable[[DocumentPath], str] = format_path
         self._names = names
         self._problems: list[str] = []
         self._last_problem_path: DocumentPath | None = None
@@ -320,8 +320,7 @@ class FlowReader:
         try:
             return make(*arguments, **keywords)
         except (TypeError, ValueError) as error:
-            # Strip the step's name from the message, because the path already ends with that name.
-            what = str(error).removeprefix(f"{path[-1]}: ")
+            what = problem_of(error, where=str(path[-1]))
             self._report(path, one_line(what, MAX_PROBLEM_WIDTH))
             return _PLACEHOLDER
 

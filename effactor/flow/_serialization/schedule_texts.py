@@ -47,7 +47,7 @@ def read_schedule(text: str) -> Schedule[Any]:
     if len(text) > _MAX_LENGTH:
         raise ValueError(f"a schedule has at most {_MAX_LENGTH:,} characters, got {len(text):,}")
     try:
-        value = _evaluated(ast.parse(text.strip(), mode="eval").body, text)
+        value = _evaluate(ast.parse(text.strip(), mode="eval").body, text)
     except (SyntaxError, MemoryError, RecursionError):
         # Excessive nesting causes a `MemoryError` or a `RecursionError`.
         raise ValueError(
@@ -62,7 +62,7 @@ def _is_schedule(value: object) -> TypeIs[Schedule[Any]]:
     return isinstance(value, Schedule)
 
 
-def _evaluated(expression: ast.expr, text: str) -> Any:
+def _evaluate(expression: ast.expr, text: str) -> Any:
     """Evaluate an expression to a schedule or a constant, allowing only known functions.
 
     Invalid operands of `&` and `|` raise `TypeError`.
@@ -71,13 +71,13 @@ def _evaluated(expression: ast.expr, text: str) -> Any:
         case ast.Constant(value=int() | float() | bool() | None as value):
             return value
         case ast.BinOp(left=left, op=ast.BitAnd(), right=right):
-            return _evaluated(left, text) & _evaluated(right, text)
+            return _evaluate(left, text) & _evaluate(right, text)
         case ast.BinOp(left=left, op=ast.BitOr(), right=right):
-            return _evaluated(left, text) | _evaluated(right, text)
+            return _evaluate(left, text) | _evaluate(right, text)
         case ast.Call(func=ast.Name(id=name)) if name in _FUNCTIONS:
             function = _FUNCTIONS[name]
         case ast.Call(func=ast.Attribute(value=owner, attr=name)) if name in _METHODS:
-            schedule = _evaluated(owner, text)
+            schedule = _evaluate(owner, text)
             if not _is_schedule(schedule):
                 what = quoted(ast.unparse(owner))
                 raise ValueError(f"{what} in {quoted(text)} is not a schedule, and has no {name}")
@@ -85,9 +85,9 @@ def _evaluated(expression: ast.expr, text: str) -> Any:
         case _:
             what = f"{quoted(ast.unparse(expression))} in {quoted(text)}"
             raise ValueError(f"{what} is unknown; the functions are {', '.join(_FUNCTIONS)}")
-    arguments = [_evaluated(argument, text) for argument in expression.args]
+    arguments = [_evaluate(argument, text) for argument in expression.args]
     # `keyword.arg` is None for `**options`. The call below then rejects it with a `TypeError`.
     keywords: dict[Any, object] = {
-        keyword.arg: _evaluated(keyword.value, text) for keyword in expression.keywords
+        keyword.arg: _evaluate(keyword.value, text) for keyword in expression.keywords
     }
     return function(*arguments, **keywords)

@@ -10,7 +10,7 @@ from typing import Any, Final, NamedTuple
 
 from effactor._internal.quoting import quoted
 from effactor.flow._errors import BadFlow
-from effactor.flow._flow import AgentStep, AnyFlow, FlatMapStep, Flow, a_flow, is_flow
+from effactor.flow._flow import AgentStep, AnyFlow, FlatMapStep, Flow, is_flow, require_flow
 from effactor.flow._serialization.documents import is_json_data, is_list, is_mapping
 from effactor.flow._serialization.names import Names, Registry, qualified_name, registry_of
 from effactor.flow._serialization.schedule_texts import write_schedule
@@ -45,7 +45,7 @@ def to_dict(flow: Flow[Any, Any], registry: Names | None = None) -> dict[str, An
         BadFlow: If an object in the flow has no name, such as a lambda. The error lists all places.
     """
     names = None if registry is None else registry_of("to_dict", registry)
-    return _FlowWriter(names).document(a_flow("to_dict", "flow", flow))
+    return _FlowWriter(names).document(require_flow("to_dict", "flow", flow))
 
 
 class _WrittenFlow(NamedTuple):

@@ -30,7 +30,7 @@ from typing import (
 
 from typing_extensions import override
 
-from effactor._internal.arguments import Duration, check_type, waiting_time
+from effactor._internal.arguments import Duration, check_type, checked_timeout
 from effactor._internal.quoting import quoted
 from effactor._internal.typevars import R, V
 from effactor.actors._errors import ActorStopped, AskFailed, HandlerFailed, MessageDropped
@@ -40,7 +40,7 @@ from effactor.stream_agents._app.streams import StreamT
 from effactor.stream_agents._loop.agent_loop import AgentLoop
 from effactor.stream_agents._loop.attempts import Attempts
 from effactor.stream_agents._loop.consumer import EventConsumer
-from effactor.stream_agents._records.handling import agents_event, send
+from effactor.stream_agents._records.handling import active_attempt, send
 from effactor.stream_agents._records.topics import AppTopic
 from effactor.stream_agents._tables.assignment import AssignedTables
 from effactor.stream_agents._tables.stores import TableDefinition
@@ -106,10 +106,10 @@ class StreamAgent(Generic[V, R]):
         self.listed_tables: list[TableDefinition] = []  #: :meta private:
         self.skip_replayed: bool = False  #: :meta private:
         self.sinks: Final = [self._sink(sink) for sink in sinks]
-        if not yields(f"agent {name}", function) and sinks:
+        if not is_generator_agent(f"agent {name}", function) and sinks:
             what = "the function never yields, so its sinks would receive nothing"
             raise TypeError(f"agent {name}: {what}; write `yield value`")
-        if concurrency > 1 and (step := needs_order(function)):
+        if concurrency > 1 and (step := find_ordered_operation(function)):
             hint = "write concurrency=1, and start more workers"
             raise ValueError(f"agent {name}: {step} needs events in order; {hint}")
         topic.check_readable()
@@ -263,7 +263,7 @@ class StreamAgent(Generic[V, R]):
         metadata: MessageMetadata = NO_METADATA,
     ) -> R:
         """Send *request* and return the reply. An error in the agent raises `HandlerFailed`."""
-        timeout = waiting_time("ask", timeout)
+        timeout = checked_timeout("ask", timeout)
         topic = self.topic
         value = request.value
         here = topic.app.connected()
@@ -363,7 +363,7 @@ _STREAMS: Final[dict[str, Any]] = {
 }
 
 
-def yields(where: str, function: Any) -> bool:
+def is_generator_agent(where: str, function: Any) -> bool:
     """Return True for an async generator function, and False for a coroutine function."""
     called: Any = function
     if not inspect.isroutine(function) and not isinstance(function, partial):
@@ -393,7 +393,7 @@ def types_of(function: Any) -> dict[str, Any]:
     return found
 
 
-def needs_order(function: Any) -> str | None:
+def find_ordered_operation(function: Any) -> str | None:
     """Search the source of *function* for an operation that needs its events in order.
 
     These operations are `group_by`, `through` and writing to a table. Return a description of the
@@ -465,7 +465,7 @@ class Instance:
         async with aclosing(made):
             async for value in made:
                 try:
-                    await self._yielded(value)
+                    await self._on_yield(value)
                 except BaseException as error:
                     # Mark the current event as failed before we close the agent's generator. The
                     # generator might swallow `GeneratorExit` with a bare `except`, and ask for the
@@ -482,8 +482,8 @@ class Instance:
         """
         return self._first.last_stage()
 
-    async def _yielded(self, value: Any) -> None:
-        event = agents_event()
+    async def _on_yield(self, value: Any) -> None:
+        event = active_attempt()
         consumer = self.read()
         if event is not None and event.number in consumer.asks.waiting:
             # A reply cannot be taken back. So before we reply, raise any error that would make the

@@ -27,7 +27,7 @@ from effactor._internal.quoting import quoted
 from effactor._internal.typevars import R, V
 from effactor.actors._errors import ActorStopped
 from effactor.schedules._schedule import Schedule
-from effactor.stream_agents._app.agents import StreamAgent, types_of, yields
+from effactor.stream_agents._app.agents import StreamAgent, is_generator_agent, types_of
 from effactor.stream_agents._app.streams import StreamT
 from effactor.stream_agents._app.system import AppSystem
 from effactor.stream_agents._app.table_options import define_table
@@ -376,7 +376,7 @@ class App:
 
         With *on_leader*, a worker calls it only if it is the leader when it starts. See `timer`.
         """
-        define: Any = self._calling("app.task", operator.call, on_leader=on_leader)
+        define: Any = self._task_decorator("app.task", operator.call, on_leader=on_leader)
         return define if function is None else define(function)
 
     def timer(self, interval: Duration, *, on_leader: bool = False) -> Callable[[C], C]:
@@ -388,7 +388,7 @@ class App:
                 or pauses, another worker takes over. Then a call may be left out or repeated.
         """
         interval = in_seconds("app.timer", "interval", interval, above=True)
-        return self._calling("app.timer", partial(every, interval), on_leader=on_leader)
+        return self._task_decorator("app.timer", partial(every, interval), on_leader=on_leader)
 
     def crontab(
         self, expression: str, *, timezone: tzinfo | str = UTC, on_leader: bool = False
@@ -406,9 +406,11 @@ class App:
         Raises:
             ValueError: If the expression is wrong or never matches, or the time zone is unknown.
         """
-        return self._calling("app.crontab", cron(self, expression, timezone), on_leader=on_leader)
+        return self._task_decorator(
+            "app.crontab", cron(self, expression, timezone), on_leader=on_leader
+        )
 
-    def _calling(
+    def _task_decorator(
         self, where: str, schedule: Callable[[Call], Awaitable[Any]], *, on_leader: bool
     ) -> Callable[[C], C]:
         """Return a decorator that registers a function as a background task of the app.
@@ -417,15 +419,15 @@ class App:
         """
 
         def define(function: C) -> C:
-            if yields(where, function):
+            if is_generator_agent(where, function):
                 hint = "use `async def` without yield"
                 raise TypeError(f"{where}: {quoted(function)} must not be a generator; {hint}")
             name = self.name_of(function)
 
             async def run() -> None:
                 here = self.connected()
-                call = here.leader.claiming(name, function) if on_leader else function
-                await schedule(partial(here.reported, name, call))
+                call = here.leader.leader_only(name, function) if on_leader else function
+                await schedule(partial(here.call_and_report, name, call))
 
             self._tasks.append((name, run))
             return function

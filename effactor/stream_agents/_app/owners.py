@@ -29,7 +29,7 @@ if TYPE_CHECKING:
 _CHANGING_METHODS: Final = {"clear", "pop", "popitem", "setdefault", "update"}
 _LOADS_OF_VARIABLES: Final = ("LOAD_GLOBAL", "LOAD_DEREF", "LOAD_FAST", "LOAD_NAME")
 # Longer lists, tuples and dicts are assumed to hold plain data, and are not searched for tables.
-_MOST_ITEMS: Final = 100
+_MAX_SEARCHED_ITEMS: Final = 100
 _UNKNOWN: Final = object()
 
 
@@ -112,14 +112,14 @@ class _Search:
             self._visit_function(target, bound)
         elif cls is partial:
             self._pending += (value.func, *value.args, *value.keywords.values())
-        elif cls in (list, tuple, dict) and len(value) <= _MOST_ITEMS:
+        elif cls in (list, tuple, dict) and len(value) <= _MAX_SEARCHED_ITEMS:
             self._pending += value.values() if cls is dict else value
         elif callable(value) and not issubclass(cls, type):
             self._pending.append(_attribute(value, "__call__"))
 
     def _visit_function(self, function: FunctionType, bound: object) -> None:
         self._pending.append(vars(function).get("__wrapped__"))
-        if not self._is_users(function):
+        if not self._is_user_code(function):
             return
         self._pending += function.__defaults__ or ()
         self._pending += (function.__kwdefaults__ or {}).values()
@@ -132,7 +132,7 @@ class _Search:
                 if isinstance(changed, BaseTable):
                     self.assigned.add(definition_of(changed))
 
-    def _is_users(self, function: FunctionType) -> bool:
+    def _is_user_code(self, function: FunctionType) -> bool:
         """Return whether *function* is the user's code. Library code is not searched for tables."""
         package = _package_of(function)
         if package == self._package:

@@ -25,7 +25,7 @@ from typing import (
 
 from typing_extensions import TypeVar
 
-from effactor._internal.arguments import Duration, check_plain, check_type, count, in_seconds
+from effactor._internal.arguments import Duration, check_not_async, check_type, count, in_seconds
 from effactor._internal.lazy import lazy_module
 from effactor._internal.typevars import B
 from effactor.programs._structure import require_function
@@ -106,7 +106,7 @@ class _FilterStep:
         return SKIPPED
 
 
-def _maps(steps: tuple[Step, ...]) -> bool:
+def _may_change_values(steps: tuple[Step, ...]) -> bool:
     """Return whether any of *steps* may change the value of an event."""
     return not all(isinstance(step, _FilterStep) for step in steps)
 
@@ -264,7 +264,7 @@ class StreamT(_Refusing, Generic[V_co]):
 
     def _side(self) -> JoinSource:
         self._check_before_loop("join")
-        return JoinSource(self.topic, self._consumer, self._steps, _maps(self._steps))
+        return JoinSource(self.topic, self._consumer, self._steps, _may_change_values(self._steps))
 
     def _other_side(self, stream: Any) -> JoinSource:
         steps: tuple[Step, ...] = ()
@@ -275,7 +275,7 @@ class StreamT(_Refusing, Generic[V_co]):
         if stream.__class__ is not TopicStream or stream.group is not None:
             what = "the other side must be topic.stream() without group=, and only map or filter"
             self._loop.refuse(f"&: {what}; {_SEVERAL_TOPICS}")
-        return JoinSource(stream.topic, None, steps, _maps(steps))
+        return JoinSource(stream.topic, None, steps, _may_change_values(steps))
 
     def _check_before_loop(self, where: str) -> None:
         if self._loop.has_begun and self._consumer.next is None:
@@ -315,7 +315,7 @@ class StreamT(_Refusing, Generic[V_co]):
         if partitions is None:
             partitions = max(map(consumer.system.groups.broker.count_partitions, source.parts))
         target = source.repartitioned(
-            f"{consumer.group}.by-{called}", partitions, is_mapped=_maps(self._steps)
+            f"{consumer.group}.by-{called}", partitions, is_mapped=_may_change_values(self._steps)
         )
         return self._through("group_by", target, function)
 
@@ -395,7 +395,7 @@ async def _forward(
 
 def _check_function(where: str, argument: str, value: object, result: str) -> None:
     require_function(where, argument, value, result)
-    check_plain(where, argument, value, "; await it in the body of the loop")
+    check_not_async(where, argument, value, "; await it in the body of the loop")
 
 
 class DurableJoinOptions(JoinOptions, total=False):

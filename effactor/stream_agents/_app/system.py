@@ -12,12 +12,12 @@ from functools import cached_property
 from math import inf
 from typing import TYPE_CHECKING, Final, final
 
-from effactor._internal.arguments import imported
+from effactor._internal.arguments import import_optional
 from effactor.actors._errors import ActorStopped
 from effactor.stream_agents._app.agents import Instance
 from effactor.stream_agents._app.owners import find_owners
 from effactor.stream_agents._app.timers import Call, Leader
-from effactor.stream_agents._loop.attempts import own_cancellation
+from effactor.stream_agents._loop.attempts import stray_cancellation_as_error
 from effactor.stream_agents._records.replies import ReplyTopics
 from effactor.topics._topic import Subscription
 from effactor_interpreters.runtime.interface.services import Services
@@ -49,7 +49,7 @@ class AppSystem:
     """
 
     def __init__(self, app: App, broker: Broker | None) -> None:
-        imported("App", "msgspec", "msgspec", "topics")
+        import_optional("App", "msgspec", "msgspec", "topics")
         self.actor_system: Final = ActorSystem(
             app.id, broker=broker, renames=app.renames, codec=app.codec, propagate=app.propagate
         )
@@ -127,16 +127,16 @@ class AppSystem:
         """
         tasks = self._agent_tasks if agent else self._other_tasks
         task = asyncio.create_task(
-            self.reported(name, call), name=name, context=self.system.new_context()
+            self.call_and_report(name, call), name=name, context=self.system.new_context()
         )
         tasks.add(task)
         task.add_done_callback(tasks.discard)
 
-    async def reported(self, name: str, function: Call) -> None:
+    async def call_and_report(self, name: str, function: Call) -> None:
         """Await `function()`, and pass any error to the event loop's exception handler."""
         self.system.make_current()
         try:
-            with own_cancellation():
+            with stray_cancellation_as_error():
                 await function()
         except Exception as error:
             message = f"{name} of {self._app!r} failed"

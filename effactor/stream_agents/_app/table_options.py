@@ -21,7 +21,7 @@ from effactor.stream_agents._windows.expiry import Expiring
 from effactor.stream_agents._windows.kinds import Windows
 from effactor.stream_agents._windows.store import Windowed
 from effactor.stream_agents._windows.table import WindowedTable
-from effactor.streams._event_fields import LONGEST
+from effactor.streams._event_fields import MAX_DURATION
 from effactor.topics._topic import topic
 
 
@@ -99,6 +99,6 @@ def _store_type(
     if windows is not None:
         return partial(Windowed, windows=windows)
     if expires is not None:
-        seconds = in_seconds(where, "expires", expires, above=True, most=LONGEST)
+        seconds = in_seconds(where, "expires", expires, above=True, most=MAX_DURATION)
         return partial(Expiring, expires=seconds)
     return TableStore

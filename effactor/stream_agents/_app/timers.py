@@ -22,7 +22,7 @@ from typing import TYPE_CHECKING, Final, TypeAlias, final
 from uuid import uuid4
 from zoneinfo import ZoneInfo
 
-from effactor._internal.arguments import check_type, imported
+from effactor._internal.arguments import check_type, import_optional
 from effactor._internal.quoting import quoted
 from effactor.stream_agents._loop.agent_loop import AgentLoop, Units
 from effactor.stream_agents._loop.attempts import Attempts
@@ -50,7 +50,7 @@ async def every(interval: float, call: Call) -> None:
 def cron(app: App, expression: str, timezone: tzinfo | str) -> Callable[[Call], Awaitable[None]]:
     """Validate a cron expression, and return a function that runs a callback on that schedule."""
     check_type("app.crontab", "expression", expression, str, "a string such as '30 6 * * MON'")
-    cronsim = imported("app.crontab", "cronsim", "cronsim", "cron")
+    cronsim = import_optional("app.crontab", "cronsim", "cronsim", "cron")
     zone = _zone_of(timezone)
 
     def first_after(time: datetime) -> datetime:
@@ -102,7 +102,7 @@ class Leader:
         self._consumer = EventConsumer(self._topic, self._topic.name)
         self._app_system.run(self._topic.name, self._run_consumer)
 
-    def claiming(self, name: str, call: Call) -> Call:
+    def leader_only(self, name: str, call: Call) -> Call:
         """Return a function that triggers *call* in the background if this worker is the leader.
 
         The trigger is ignored while the previous call is still running.
@@ -114,7 +114,7 @@ class Leader:
         async def call_when_granted() -> None:
             while True:
                 await granted.wait()
-                await self._app_system.reported(name, call)
+                await self._app_system.call_and_report(name, call)
                 # Clear the flag only after the call. If the timer fired again during the call, that
                 # firing is skipped.
                 granted.clear()

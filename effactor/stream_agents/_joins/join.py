@@ -38,7 +38,7 @@ from effactor.stream_agents._tables.stores import TableDefinition
 from effactor.stream_agents._tables.ticks import TickMember, TickMessage
 from effactor.stream_agents._tables.values import ValueCodec
 from effactor.stream_agents._windows.watermarks import advance_watermarks
-from effactor.streams._event_fields import moment
+from effactor.streams._event_fields import as_datetime
 from effactor.topics._codecs import Encoded
 from effactor.topics._errors import Undecodable
 from effactor.topics._topic import topic as named_topic
@@ -138,7 +138,7 @@ class _Side:
             return batch.timestamp_of(index) or self.consumer.system.now()
         given_time = rules.time(value)
         try:
-            return moment("join", given_time).astimezone(UTC)
+            return as_datetime("join", given_time).astimezone(UTC)
         except (OverflowError, ValueError) as error:
             raise WrongTime(*error.args) from None
 

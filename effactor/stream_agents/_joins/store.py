@@ -47,19 +47,19 @@ if TYPE_CHECKING:
 SERDE: Final = "Serde of "
 
 # By default, an event's time may be this far in the future. Windows use the same default.
-_AHEAD: Final = timedelta(seconds=900)
-_PER_TICK: Final = 1000
+_DEFAULT_AHEAD: Final = timedelta(seconds=900)
+_MAX_PER_TICK: Final = 1000
 """Limits the work in one cleanup pass (a "tick"). A pass deletes at most this many expired events,
 and gives the agent at most this many events that found no partner.
 """
 
 # The changelog key that stores the cutoff time: events before that time are late.
-_EARLIEST: Final = f"{MARK}earliest"
+_CUTOFF_KEY: Final = f"{MARK}earliest"
 _TOPICS: Final = f"{MARK}topics"  # the changelog key that stores both sides' topic names
 
 # A stored event begins with one of these bytes, which says whether it has had a partner. The
 # event's JSON follows.
-_ALONE: Final = b"-"
+_UNPAIRED: Final = b"-"
 _PAIRED: Final = b"+"
 
 
@@ -129,7 +129,7 @@ class JoinStore(EventTimeStore):
         rules: JoinRules,
         topics: tuple[str, str],
     ) -> None:
-        ahead = _AHEAD if rules.ahead is None else rules.ahead
+        ahead = _DEFAULT_AHEAD if rules.ahead is None else rules.ahead
         has_timestamps = rules.time is None
         super().__init__(
             table, changelog, partition, now, ahead=ahead, has_timestamps=has_timestamps
@@ -169,7 +169,7 @@ class JoinStore(EventTimeStore):
         self._removable.clear()
         for key in sorted(self.entries):
             self._add_to_index(key)
-        mark = self.marks.get(_EARLIEST)
+        mark = self.marks.get(_CUTOFF_KEY)
         self._earliest = NEVER if mark is None else datetime.fromisoformat(mark.decode())
         self._saved_earliest = self._earliest
         self._end_entries()
@@ -183,7 +183,7 @@ class JoinStore(EventTimeStore):
         marks = super().unsaved_marks()
         if self._earliest != self._saved_earliest:
             self._saved_earliest = self._earliest
-            marks[_EARLIEST] = self._earliest.isoformat().encode()
+            marks[_CUTOFF_KEY] = self._earliest.isoformat().encode()
         if self.marks.get(_TOPICS) != self._topics_mark:
             marks[_TOPICS] = self._topics_mark
         return marks
@@ -222,12 +222,14 @@ class JoinStore(EventTimeStore):
         draft = changes.draft(self.table)
         for partner in partners:
             data = self.entries[partner]
-            if data.startswith(_ALONE):
+            if data.startswith(_UNPAIRED):
                 draft.assign(partner, _PAIRED + data[1:])
         headers = [(header, _text_of(data)) for header, data in metadata.headers]
         fields = [event.type, event.value, metadata.timestamp, headers]
         name = _EntryName(event.time, side, batch.offset_of(index), key_text)
-        draft.assign(name.text(), (_PAIRED if partners else _ALONE) + json.dumps(fields).encode())
+        draft.assign(
+            name.text(), (_PAIRED if partners else _UNPAIRED) + json.dumps(fields).encode()
+        )
         return partners
 
     def remove_unpaired(self, changes: Changes, key: str) -> bool:
@@ -244,7 +246,9 @@ class JoinStore(EventTimeStore):
 
     @override
     def entries_of(self, draft: Draft, changes: Changes) -> Entries:
-        return {key: None if data is NO_VALUE else data for key, data in draft.changed().items()}
+        return {
+            key: None if data is NO_VALUE else data for key, data in draft.changed_values().items()
+        }
 
     @override
     def commit(self, entries: Entries, changes: Changes) -> None:
@@ -270,14 +274,14 @@ class JoinStore(EventTimeStore):
         if self._earliest - NEVER <= self._rules.within:
             return
         for ended in self._index.pop_before(self._earliest - self._rules.within):
-            is_alone = self.entries[ended.item].startswith(_ALONE)
+            is_alone = self.entries[ended.item].startswith(_UNPAIRED)
             if is_alone and ended.side in self._sides_without_partner:
                 self._unpaired[ended.item] = None
             else:
                 self._removable[ended.item] = None
 
     @override
-    def ends_by(self, watermark: datetime) -> bool:
+    def any_expires_by(self, watermark: datetime) -> bool:
         oldest = self._index.oldest
         return oldest is not None and watermark - oldest > self._rules.within + self._rules.late
 
@@ -288,23 +292,23 @@ class JoinStore(EventTimeStore):
     @property
     @override
     def needs_tick_now(self) -> bool:
-        if not self._unpaired and len(self._removable) < _PER_TICK // 10:
+        if not self._unpaired and len(self._removable) < _MAX_PER_TICK // 10:
             return False
         # Each cleanup pass writes to the changelog, and nothing in the broker limits how many of
         # these writes can pile up. So unless new events have arrived, postpone the next pass while
         # too many writes are still unconfirmed.
-        return self._has_new_events or self.unconfirmed < 2 * _PER_TICK
+        return self._has_new_events or self.unconfirmed < 2 * _MAX_PER_TICK
 
     def unpaired(self) -> list[KeptEvent]:
         """Return the next batch of events that have expired without a partner, oldest first."""
-        return [self.read(key) for key in islice(self._unpaired, _PER_TICK)]
+        return [self.read(key) for key in islice(self._unpaired, _MAX_PER_TICK)]
 
     @override
     def tick(self, changes: Changes) -> None:
         self._has_new_events = False
         self._advance(self.clock.idle_watermark)
         draft = changes.draft(self.table)
-        for key in islice(self._removable, _PER_TICK):
+        for key in islice(self._removable, _MAX_PER_TICK):
             draft.assign(key, NO_VALUE)
 
 

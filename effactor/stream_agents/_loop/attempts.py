@@ -30,7 +30,7 @@ from effactor.actors._errors import ActorStopped
 from effactor.stream_agents._loop.agent_loop import AgentLoop, CallOver, Refused
 from effactor.stream_agents._loop.failures import EntryFailed, StaleStore, WrongTime
 from effactor.stream_agents._records.batches import MemberPartition, Position
-from effactor.stream_agents._records.handling import HANDLED
+from effactor.stream_agents._records.handling import CURRENT_ATTEMPT
 from effactor.stream_agents._records.serdes import RegistryUnavailable
 from effactor_interpreters.fibers.context_variables import leave_values
 
@@ -40,7 +40,6 @@ if TYPE_CHECKING:
     from effactor.stream_agents._loop.consumer import EventConsumer
     from effactor_interpreters.runtime.interface.consumer_groups import FailedAttempts
 
-_RETURNED: Final = "its function has returned"
 _FIRST_PAUSE: Final = 0.1
 _LONGEST_PAUSE: Final = 10.0
 """The longest delay, in seconds, between restarts of a function that fails before it gets an event.
@@ -57,7 +56,7 @@ class JoinRefused(ValueError):
 
 
 @contextmanager
-def own_cancellation() -> Generator[None]:
+def stray_cancellation_as_error() -> Generator[None]:
     """Turn a `CancelledError` into a `RuntimeError` unless the current task was cancelled.
 
     This keeps the task from ending silently when something that it awaits is cancelled.
@@ -120,6 +119,7 @@ class Attempts:
     async def run(self) -> None:
         """Keep calling the function until it returns, fails permanently, or the app stops."""
         why = "it was cancelled"
+        has_returned = False
         try:
             while True:
                 loop = AgentLoop(self._consumer, self._end)
@@ -142,16 +142,17 @@ class Attempts:
                         why = str(tables.failure)
                         tables.raise_failure()
                     why = f"its function failed: {quoted(error)}"
-                    await self._failed(loop.own_error or error, loop)
+                    await self._on_failure(loop.own_error or error, loop)
                 else:
-                    why = _RETURNED
+                    why = "its function has returned"
+                    has_returned = True
                     return
                 if self._consumer().is_over:
                     return
         finally:
             # If the function raised, our caller reports the exception. So `_end` needs to log a
             # message only if the function simply returned.
-            self._end(why, is_reported=why != _RETURNED)
+            self._end(why, is_reported=not has_returned)
 
     def _end(self, why: str, *, is_reported: bool = False) -> None:
         """Record why the agent has ended, and leave its consumer group.
@@ -168,10 +169,12 @@ class Attempts:
         self._consumer().leave()
 
     async def _call(self, loop: AgentLoop) -> None:
-        HANDLED.set(None)  # the new call must not inherit the failed event from the previous call
+        CURRENT_ATTEMPT.set(
+            None
+        )  # the new call must not inherit the failed event from the previous call
         leave_values()
         try:
-            with own_cancellation():
+            with stray_cancellation_as_error():
                 await self._function(loop)
         except* CallOver:
             # We need `except*`, because `CallOver` arrives in an exception group if the agent's
@@ -182,7 +185,7 @@ class Attempts:
         self._consumer().raise_failure()
         loop.check_end()
 
-    async def _failed(self, error: Exception, loop: AgentLoop) -> None:
+    async def _on_failure(self, error: Exception, loop: AgentLoop) -> None:
         """Handle a failure of the agent's function.
 
         Senders that await a reply get the error. Other unhandled events are retried or
@@ -208,15 +211,15 @@ class Attempts:
             consumer.rewind()
         elif not events:
             consumer.fail(error)
-            await self._start_failed(consumer, error)
+            await self._on_start_failure(consumer, error)
         elif not isinstance(error, EntryFailed) and consumer.fail(error):
             # All senders have received the error, and can retry if they want to. So treat the
             # events as handled.
             consumer.commit()
         else:
-            self._event_failed(consumer, events[0], error)
+            self._on_event_failure(consumer, events[0], error)
 
-    def _event_failed(self, consumer: EventConsumer, event: Position, error: Exception) -> None:
+    def _on_event_failure(self, consumer: EventConsumer, event: Position, error: Exception) -> None:
         partition = MemberPartition(event.member, event.batch.partition)
         failed = self._failed_events.get(partition)
         if failed is None or failed.id != event.id:
@@ -234,7 +237,7 @@ class Attempts:
         else:
             consumer.dead_letter(self._name, failed.attempts.reason)
 
-    async def _start_failed(self, consumer: EventConsumer, error: Exception) -> None:
+    async def _on_start_failure(self, consumer: EventConsumer, error: Exception) -> None:
         """Handle a failure that no event caused: wait before the next call, or re-raise *error*."""
         starts = self._failed_starts
         if starts is None or starts.handled != consumer.handled:

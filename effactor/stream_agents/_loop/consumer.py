@@ -148,8 +148,8 @@ class EventConsumer:
         # State for acknowledging events.
         self.handled: int = 0  # how many events have been handled
         self._outputs: list[Output] = []  # messages to publish with the next acknowledgement
-        self._due = 0.0  # the clock time at which the next acknowledgement is due
-        self._since = 0.0  # the clock time at which we began to handle the current event
+        self._acknowledge_at = 0.0  # the clock time at which the next acknowledgement is due
+        self._event_started_at = 0.0  # the clock time at which we began to handle the current event
 
         # State for failures and shutdown.
         #
@@ -227,14 +227,14 @@ class EventConsumer:
         """Find the next batch that is ready to be read, and give its events sequence numbers."""
         tables = self.own_tables
         while tables is None or tables.are_ready():
-            for taken in self._waiting.firsts().values():
+            for taken in self._waiting.first_batches().values():
                 if self._can_read(taken):
                     self._waiting.remove(taken)
                     taken.open(self.taken)
                     self._open.append(taken)
                     if taken.failed_before:
                         self.one_by_one_until = taken.start + taken.failed_before
-                    self._since = self._clock()
+                    self._event_started_at = self._clock()
                     return taken
             if self.is_list_due() or not self._take():
                 break
@@ -278,7 +278,7 @@ class EventConsumer:
         return False
 
     def _add(self, taken: TakenBatch) -> None:
-        for other in (*self._open, *self._waiting.firsts().values()):
+        for other in (*self._open, *self._waiting.first_batches().values()):
             if other.partition == taken.partition and not other.shares_lease(taken):
                 # *taken* has a newer lease on the same partition, so the lease of `other` has
                 # ended.
@@ -288,7 +288,7 @@ class EventConsumer:
     def has_batch_of(self, partition: MemberPartition) -> bool:
         """Return whether a batch from *partition* is being read or is waiting to be read."""
         is_open = any(taken.partition == partition for taken in self._open)
-        return is_open or partition in self._waiting.firsts()
+        return is_open or partition in self._waiting.first_batches()
 
     def add_own_batch(self, batch: TakenBatch) -> None:
         """Queue a batch that was created locally instead of being delivered by the broker."""
@@ -519,18 +519,20 @@ class EventConsumer:
                 self.asks.refuse(number, f"the agent sent no reply{self.asks.hint}")
         self.handled = self.taken
         now = self._clock()
-        if now > self._since + self._lease:
+        if now > self._event_started_at + self._lease:
             text = "%s: an event took %.0f s, but other workers receive it again after %g s; %s"
             advice = "increase App(lease=...)"
-            self.system.log.warning(text, self.group, now - self._since, self._lease, advice)
-        self._since = now
-        if now >= self._due:
+            self.system.log.warning(
+                text, self.group, now - self._event_started_at, self._lease, advice
+            )
+        self._event_started_at = now
+        if now >= self._acknowledge_at:
             self._send()
         return True
 
     def _send(self) -> None:
         """Acknowledge the handled events to the broker, together with their outputs."""
-        self._due = self._clock() + _ACKNOWLEDGE_INTERVAL
+        self._acknowledge_at = self._clock() + _ACKNOWLEDGE_INTERVAL
         together = [taken for taken in self._open if taken.start < self.handled]
         if not together:
             return
@@ -606,7 +608,7 @@ class EventConsumer:
         self.taken = self.one_by_one_until = self.handled
         if self.own_tables is not None:
             self.own_tables.on_redelivery(self.handled)
-        for taken in self._waiting.firsts().values():
+        for taken in self._waiting.first_batches().values():
             if not taken.renew():
                 self._drop(taken)
         return not self.is_over
@@ -616,7 +618,7 @@ class EventConsumer:
         self.one_by_one_until = max(self.one_by_one_until, self.handled + 1)
         failed = next(taken for taken in self._open if taken.end > self.handled)
         self.rewind()
-        if self._waiting.firsts().get(failed.partition) is failed:
+        if self._waiting.first_batches().get(failed.partition) is failed:
             self._waiting.pause(failed)
             here = self.topic.app.connected()
             here.run(f"pause of {self.group}", partial(self._pause, failed, seconds))

@@ -45,7 +45,7 @@ class Route(NamedTuple):
         """Encode this route as a header for an event that *group* forwards."""
         return ROUTE, f"{self.path}|{format_offsets(self.offsets)}|{group}".encode()
 
-    def first_not_after(self, counted: Route) -> str:
+    def describe_duplicate(self, counted: Route) -> str:
         """Describe, for an error message, why the event with this route looks like a duplicate.
 
         *counted* is the route of the last handled event. A new event would have a greater offset in

@@ -42,7 +42,7 @@ class WaitingBatches:
         if failed is not None and failed.shares_lease(batch):
             del self._paused[batch.partition]
 
-    def firsts(self) -> dict[MemberPartition, TakenBatch]:
+    def first_batches(self) -> dict[MemberPartition, TakenBatch]:
         """Return the first batch of each partition, in the order in which they are to be read."""
         firsts: dict[MemberPartition, TakenBatch] = {}
         for batch in self._batches:

@@ -61,11 +61,11 @@ class EventDecoder:
         """
         for value in member.decoded(batch, index):
             if type(value) is TopicEnvelope or self._deserialize is not None:
-                return self._opened(value, Position(member, batch, index), number)
+                return self._decode_and_unwrap(value, Position(member, batch, index), number)
             return value
         return SKIPPED
 
-    def _opened(self, message: Any, position: Position, number: int) -> Any:
+    def _decode_and_unwrap(self, message: Any, position: Position, number: int) -> Any:
         member, batch, index = position
         try:
             if type(message) is TopicEnvelope:

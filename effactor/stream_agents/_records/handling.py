@@ -1,6 +1,6 @@
 """`EventAttempt`: one attempt at handling an event, which buffers its sends until it succeeds.
 
-Each attempt puts a new object in the context variable `HANDLED`. So a task that is started during
+Each attempt puts a new object in the context variable `CURRENT_ATTEMPT`. So a task that is started during
 an event stays tied to that event. If it were tied to later events, their failure would discard what
 the task sends. After an attempt has failed, its tasks get an error when they send, because the next
 attempt will send the same messages again.
@@ -24,7 +24,9 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.interface.services import Services
 
 
-HANDLED: Final[ContextVar[EventAttempt | None]] = ContextVar("effactor_handled", default=None)
+CURRENT_ATTEMPT: Final[ContextVar[EventAttempt | None]] = ContextVar(
+    "effactor_handled", default=None
+)
 """The current task's attempt at handling an event. Tasks that it creates inherit the attempt.
 
 Table operations and sends read this variable to find the event that they belong to.
@@ -60,7 +62,7 @@ class EventAttempt:
         self.number: Final = number
         self.is_over: bool = False
         self.outputs: list[Output] = []
-        HANDLED.set(self)
+        CURRENT_ATTEMPT.set(self)
 
     @property
     def is_list(self) -> bool:
@@ -85,9 +87,9 @@ class EventAttempt:
         self.is_over = self.has_failed = True
 
 
-def agents_event() -> EventAttempt | None:
+def active_attempt() -> EventAttempt | None:
     """Return the attempt that is in progress in the current task, or None."""
-    event = HANDLED.get()
+    event = CURRENT_ATTEMPT.get()
     return None if event is None or event.is_over else event
 
 
@@ -106,9 +108,9 @@ async def send(
     if system.count_send():
         await system.let_others_run()
     broker = system.groups.broker
-    event = agents_event()
+    event = active_attempt()
     key = topic.key_of(message, key)
-    last = HANDLED.get()
+    last = CURRENT_ATTEMPT.get()
     if last is not None and last.has_failed:
         what = f"nothing is sent to {topic.name}: the event that started this task has failed"
         text = f"{what}; start a lasting task with @app.task"

@@ -7,7 +7,7 @@ from functools import cache
 from inspect import isclass
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, get_origin
 
-from effactor._internal.arguments import imported
+from effactor._internal.arguments import import_optional
 from effactor._internal.fields import names_of
 from effactor._internal.quoting import class_of, quoted
 
@@ -160,7 +160,7 @@ def _decoder(key_type: Any) -> Any:
 
 
 def _json() -> Any:
-    return imported("a tuple or model as a key", "msgspec", "msgspec", "topics").json
+    return import_optional("a tuple or model as a key", "msgspec", "msgspec", "topics").json
 
 
 def _tuples(value: Any) -> Any:

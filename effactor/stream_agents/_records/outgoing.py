@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast
 
 from effactor.stream_agents._records.handling import send
-from effactor.streams._event_fields import part_of
+from effactor.streams._event_fields import field_getter
 from effactor.topics._codecs import TopicEnvelope
 from effactor.topics._metadata import MessageMetadata
 
@@ -66,8 +66,8 @@ def key_function(key: Callable[[Any], object] | Key) -> Callable[[Any], object]:
 
     If *key* is a field name, a tombstone (the value None) has no such field, and keeps its key.
     """
-    # The cast is safe, because `part_of` rejects an integer.
-    function = part_of("group_by", "key", cast("Field", key))
+    # The cast is safe, because `field_getter` rejects an integer.
+    function = field_getter("group_by", "key", cast("Field", key))
     if not isinstance(key, str):
         return function
     return lambda value: SAME_KEY if value is None else function(value)

@@ -45,7 +45,7 @@ _HINT: Final = "declare the type of the events with app.topic(..., value_type=..
 _REPLY_HINT: Final = f"{_HINT}, and that of the replies with `-> AsyncIterator[...]`"
 
 
-def enveloping(codec: Codec) -> Codec:
+def with_envelope_support(codec: Codec) -> Codec:
     """Extend *codec* so that it can also encode its types inside a `TopicEnvelope`."""
     encode = partial(_envelope_to_json, codec.with_hint(_REPLY_HINT))
     extended = codec.with_(
@@ -87,7 +87,7 @@ def _optional_text(fields: Mapping[str, object], name: str) -> str:
     return text
 
 
-_ENVELOPES: Final = enveloping(Codec())
+_ENVELOPES: Final = with_envelope_support(Codec())
 
 
 def _reply_topic(name: str, codec: Codec) -> Topic[Any]:
@@ -202,11 +202,11 @@ class ReplyTopics:
         try:
             stored = self._broker.publish(_reply_topic(name, codec), reply, None, None)
         except Exception as error:
-            self._not_sent(name, reply, error)
+            self._on_send_error(name, reply, error)
             return None
         if stored is None:
             return None
-        return self._wait_in_task(stored, partial(self._not_sent, name, reply))
+        return self._wait_in_task(stored, partial(self._on_send_error, name, reply))
 
     def _wait_in_task(
         self, stored: Awaitable[None], on_error: Callable[[Exception], None]
@@ -224,7 +224,7 @@ class ReplyTopics:
         task.add_done_callback(self.sending.discard)
         return task
 
-    def _not_sent(self, name: str, reply: TopicEnvelope, error: Exception) -> None:
+    def _on_send_error(self, name: str, reply: TopicEnvelope, error: Exception) -> None:
         has_value = reply.error is None and not reply.dropped
         if isinstance(error, Unencodable) and has_value:
             # The agent's result cannot be encoded. Raising makes the current event fail, and the
@@ -329,6 +329,7 @@ def _as_built_in(error: Exception) -> Exception:
 
     If the text does not name a built-in exception class, return *error* unchanged.
     """
+    # A reply on Kafka has only this text in its field `error`: see `brokers/kafka/records.py`.
     class_name, _, text = str(error).partition(": ")
     cls = vars(builtins).get(class_name)
     if isinstance(cls, type) and issubclass(cls, Exception):

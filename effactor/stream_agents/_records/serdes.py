@@ -22,7 +22,7 @@ from functools import partial
 from inspect import iscoroutinefunction
 from typing import Any, Final, Literal, TypeAlias, final
 
-from effactor._internal.arguments import check_callable, imported
+from effactor._internal.arguments import check_callable, import_optional
 from effactor._internal.quoting import error_text, quoted
 from effactor.topics._errors import Undecodable, Unencodable
 
@@ -31,7 +31,7 @@ Header: TypeAlias = tuple[str, bytes | None]
 _FIRST_PAUSE: Final = 0.1
 _LONGEST_PAUSE: Final = 10.0
 # The HTTP statuses which mean that our request was invalid, not that the schema registry is down.
-_ABOUT_THE_REQUEST: Final = frozenset({400, 409, 422})
+_BAD_REQUEST_STATUSES: Final = frozenset({400, 409, 422})
 # The schema registry's own error codes for "not found". A 404 from a proxy has no such code, and is
 # treated as an outage.
 _NOT_FOUND: Final = range(40400, 40500)
@@ -63,7 +63,7 @@ class Serde:
 
     def __post_init__(self) -> None:
         """Validate the serializer and the deserializer."""
-        imported("Serde", "confluent_kafka", "confluent-kafka", "kafka")
+        import_optional("Serde", "confluent_kafka", "confluent-kafka", "kafka")
         if self.serializer is None and self.deserializer is None:
             raise TypeError("Serde: give it a serializer, a deserializer or both")
         _check_function("serializer", self.serializer, mixed_up_with="Deserializer")
@@ -210,7 +210,7 @@ def _is_outage(error: BaseException) -> bool:
         status = getattr(cause, "http_status_code", None)
         if status is not None:
             is_missing = getattr(cause, "error_code", None) in _NOT_FOUND
-            return not is_missing and status not in _ABOUT_THE_REQUEST
+            return not is_missing and status not in _BAD_REQUEST_STATUSES
         if any(cls.__name__ in _UNREACHABLE for cls in type(cause).__mro__):
             return True
     return False

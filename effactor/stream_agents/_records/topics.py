@@ -14,16 +14,16 @@ from effactor._internal.arguments import check_type
 from effactor._internal.arguments import count as whole_number
 from effactor._internal.lazy import lazy_module
 from effactor._internal.quoting import quoted
-from effactor._internal.type_hints import named
+from effactor._internal.type_hints import format_type
 from effactor.programs._program import Pure
 from effactor.programs._structure import slotted
 from effactor.stream_agents._records.decoding import SKIPPED, EventDecoder
 from effactor.stream_agents._records.keys import key_from, key_text
 from effactor.stream_agents._records.outgoing import SAME_KEY, IncomingEvent, OutgoingEvent
-from effactor.stream_agents._records.replies import OpenAsks, enveloping
+from effactor.stream_agents._records.replies import OpenAsks, with_envelope_support
 from effactor.stream_agents._records.serdes import FieldFormat, Serde
-from effactor.streams._concurrent import merging
-from effactor.streams._running import Running, unacknowledged
+from effactor.streams._concurrent import merge_runs
+from effactor.streams._running import Running, nothing_to_acknowledge
 from effactor.streams._sources import AwaitSource
 from effactor.streams._stream import Stream
 from effactor.topics._codecs import Codec, TopicEnvelope
@@ -160,7 +160,7 @@ class AppTopic(Generic[V]):
         # The existing codec comes last, so that its type names and conversion functions take
         # precedence.
         self.codec = Codec(*types, self.codec)
-        codec = enveloping(self.codec)
+        codec = with_envelope_support(self.codec)
         self.parts = tuple(replace(each, codec=codec, external=True) for each in self.parts)
 
     def derive_from(self, source: str) -> None:
@@ -233,7 +233,7 @@ class AppTopic(Generic[V]):
         value = self._value_format.deserialize(self._subject_topic or name, data, metadata.headers)
         if value is not None and not isinstance(value, self._typed.classes):
             reason = (
-                f"{self._where} has values of {named(self.value_type)}, but its deserializer "
+                f"{self._where} has values of {format_type(self.value_type)}, but its deserializer "
                 f"returned {quoted(value)}; give it from_dict=, or correct value_type="
             )
             raise Undecodable("", data, reason)
@@ -251,7 +251,7 @@ class AppTopic(Generic[V]):
             return key_from(key, self._key_type)
         except ValueError as error:
             raise ValueError(
-                f"{self._where}: the key {quoted(key)} is not a valid {named(self._key_type)} "
+                f"{self._where}: the key {quoted(key)} is not a valid {format_type(self._key_type)} "
                 f"({error}); correct key_type="
             ) from None
 
@@ -272,7 +272,9 @@ class AppTopic(Generic[V]):
             whole_number(self._where, "partition", partition, least=0)
         key_type = self._key_type
         if key_type is not None and not isinstance(key, (get_origin(key_type) or key_type) | None):
-            raise TypeError(f"{self._where} must have keys of {named(key_type)}, got {quoted(key)}")
+            raise TypeError(
+                f"{self._where} must have keys of {format_type(key_type)}, got {quoted(key)}"
+            )
         is_tombstone = value is None and key is not None
         if not is_tombstone:
             self._typed.key_of(value)  # raises if the value has the wrong type
@@ -403,7 +405,7 @@ class TopicStream(Stream[V]):
     def begin(self) -> Running:
         group = self._group_of_run()
         runs = [self._begin_part(part, group) for part in self.topic.parts]
-        return runs[0] if len(runs) == 1 else merging(runs)
+        return runs[0] if len(runs) == 1 else merge_runs(runs)
 
     def _group_of_run(self) -> str:
         return self.group or f"{self.topic.app.id}-{uuid4().hex}"
@@ -422,7 +424,7 @@ class TopicStream(Stream[V]):
                 opened.leave()
 
         def taken() -> Acknowledge:
-            return unacknowledged() if opened is None else opened.taken()
+            return nothing_to_acknowledge() if opened is None else opened.taken()
 
         return Running(AwaitSource(self, pull), Pure(None).map(close), taken)
 

@@ -43,7 +43,7 @@ if TYPE_CHECKING:
     from effactor.stream_agents._tables.app_tables import AppTables, TableOwner
     from effactor.stream_agents._tables.stores import Entries, TableDefinition, TableStore
 
-_RETRY: Final = 1.0  # seconds to wait before retrying a failed restore
+_RETRY_DELAY: Final = 1.0  # seconds to wait before retrying a failed restore
 # The number of stored keys that `check_placement` samples to detect a change in how the agent
 # partitions its keys. After such a change, each key stays in its old partition with a probability
 # of at most 1/2, so 32 keys are enough.
@@ -284,7 +284,7 @@ class AssignedTables:
         names = ", ".join(repr(table.name) for table in self.definitions)
         error = RuntimeError(
             f"the offsets of the group {self.consumer.group!r} have expired or were reset: "
-            f"{route.first_not_after(counted)}, and would count again in {names}. To "
+            f"{route.describe_duplicate(counted)}, and would count again in {names}. To "
             "keep the tables, run the agent once with @app.agent(..., skip_replayed=True). To "
             "process all events again, give the agent and its tables new names"
         )
@@ -305,7 +305,7 @@ class AssignedTables:
         consumer = self.consumer
         *earlier, taken = together
         _, batch, index = taken.position(consumer.handled)
-        routes = self._offsets.acknowledged(together[0].start, consumer.handled)
+        routes = self._offsets.pop_acknowledged(together[0].start, consumer.handled)
         is_new = taken.first_new is not None and index >= taken.first_new
         has_new_events = is_new or any(each.first_new is not None for each in earlier)
         if has_new_events and not consumer.previous:
@@ -352,9 +352,9 @@ class AssignedTables:
     def _on_write_result(self, store: TableStore, entries: int, is_stored: bool) -> None:  # noqa: FBT001 - as `Output.done`
         store.on_write_result(entries, is_stored=is_stored)
         if is_stored and not store.has_stored:
-            self._note_entries(store)
+            self._record_filled(store)
 
-    def _note_entries(self, store: TableStore) -> None:
+    def _record_filled(self, store: TableStore) -> None:
         """Record in the registry that this store's changelog partition is not empty."""
         store.has_stored = True
         registry = self._app_tables.registry
@@ -422,7 +422,7 @@ class AssignedTables:
         except (ConnectionError, TimeoutError) as error:
             text = "%s: restoring its tables failed, so its events wait for a retry: %s"
             self._system.log.warning(text, consumer.group, quoted(error))
-            await asyncio.sleep(_RETRY)
+            await asyncio.sleep(_RETRY_DELAY)
         except Exception as error:
             self.fail(error)
         finally:
@@ -525,7 +525,7 @@ class AssignedTables:
             if partition in positions_reached and partition in self._stores:
                 self._app_tables.registry.check_complete(store)
                 if store.marks:
-                    self._note_entries(store)
+                    self._record_filled(store)
                 store.position = positions_reached[partition]
                 store.epoch = epochs[partition]
                 self._stores[partition][table] = store

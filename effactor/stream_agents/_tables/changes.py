@@ -21,7 +21,7 @@ from typing_extensions import override
 
 from effactor._internal.quoting import one_line, quoted
 from effactor.stream_agents._loop.failures import StaleStore
-from effactor.stream_agents._records.handling import HANDLED, EventAttempt
+from effactor.stream_agents._records.handling import CURRENT_ATTEMPT, EventAttempt
 from effactor.stream_agents._records.keys import KeyPlacement, depth_of, event_keys_for
 from effactor.stream_agents._tables.drafts import Draft
 from effactor.stream_agents._tables.stores import Entries, TableDefinition, TableStore
@@ -58,7 +58,7 @@ class FailedEntry(NamedTuple):
 
 def current_changes() -> Changes | None:
     """Return the changes of the event that the current task is handling, or None."""
-    event = HANDLED.get()
+    event = CURRENT_ATTEMPT.get()
     return event if type(event) is Changes and not event.is_over else None
 
 
@@ -235,7 +235,7 @@ class Changes(EventAttempt):
             raise StaleStore
         for store, draft in self._replica_drafts.items():
             draft.check_copies()
-            if draft.changed():
+            if draft.changed_values():
                 raise RuntimeError(
                     f"{store.table.where}: a value of the replica was changed in place; only the "
                     "table's agent can change it, with an event of the same key"

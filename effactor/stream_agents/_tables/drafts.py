@@ -16,7 +16,7 @@ from __future__ import annotations
 from copy import deepcopy
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar, final
 
-from effactor.stream_agents._tables.values import SCALARS, attributes_of, can_change
+from effactor.stream_agents._tables.values import SCALARS, attributes_of, may_be_mutable
 from effactor.topics._errors import Undecodable, Unencodable
 
 if TYPE_CHECKING:
@@ -145,7 +145,7 @@ class Draft:
         if default is None:
             return NO_VALUE
         value = default()
-        if not can_change(value):
+        if not may_be_mutable(value):
             return value
         # Copy the default, because the default factory may return the same object each time.
         tracked = self._track(deepcopy(value))
@@ -157,7 +157,7 @@ class Draft:
         value = self.decode(data)
         if type(value) in SCALARS:
             self._read_whole.add(key)
-        elif can_change(value):
+        elif may_be_mutable(value):
             tracked = self._track(value)
             self._tracked[key] = tracked
             if tracked.json == self.store.json_of(data):
@@ -171,7 +171,7 @@ class Draft:
         fails.
         """
         values = {name: deepcopy(self.get(key)) for name, key in keys.items()}
-        parts = [self._track(value) for value in values.values() if can_change(value)]
+        parts = [self._track(value) for value in values.values() if may_be_mutable(value)]
         self._copies.append(_Copies(values, dict(values), parts))
         return values
 
@@ -243,12 +243,12 @@ class Draft:
                 self.assign(key, self._tracked[key].value)
         return max(0, len(self.store.visible()) + self._growth)
 
-    def present(self) -> list[str]:
+    def present_keys(self) -> list[str]:
         """List the keys that have a value."""
-        values = self.store.visible() | self.changed()
+        values = self.store.visible() | self.changed_values()
         return [key for key, value in values.items() if value is not NO_VALUE]
 
-    def changed(self) -> dict[str, Any]:
+    def changed_values(self) -> dict[str, Any]:
         """Return the values that the current event has assigned or modified in place, by key."""
         if not self._tracked:
             return self._assigned

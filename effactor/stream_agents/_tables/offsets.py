@@ -93,7 +93,7 @@ class ReplayDetector:
         self._unacknowledged.append(_TakenRoute(number, Route(path, offsets or latest)))
         return None
 
-    def acknowledged(self, start: int, end: int) -> list[Route]:
+    def pop_acknowledged(self, start: int, end: int) -> list[Route]:
         """Stop tracking the acknowledged events, numbered from `start + 1` to *end*.
 
         Return their newest offsets, as one `Route` for each sequence of partitions that they passed

@@ -111,7 +111,7 @@ class TableRegistry:
             )
         except LookupError as error:
             if was_written:
-                raise table.lost(str(error)) from None
+                raise table.lost_changelog_error(str(error)) from None
             if creates:
                 # The changelog has never existed, and the broker could not create it. Pass on the
                 # broker's error, which says why.
@@ -128,7 +128,7 @@ class TableRegistry:
         for key, former in self._records.items():
             if key.startswith(f"{table.changelog}#") and former != str(count):
                 what = f"{table.changelog!r} has {count} partitions, but its keys are in {former}"
-                raise table.lost(what)
+                raise table.lost_changelog_error(what)
 
     async def _refuse_foreign_entries(self, table: TableDefinition, changelog: Changelog) -> None:
         """Raise if another program wrote this changelog. Faust names its changelogs as we do."""
@@ -168,7 +168,7 @@ class TableRegistry:
         if self.is_filled(store) and not store.marks:
             table = store.table
             what = f"partition {store.partition} of {table.changelog!r} is empty, but once had data"
-            raise table.lost(what)
+            raise table.lost_changelog_error(what)
 
     # ------------------------------------------------------------ writers
 
@@ -215,7 +215,9 @@ class TableRegistry:
         """
         own = consumer.topic.name
         for waited in range(_WAIT_FOR_OTHERS + 1):
-            problem = await self._writing(other, consumer) or await self._backlog(filled, consumer)
+            problem = await self._other_writer_problem(
+                other, consumer
+            ) or await self._backlog_problem(filled, consumer)
             if problem is None:
                 return
             if waited == 1:
@@ -226,7 +228,7 @@ class TableRegistry:
                 raise RuntimeError(f"{table.where}: {what}")
             await asyncio.sleep(1)
 
-    async def _writing(self, other: str, consumer: EventConsumer) -> str | None:
+    async def _other_writer_problem(self, other: str, consumer: EventConsumer) -> str | None:
         """Check whether other workers are still updating the table from the topic *other*.
 
         Return an error message if they are, or else None.
@@ -251,7 +253,7 @@ class TableRegistry:
             )
         return None
 
-    async def _backlog(self, filled: list[str], consumer: EventConsumer) -> str | None:
+    async def _backlog_problem(self, filled: list[str], consumer: EventConsumer) -> str | None:
         """Return an error message if a topic that we no longer read still has unhandled events.
 
         *filled* names the topics to check: those that an earlier `group_by` or `through` wrote to.

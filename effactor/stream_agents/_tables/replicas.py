@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from effactor.stream_agents._tables.stores import TableDefinition, TableStore
     from effactor_interpreters.runtime.interface.services import Services
 
-_RETRY: Final = 1.0  # seconds between attempts to read the changelog
+_RETRY_DELAY: Final = 1.0  # seconds between attempts to read the changelog
 
 
 @final
@@ -64,7 +64,7 @@ class TableReplica:
                 await self._follow()
             except (ConnectionError, TimeoutError) as error:
                 self._system.log.warning("%s: its replica lags: %s", where, quoted(error))
-                await asyncio.sleep(_RETRY)
+                await asyncio.sleep(_RETRY_DELAY)
             except Exception as error:
                 what = f"its replica cannot be kept up to date: {error}"
                 self.failure = RuntimeError(f"{where}: {what}; fix that, and restart the worker")
@@ -81,7 +81,7 @@ class TableReplica:
                 raise
             self._is_ready.set()  # the changelog does not exist yet, so the table is empty
             with suppress(TimeoutError):
-                async with asyncio.timeout(_RETRY):
+                async with asyncio.timeout(_RETRY_DELAY):
                     await self.created.wait()
             self.created.clear()
             return

@@ -135,7 +135,7 @@ class TableDefinition:
         """Decode a changelog key into the table key."""
         return table_key(text, self.key_type)
 
-    def lost(self, reason: str) -> LookupError:
+    def lost_changelog_error(self, reason: str) -> LookupError:
         """Return the error for a changelog that cannot be used any more."""
         return LookupError(
             f"{self.where} has lost its values: {reason}. Give the {self.kind} a new name to "
@@ -210,7 +210,9 @@ class TableStore:
         """
         table = self.table
         if self.marks and BEGINNING not in self.marks:
-            raise table.lost(f"partition {self.partition} of {table.changelog!r} lacks its start")
+            raise table.lost_changelog_error(
+                f"partition {self.partition} of {table.changelog!r} lacks its start"
+            )
         writer = self.marks.get(BEGINNING, b"").decode() or table.name
         if writer != table.name:
             what = f"{table.changelog!r} is the changelog of another table, {writer!r}"

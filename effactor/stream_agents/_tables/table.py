@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any, final, overload
 from typing_extensions import TypeVar, override
 
 from effactor.stream_agents._loop.failures import NotInEvent
-from effactor.stream_agents._records.handling import agents_event
+from effactor.stream_agents._records.handling import active_attempt
 from effactor.stream_agents._tables.app_tables import AppTables
 from effactor.stream_agents._tables.changes import Changes, current_changes
 from effactor.stream_agents._tables.drafts import NO_VALUE, Draft
@@ -48,7 +48,7 @@ class BaseTable:
         agent = "its agent" if owner is None else f"its agent, {owner.name!r},"
         verb = "change" if table.is_global else "use"
         what = f"{table.where}: only {agent} can {verb} it, while handling an event"
-        event = agents_event()
+        event = active_attempt()
         group = None if event is None else event.group
         if owner is not None and group == owner.group:
             return NotInEvent(f"{what} after its last group_by or through")
@@ -182,7 +182,7 @@ class Table(BaseTable, MutableMapping[Any, V]):
 
     @override
     def __iter__(self) -> Iterator[Any]:
-        texts = [text for draft in self._drafts_to_list() for text in draft.present()]
+        texts = [text for draft in self._drafts_to_list() for text in draft.present_keys()]
         return map(self._table.key_of, texts)
 
     @override

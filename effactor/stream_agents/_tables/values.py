@@ -34,16 +34,16 @@ they may differ from the field's former default.
 """
 
 
-def can_change(value: Any) -> bool:
+def may_be_mutable(value: Any) -> bool:
     """Return whether *value* may be mutable. Unknown types are assumed to be mutable."""
     if type(value) in SCALARS:
         return False
     if isinstance(value, tuple | frozenset):
-        return any(can_change(part) for part in value)  # pyright: ignore[reportUnknownVariableType]
+        return any(may_be_mutable(part) for part in value)  # pyright: ignore[reportUnknownVariableType]
     settings = getattr(value, "__dataclass_params__", None)
     if settings is None or not settings.frozen:
         return True
-    return any(can_change(getattr(value, each.name)) for each in fields(value))
+    return any(may_be_mutable(getattr(value, each.name)) for each in fields(value))
 
 
 def attributes_of(value: Any) -> tuple[str, ...]:

@@ -18,7 +18,7 @@ from effactor.stream_agents._tables.stores import (
     TableDefinition,
     TimedStore,
 )
-from effactor.streams._event_fields import moment
+from effactor.streams._event_fields import as_datetime
 
 if TYPE_CHECKING:
     from effactor.stream_agents._tables.changes import Changes
@@ -28,7 +28,7 @@ if TYPE_CHECKING:
 NEVER: Final = datetime.min.replace(tzinfo=UTC)
 
 
-_RECENT: Final = range(2010, 2040)
+_PLAUSIBLE_YEARS: Final = range(2010, 2040)
 """The years that we accept in event times if the current time is before 2010.
 
 Normally we reject events that are far in the future. But a simulation's clock starts before 2010,
@@ -41,7 +41,7 @@ _CLOCK_SKEW: Final = timedelta(seconds=1)
 
 
 # The metadata key that stores the latest event time, and when that event was handled.
-_LATEST: Final = f"{MARK}latest"
+_LATEST_TIME_KEY: Final = f"{MARK}latest"
 
 
 @final
@@ -66,7 +66,7 @@ class Clock:
     latest: datetime = NEVER
     latest_handled: datetime = NEVER
 
-    def least_with(self, source: str, time: datetime, sources: int) -> datetime:
+    def slowest_time_with(self, source: str, time: datetime, sources: int) -> datetime:
         """Return the slowest source's event time, assuming that *source* has reached *time*.
 
         *sources* is the total number of sources. Return `NEVER` if any has not sent an event yet.
@@ -108,21 +108,21 @@ class EventTimeStore(TimedStore):
         self._saved_latest = NEVER
 
     @abstractmethod
-    def ends_by(self, watermark: datetime) -> bool:
+    def any_expires_by(self, watermark: datetime) -> bool:
         """Return whether any entry would expire if the event time reached *watermark*."""
 
     @override
     def is_due(self) -> bool:
-        return self.ends_by(self.clock.idle_watermark)
+        return self.any_expires_by(self.clock.idle_watermark)
 
     @override
     def on_restored(self) -> None:
         # Forget the event times that we have seen, because another worker may have handled this
         # partition in the meantime.
         self.clock = Clock()
-        if _LATEST in self.marks:
+        if _LATEST_TIME_KEY in self.marks:
             # Ignore any extra fields that a future release may add.
-            times = self.marks[_LATEST].decode().split()[:2]
+            times = self.marks[_LATEST_TIME_KEY].decode().split()[:2]
             latest, handled = map(datetime.fromisoformat, times)
             self.clock = Clock(latest=latest, latest_handled=handled)
         self._saved_latest = self.clock.latest
@@ -133,7 +133,9 @@ class EventTimeStore(TimedStore):
         if clock.latest == self._saved_latest:
             return {}
         self._saved_latest = clock.latest
-        return {_LATEST: f"{clock.latest.isoformat()} {clock.latest_handled.isoformat()}".encode()}
+        return {
+            _LATEST_TIME_KEY: f"{clock.latest.isoformat()} {clock.latest_handled.isoformat()}".encode()
+        }
 
     def idle_time(self) -> datetime:
         """Return how far event time has advanced, assuming that no events are waiting.
@@ -160,7 +162,7 @@ class EventTimeStore(TimedStore):
             WrongTime: If the time is too far in the future.
         """
         time = self._checked(given_time)
-        least = self.clock.least_with(changes.source, time, changes.tables.sources)
+        least = self.clock.slowest_time_with(changes.source, time, changes.tables.sources)
         if self._has_timestamps and least > NEVER:
             least -= _CLOCK_SKEW
         timing = EventTiming(time, max(least, self.clock.idle_watermark))
@@ -169,11 +171,11 @@ class EventTimeStore(TimedStore):
 
     def _checked(self, given_time: object) -> datetime:
         try:
-            time = moment(self.table.where, given_time)
+            time = as_datetime(self.table.where, given_time)
         except ValueError as error:
             raise WrongTime(*error.args) from None
         now = self.now()
-        is_past = now.year < _RECENT.start and time.year in _RECENT
+        is_past = now.year < _PLAUSIBLE_YEARS.start and time.year in _PLAUSIBLE_YEARS
         if time - max(now, self.clock.latest) > self._ahead and not is_past:
             raise WrongTime(
                 f"{self.table.where}: the event's time {time} is more than {self._ahead} after "

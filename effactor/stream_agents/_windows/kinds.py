@@ -16,7 +16,7 @@ from typing import (
 )
 
 from effactor._internal.arguments import Duration, in_seconds
-from effactor.streams._event_fields import EPOCH, LONGEST, Field, part_of
+from effactor.streams._event_fields import EPOCH, MAX_DURATION, Field, field_getter
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -102,16 +102,16 @@ def _windows(
     where: str, size: Duration, step: Duration, time: Field | None, late: Duration, ahead: Duration
 ) -> Windows:
     least = timedelta.resolution.total_seconds()
-    size = in_seconds(where, "size", size, least=least, most=LONGEST)
+    size = in_seconds(where, "size", size, least=least, most=MAX_DURATION)
     step = in_seconds(
         where, "step", step, least=max(least, size / _MAX_WINDOWS_PER_EVENT), most=size
     )
-    late = in_seconds(where, "late", late, most=LONGEST)
-    ahead = in_seconds(where, "ahead", ahead, most=LONGEST)
+    late = in_seconds(where, "late", late, most=MAX_DURATION)
+    ahead = in_seconds(where, "ahead", ahead, most=MAX_DURATION)
     return Windows(
         size=timedelta(seconds=size),
         step=timedelta(seconds=step),
         late=timedelta(seconds=late),
-        time=None if time is None else part_of(where, "time", time),
+        time=None if time is None else field_getter(where, "time", time),
         ahead=timedelta(seconds=ahead),
     )

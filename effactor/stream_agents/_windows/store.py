@@ -43,7 +43,7 @@ Outer = TypeVar("Outer")
 Inner = TypeVar("Inner")
 
 
-_OPEN: Final = f"{MARK}open"  # the metadata key for the start of the oldest open window
+_OLDEST_OPEN_KEY: Final = f"{MARK}open"  # the metadata key for the start of the oldest open window
 _WINDOWS: Final = f"{MARK}windows"  # the metadata key for the window size and step
 _START_LENGTH: Final = len(NEVER.isoformat(timespec="microseconds"))
 
@@ -160,7 +160,7 @@ class Windowed(EventTimeStore):
 
     @property
     def _stored_oldest_open(self) -> datetime:
-        mark = self.marks.get(_OPEN)
+        mark = self.marks.get(_OLDEST_OPEN_KEY)
         return NEVER if mark is None else datetime.fromisoformat(mark.decode())
 
     def _oldest_open(self, timing: EventTiming) -> datetime:
@@ -172,15 +172,15 @@ class Windowed(EventTimeStore):
     # ------------------------------------------------------------ closing windows
 
     @override
-    def ends_by(self, watermark: datetime) -> bool:
+    def any_expires_by(self, watermark: datetime) -> bool:
         return bool(self._by_start) and not self._windows.is_open(min(self._by_start), watermark)
 
-    def _closes(self, changes: Changes) -> bool:
+    def _closes_window(self, changes: Changes) -> bool:
         """Return whether the current event moves the watermark past the end of a window."""
         timing = changes.timings.get(self)
         return timing is not None and self._oldest_open(timing) > self._stored_oldest_open
 
-    def _closed(self, changes: Changes) -> list[str]:
+    def _closing_window_keys(self, changes: Changes) -> list[str]:
         """Return the changelog keys of the windows that the current event closes, oldest first."""
         oldest = self._oldest_open(changes.timings[self])
         starts = sorted(start for start in self._by_start if start < oldest)
@@ -189,21 +189,23 @@ class Windowed(EventTimeStore):
     @override
     def entries_of(self, draft: Draft, changes: Changes) -> Entries:
         entries = draft.encoded()
-        if self._closes(changes):
-            entries |= dict.fromkeys(self._closed(changes))
-            entries[_OPEN] = self._oldest_open(changes.timings[self]).isoformat().encode()
+        if self._closes_window(changes):
+            entries |= dict.fromkeys(self._closing_window_keys(changes))
+            entries[_OLDEST_OPEN_KEY] = (
+                self._oldest_open(changes.timings[self]).isoformat().encode()
+            )
         if entries and self.marks.get(_WINDOWS) != self._shape:
             entries[_WINDOWS] = self._shape
         return entries
 
     @override
     def has_callbacks(self, changes: Changes) -> bool:
-        return self.table.on_close is not None and self._closes(changes)
+        return self.table.on_close is not None and self._closes_window(changes)
 
     @override
     async def run_callbacks(self, changes: Changes) -> None:
         """Call `on_window_close` for each window that an event closes, the oldest first."""
-        for window_key in self._closed(changes):
+        for window_key in self._closing_window_keys(changes):
             text = self.text_in(window_key)
             data = self.json_of(self.entries[window_key])
             window = ClosedWindow(self.table.name, text, self.start_in(window_key), data)

@@ -11,7 +11,7 @@ from typing_extensions import TypeVar, override
 from effactor._internal.quoting import quoted
 from effactor.stream_agents._tables.drafts import Draft
 from effactor.stream_agents._tables.table import BaseTable
-from effactor.stream_agents._tables.values import can_change
+from effactor.stream_agents._tables.values import may_be_mutable
 from effactor.stream_agents._windows.store import Windowed
 
 V = TypeVar("V")
@@ -87,7 +87,7 @@ class WindowedTable(BaseTable, Collection[Any], Generic[V]):
         draft = self._own_draft(key, text)
         windows = self._windows_of_event(draft, text)
         default = self._table.default
-        if not windows and default is not None and can_change(default()):
+        if not windows and default is not None and may_be_mutable(default()):
             # All windows for this event's time are already closed. The agent may be about to modify
             # the values in place, and that update would be silently lost. So mark the event as
             # late, as an assignment would.
@@ -175,7 +175,7 @@ def _store_of(draft: Draft) -> Windowed:
 def _changed_windows(draft: Draft) -> dict[str, dict[datetime, str]]:
     """Return the changelog keys of the windows changed in *draft*, by table key and start."""
     windows: dict[str, dict[datetime, str]] = {}
-    for window_key in draft.changed():
+    for window_key in draft.changed_values():
         of_key = windows.setdefault(Windowed.text_in(window_key), {})
         of_key[Windowed.start_in(window_key)] = window_key
     return windows

@@ -34,7 +34,7 @@ if TYPE_CHECKING:
     from effactor.stream_agents._tables.assignment import AssignedTables
     from effactor.topics._broker import Group
 
-_IDLE: Final = 1.0
+_IDLE_TIMEOUT: Final = 1.0
 """A source is considered idle after this many seconds without an event."""
 
 
@@ -54,7 +54,7 @@ async def advance_watermarks(tables: AssignedTables) -> None:
             consumer.system.log.warning(
                 "%s: windows stay open for now: %s", consumer.group, quoted(error)
             )
-            await asyncio.sleep(10 * _IDLE)
+            await asyncio.sleep(10 * _IDLE_TIMEOUT)
         for store in tables.timed_stores():
             if store.is_due():
                 tables.tick(store)
@@ -73,8 +73,10 @@ async def _pass_idle_sources(tables: AssignedTables) -> None:
     noted: dict[Clock, datetime] = {store.clock: store.idle_time() for store in stores}
     for clock in noted:
         clock.earliest = None
-    await asyncio.sleep(_IDLE)
-    if not any(store.clock in noted and store.ends_by(noted[store.clock]) for store in stores):
+    await asyncio.sleep(_IDLE_TIMEOUT)
+    if not any(
+        store.clock in noted and store.any_expires_by(noted[store.clock]) for store in stores
+    ):
         return
     for stage in tables.consumer.stages():
         await _catch_up(stage)
@@ -112,7 +114,7 @@ async def _groups(consumer: EventConsumer) -> list[Group]:
     groups: list[Group] = []
     for name in consumer.topic.topics:
         while (group := await broker.group(name, consumer.group)) is None:  # noqa: ASYNC110
-            await asyncio.sleep(_IDLE)
+            await asyncio.sleep(_IDLE_TIMEOUT)
         groups.append(group)
     return groups
 
@@ -122,7 +124,7 @@ async def _catch_up(consumer: EventConsumer) -> None:
     first = await _groups(consumer)
     now = first
     while not all(map(_has_passed, now, first)):
-        await asyncio.sleep(_IDLE / 4)
+        await asyncio.sleep(_IDLE_TIMEOUT / 4)
         now = await _groups(consumer)
 
 

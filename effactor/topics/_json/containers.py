@@ -15,10 +15,10 @@ from effactor.topics._json.shape import (
     Shape,
     WithContent,
     check_kind,
+    convert_at,
     kind_of,
     parse,
     serialize,
-    within,
 )
 
 if TYPE_CHECKING:
@@ -31,13 +31,13 @@ class Array(WithContent):
     @override
     def write(self, value: Any) -> Data:
         self.check_class(value)
-        return [within(index, self._content.write, item) for index, item in enumerate(value)]
+        return [convert_at(index, self._content.write, item) for index, item in enumerate(value)]
 
     @override
     def read(self, data: Data) -> Any:
         check_kind(data, list)
         return self.cls(
-            [within(index, self._content.read, item) for index, item in enumerate(data)]
+            [convert_at(index, self._content.read, item) for index, item in enumerate(data)]
         )
 
     @override
@@ -86,14 +86,16 @@ class FixedTuple(Shape):
     def write(self, value: Any) -> Data:
         self.check_class(value)
         self._check_length(value)
-        return [within(index, self._items[index].write, item) for index, item in enumerate(value)]
+        return [
+            convert_at(index, self._items[index].write, item) for index, item in enumerate(value)
+        ]
 
     @override
     def read(self, data: Data) -> Any:
         check_kind(data, list)
         self._check_length(data)
         return tuple(
-            within(index, self._items[index].read, item) for index, item in enumerate(data)
+            convert_at(index, self._items[index].read, item) for index, item in enumerate(data)
         )
 
     def _check_length(self, items: Sequence[object]) -> None:
@@ -121,7 +123,7 @@ class Entries(Shape):
     def write(self, value: Any) -> Data:
         self.check_class(value)
         pairs = [
-            [within("...", self._key.write, key), within("...", self._value.write, item)]
+            [convert_at("...", self._key.write, key), convert_at("...", self._value.write, item)]
             for key, item in value.items()
         ]
         if self._has_text_keys():
@@ -148,7 +150,7 @@ class Entries(Shape):
             for pair in data:
                 check_kind(pair, list)
         entries = {
-            within("...", self._key.read, key): within("...", self._value.read, item)
+            convert_at("...", self._key.read, key): convert_at("...", self._value.read, item)
             for key, item in pairs
         }
         return self._create(entries)

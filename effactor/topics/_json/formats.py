@@ -102,7 +102,7 @@ class Formats:
             shape = self._unregistered_shape(annotation)
             shapes = list(all_shapes(shape))  # this evaluates all annotations, and may fail
         except Exception as error:
-            raise TypeError(f"{scalars.needs_functions(annotation)}; {error}") from error
+            raise TypeError(f"{scalars.unsupported_type_message(annotation)}; {error}") from error
         general = _format_of(shape)
         if isinstance(shape, pydantic_types.PydanticModel) and not shape.own_fields:
             return JsonFormat(general.writers, shape.cls.model_validate_json)

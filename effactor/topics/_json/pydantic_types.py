@@ -20,10 +20,10 @@ from effactor.topics._json.shape import (
     Shape,
     WithContent,
     all_shapes,
+    convert_at,
     kind_of,
     serialize,
     with_floats,
-    within,
 )
 
 if TYPE_CHECKING:
@@ -123,7 +123,7 @@ def _read_field(field: JsonField, data: Data) -> dict[JsonField, object]:
     # Never fall back to pydantic for data with a "$type" tag. pydantic would ignore the tag, and
     # could pick the wrong class.
     if b'"$type"' in serialize(data):
-        return {field: within(field.name, field.shape.read, data)}
+        return {field: convert_at(field.name, field.shape.read, data)}
     with suppress(*MISMATCH_ERRORS):
         return {field: field.shape.read(data)}
     return {}

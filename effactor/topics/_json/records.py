@@ -14,7 +14,7 @@ from effactor._internal.declared import NO_DEFAULT, DeclaredField, declared_fiel
 from effactor._internal.exception_parts import ExceptionParts, put_together, take_apart
 from effactor._internal.type_hints import arguments_of, substitute
 from effactor.topics._json.scalars import Undeclared
-from effactor.topics._json.shape import Data, OwnShape, Shape, check_kind, within
+from effactor.topics._json.shape import Data, OwnShape, Shape, check_kind, convert_at
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection
@@ -87,7 +87,7 @@ class JsonObject(WithFields):
         self.check_class(value)
         present = self._values_of(value)
         return {
-            field.key: within(field.name, field.shape.write, present[field.name])
+            field.key: convert_at(field.name, field.shape.write, present[field.name])
             for field in self.fields
             if field.name in present
         }
@@ -96,7 +96,7 @@ class JsonObject(WithFields):
     def read(self, data: Data) -> Any:
         check_kind(data, dict)
         values = {
-            field.name: within(field.name, field.shape.read, data[field.key])
+            field.name: convert_at(field.name, field.shape.read, data[field.key])
             for field in self.fields
             if field.key in data
         }

@@ -19,7 +19,7 @@ from typing_extensions import override
 from effactor._internal.quoting import class_of, quoted
 from effactor._internal.standard_types import WRITTEN_AS_TEXT, is_zone_name
 from effactor._internal.subclasses import BASES
-from effactor._internal.type_hints import named
+from effactor._internal.type_hints import format_type
 from effactor.actors._ref import ActorRef
 from effactor.actors._virtual import ROOT
 from effactor.topics._json.shape import ALL_KINDS, Data, Shape, check_kind, kind_of, with_floats
@@ -239,7 +239,7 @@ class Unsupported(Shape):
     def __init__(self, annotation: Any, cls: type[Any]) -> None:
         self.cls = cls
         self.annotation = annotation
-        self._reason = needs_functions(annotation)
+        self._reason = unsupported_type_message(annotation)
 
     @override
     def write(self, value: Any) -> Data:
@@ -258,9 +258,9 @@ class Unsupported(Shape):
         return self.cls is msgspec.Raw or self.cls is msgspec.UnsetType
 
 
-def needs_functions(annotation: Any) -> str:
+def unsupported_type_message(annotation: Any) -> str:
     """Return the error message for a type that needs custom `encode` and `decode` functions."""
-    name = named(annotation)
+    name = format_type(annotation)
     return (
         f"{name} needs functions; write "
         f"ActorSystem(codec=Codec().with_({name}, encode=..., decode=...))"

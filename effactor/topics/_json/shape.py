@@ -124,7 +124,7 @@ https://github.com/msgspec/msgspec/blob/0.23.0/src/msgspec/_core.c
 """
 
 
-def within(step: str | int, convert: Callable[[Any], Any], part: Any) -> Any:
+def convert_at(step: str | int, convert: Callable[[Any], Any], part: Any) -> Any:
     """Return `convert(part)`. On failure, add *step* (a field or index) to the error's path."""
     try:
         return convert(part)

@@ -9,7 +9,7 @@ from typing import Any, Final, final, get_origin
 from typing_extensions import is_typeddict
 
 from effactor._internal.quoting import class_of, error_text, one_line
-from effactor._internal.type_hints import named
+from effactor._internal.type_hints import format_type
 from effactor.topics._json.formats import Formats, members_of
 from effactor.topics._json.scalars import Unsupported
 from effactor.topics._json.shape import MISMATCH_ERRORS, all_shapes
@@ -29,7 +29,7 @@ class SignalType:
 
     def __init__(self, annotation: Any) -> None:
         """Raise `TypeError` if JSON cannot be converted to this type."""
-        self._name = repr(annotation) if isinstance(annotation, str) else named(annotation)
+        self._name = repr(annotation) if isinstance(annotation, str) else format_type(annotation)
         refusal = (
             "free_signal: type must consist of builtin types, standard values such as datetime, "
             f"enums, literals and classes with fields, got {self._name}"
@@ -42,7 +42,11 @@ class SignalType:
             raise TypeError(f"{refusal}: {error_text(error)}") from error
         for shape in shapes:
             if isinstance(shape, Unsupported):
-                part = "" if shape is self._shape else f", which contains {named(shape.annotation)}"
+                part = (
+                    ""
+                    if shape is self._shape
+                    else f", which contains {format_type(shape.annotation)}"
+                )
                 raise TypeError(f"{refusal}{part}; {way_out}")
         self._classes = tuple(member for member in members_of(annotation) if _is_class(member))
 

@@ -43,7 +43,7 @@ class _Trial(NamedTuple):
 _trials: ContextVar[dict[tuple[Union, int], _Trial] | None] = ContextVar(
     "effactor_trials", default=None
 )
-"""The cached results of trying each union member on a piece of data. Only `Union._fitting` uses it.
+"""The cached results of trying each union member on a piece of data. Only `Union._try_members` uses it.
 """
 
 
@@ -129,7 +129,7 @@ class Union(Shape):
         names = [name for name, shape in self._members.items() if kind in shape.kinds()]
         if len(names) == 1:
             return self._members[names[0]].read(data)
-        values = self._fitting(names or list(self._members), data)
+        values = self._try_members(names or list(self._members), data)
         if not values:
             raise ValueError(f"it is none of {' | '.join(self._members)}")
         ignored = {name: _ignored_keys(self._members[name], data) for name in values}
@@ -138,7 +138,7 @@ class Union(Shape):
             raise ValueError(f"it fits {' and '.join(best)}; name one of them in the key {TYPE}")
         return values[best[0]]
 
-    def _fitting(self, names: list[str], data: Data) -> dict[str, Any]:
+    def _try_members(self, names: list[str], data: Data) -> dict[str, Any]:
         """Try to decode *data* as each member in *names*. Return the successful results by name."""
         outer = _trials.get()
         trials = {} if outer is None else outer

@@ -21,7 +21,7 @@ from effactor.programs._errors import Livelock
 from effactor.programs._names import name_of
 from effactor.programs._program import AnyProgram, Handle, Program
 from effactor.programs._structure import require_program
-from effactor.traces._record import Branch, Kind, TraceRecord, sentence
+from effactor.traces._record import Branch, Kind, TraceRecord, describe_record
 from effactor.traces._trace import Trace
 from effactor_interpreters.dry_run.answers import Answers
 from effactor_interpreters.dry_run.errors import MissingAnswer
@@ -209,7 +209,9 @@ class Recorder(VirtualOwner):
         for note in advice:
             error.add_note(note)
         if self.records:
-            last = [f"  {sentence(record)}" for record in self.records[-_RECORDS_IN_AN_ERROR:]]
+            last = [
+                f"  {describe_record(record)}" for record in self.records[-_RECORDS_IN_AN_ERROR:]
+            ]
             error.add_note("\n".join([f"the last of {len(self.records)} records:", *last]))
         raise Abandoned(error)
 

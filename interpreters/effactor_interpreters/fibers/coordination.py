@@ -19,7 +19,7 @@ from effactor.coordination._semaphore import (
     SemaphoreAcquire,
     SemaphoreAvailable,
     SemaphoreRelease,
-    counted,
+    format_permits,
 )
 from effactor.programs._exits import FailedWith
 from effactor_interpreters.fibers.exception_notes import LOG
@@ -89,7 +89,7 @@ class Contents:
         Their permits are not released, because a crash does not run finalizers.
         """
         for rules in list(self._rules.values()):
-            for line in rules.lines():
+            for line in rules.wait_queues():
                 for waiter in [waiter for waiter in line if waiter.fiber.owner is owner]:
                     del line[waiter]
             # The waiters that were queued behind the removed fibers may be able to continue now.
@@ -296,7 +296,7 @@ def semaphore_acquire(operation: SemaphoreAcquire, fiber: Fiber) -> Any:
         fiber.resume(None, partial(_undo, rules, rules.release, permits))
 
     def describe() -> str:
-        return f"{counted(operation.permits)} of {operation.semaphore.describe()}"
+        return f"{format_permits(operation.permits)} of {operation.semaphore.describe()}"
 
     wait = WaitInLine(fiber, operation, rules, describe, serve)
     return wait.begin(rules.waiting, operation.permits)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from functools import lru_cache
 from typing import TYPE_CHECKING, Any
 
-from effactor._internal.arguments import imported
+from effactor._internal.arguments import import_optional
 from effactor.programs._signals import Signal
 
 if TYPE_CHECKING:
@@ -38,7 +38,7 @@ def _signal_type(annotation: Any) -> SignalType:
 
 @lru_cache(maxsize=256)
 def _cached_signal_type(annotation: Any) -> SignalType:
-    imported("free_signal with a type", "msgspec", "msgspec", "topics")
+    import_optional("free_signal with a type", "msgspec", "msgspec", "topics")
     from effactor.topics._json.signal_types import SignalType
 
     return SignalType(annotation)

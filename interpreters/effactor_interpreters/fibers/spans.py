@@ -10,7 +10,7 @@ from __future__ import annotations
 from contextvars import Context
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, Self, TypeAlias, final
 
-from effactor._internal.arguments import imported
+from effactor._internal.arguments import import_optional
 from effactor._internal.quoting import error_text
 from effactor.actors._errors import AskFailed
 from effactor.programs._errors import Timeout
@@ -43,7 +43,7 @@ class Tracer:
     """Bundles an OpenTelemetry tracer with the lazily imported modules and context variable."""
 
     def __init__(self, provider: TracerProvider | None, messaging_system: str = "effactor") -> None:
-        imported("trace_messages", "opentelemetry.trace", "OpenTelemetry", "otel")
+        import_optional("trace_messages", "opentelemetry.trace", "OpenTelemetry", "otel")
         from opentelemetry import context, propagate, trace
 
         self.api: Final[Any] = trace

@@ -10,7 +10,7 @@ import inspect
 import typing
 
 from effactor._internal.quoting import quoted
-from effactor.actors._handler import marked
+from effactor.actors._handler import handler_mark_of
 from effactor.programs._structure import function_name
 
 
@@ -36,7 +36,7 @@ def why_never_called(key: object, *, for_messages: str, for_operations: str) -> 
     if hasattr(key, "__effactor_program__"):
         return "is a program, which runs as it is; give answers for the steps in it"
     name: str = getattr(key, "__name__", "")
-    if marked(key) is not None or name == "on_receive":
+    if handler_mark_of(key) is not None or name == "on_receive":
         return f"is a handler, which only its actor calls; {for_messages}"
     module: str = getattr(key, "__module__", None) or ""
     if module.startswith("effactor.") and name.startswith("free_"):

@@ -17,7 +17,7 @@ from __future__ import annotations
 from contextvars import ContextVar
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
-from effactor._internal.arguments import imported
+from effactor._internal.arguments import import_optional
 from effactor._internal.quoting import quoted
 from effactor.actors._ref import ActorRef, Unbound, binding_of
 from effactor.actors._virtual import Address
@@ -32,7 +32,9 @@ if TYPE_CHECKING:
 ClassTable: TypeAlias = dict[int, object]
 """The non-importable classes that have been exchanged with the other process, keyed by number."""
 
-_CLOUDPICKLE: Final = imported("a dispatcher of hosts", "cloudpickle", "cloudpickle", "processes")
+_CLOUDPICKLE: Final = import_optional(
+    "a dispatcher of hosts", "cloudpickle", "cloudpickle", "processes"
+)
 _CURRENT_COPIER: Final[ContextVar[Copier]] = ContextVar("effactor_copier")
 """The `Copier` that is currently unpickling, set by `Copier.load`. The functions that rebuild refs,
 classes and errors read it, because pickle cannot pass them any context.

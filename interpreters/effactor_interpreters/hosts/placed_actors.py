@@ -266,7 +266,7 @@ class ActorProxy(Actor[Any]):
                 "leave out keep_children or dispatcher"
             )
         if not is_known and (
-            kind.__effactor_persistent__ or props.over(kind.__effactor_props__) != props
+            kind.__effactor_persistent__ or props.with_defaults(kind.__effactor_props__) != props
         ):
             raise TypeError(
                 f"spawn: the options of the class {name} cannot be applied, because a function "

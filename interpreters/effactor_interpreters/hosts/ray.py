@@ -35,7 +35,7 @@ from typing import Any, Final, NamedTuple, TypeAlias, final
 
 from typing_extensions import override
 
-from effactor._internal.arguments import Duration, imported, in_seconds
+from effactor._internal.arguments import Duration, import_optional, in_seconds
 from effactor._internal.private_names import PYTHON, Defined, PrivateNames
 from effactor_interpreters.runtime.state.hosts import (
     Buffer,
@@ -270,7 +270,7 @@ class RayHosts(Hosts):
                 raise ValueError(
                     f"RayHosts: leave out {name}={value!r}; a system owns and supervises its hosts"
                 )
-        self._ray = imported("RayHosts", "ray", "Ray", "ray")
+        self._ray = import_optional("RayHosts", "ray", "Ray", "ray")
         self._options = {"num_cpus": 1, "scheduling_strategy": "SPREAD", **ray_options}
         self._class = self._ray.remote(**self._options, max_restarts=0)(EffactorHost)
 

@@ -14,7 +14,7 @@ from urllib.parse import quote, urlsplit
 
 from typing_extensions import override
 
-from effactor._internal.arguments import imported
+from effactor._internal.arguments import import_optional
 from effactor._internal.quoting import quoted
 from effactor_interpreters.redis.errors import ServerFull
 from effactor_interpreters.redis.inactivity import Traffic
@@ -71,8 +71,8 @@ def server_name(url: str) -> str:
 def settings_of(where: str, redis: object) -> Settings:
     """Validate a URL, client or pool, and return its settings. Errors never show the password."""
     for module in ("redis.asyncio", "hiredis"):
-        imported(where, module, "redis-py and hiredis", "redis")
-    imported(where, "msgspec", "msgspec", "redis")
+        import_optional(where, module, "redis-py and hiredis", "redis")
+    import_optional(where, "msgspec", "msgspec", "redis")
     pool = _pool_of(where, redis)
     credentials = (pool.connection_kwargs.get("username"), pool.connection_kwargs.get("password"))
     return Settings(_public_url(pool), partial(_new_connection, pool), hash(credentials))

@@ -14,7 +14,7 @@ from effactor._internal.module_names import module_of
 from effactor._internal.quoting import class_of, error_text, quoted, text_of
 from effactor.actors._envelope import SendOptions
 from effactor.actors._errors import AskFailed
-from effactor.actors._message import declared
+from effactor.actors._message import declaration_of
 from effactor.programs._errors import Failed
 from effactor.topics._codecs import Codec, Encoded
 from effactor.topics._errors import Undecodable, Unencodable
@@ -64,7 +64,7 @@ def codec_of(kinds: tuple[Any, ...], others: Codec) -> Codec:
 @cache
 def reply_codec(kind: Any, others: Codec) -> Codec:
     """Return a codec for the reply and failure types that the message class *kind* declares."""
-    declaration = declared(kind)
+    declaration = declaration_of(kind)
     return codec_of((declaration.reply, *declaration.failures), others)
 
 
@@ -264,7 +264,7 @@ def _rebuild_error(message: object, described: _DescribedError, codec: Codec) ->
 
 def _trusted_class(name: str, message: object) -> type[Exception] | None:
     """Look up an exception class among Python's, effactor's, and those *message* declares."""
-    failures = {_name(kind): kind for kind in declared(class_of(message)).failures}
+    failures = {_name(kind): kind for kind in declaration_of(class_of(message)).failures}
     module, _, qualname = name.partition(":")
     kind: object = failures.get(name)
     if kind is None and module in _TRUSTED_MODULES:

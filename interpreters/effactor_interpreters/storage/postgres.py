@@ -24,7 +24,7 @@ import time
 from functools import partial
 from typing import TYPE_CHECKING, Final, NamedTuple, TypeVar, final
 
-from effactor._internal.arguments import imported
+from effactor._internal.arguments import import_optional
 from effactor_interpreters.storage.database import POLL_INTERVAL, CommitUnknown, Hints
 from effactor_interpreters.storage.errors import StoreFailed
 from effactor_interpreters.storage.postgres_hints import NotifyHints
@@ -227,7 +227,7 @@ class PostgresDatabase:
     def __init__(self, where: str, url: str, argument: str = "store") -> None:
         self.path: str = name_of(where, url, argument)
         self.idle_timeout: float = 5.0
-        asyncpg = imported(f"{where}: a store in Postgres", "asyncpg", "asyncpg", "postgres")
+        asyncpg = import_optional(f"{where}: a store in Postgres", "asyncpg", "asyncpg", "postgres")
         settings = _settings_of(where, url)
         self.schema: str = settings.schema
         cache_size = _PREPARED_STATEMENTS if settings.prepares else 0

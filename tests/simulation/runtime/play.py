@@ -95,7 +95,7 @@ class Play:
         """List the fibers that still wait at queues and the like."""
         system: Any = system_of(self.system)
         for rules in system.coordination._rules.values():
-            for line in rules.lines():
+            for line in rules.wait_queues():
                 yield from line
 
     # ------------------------------------------------------------ actors

@@ -8,7 +8,7 @@ from typing import Any
 from django.core.management import BaseCommand
 from typing_extensions import override
 
-from effactor._internal.arguments import imported
+from effactor._internal.arguments import import_optional
 
 
 class Command(BaseCommand):
@@ -25,7 +25,7 @@ class Command(BaseCommand):
 
     @override
     def handle(self, *args: Any, **options: Any) -> None:
-        imported("manage.py effactor", "click", "click", "django")
+        import_optional("manage.py effactor", "click", "click", "django")
         from effactor.cli._main import run_command
         from effactor.django._command import command
 

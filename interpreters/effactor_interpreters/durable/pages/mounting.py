@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable
 from typing import Any, Literal
 
-from effactor._internal.arguments import check_type, imported
+from effactor._internal.arguments import check_type, import_optional
 from effactor._internal.quoting import Redact, quoted, redact_with
 from effactor_interpreters.durable.interpreter import Durable, sql_engine_of
 
@@ -47,8 +47,8 @@ def ui(
     engine = sql_engine_of("ui", durable)
     with redact_with(redact):  # fail early if *redact* is an invalid pattern
         pass
-    imported("ui", "starlette", "starlette", "ui")
-    imported("ui", "jinja2", "jinja2", "ui")
+    import_optional("ui", "starlette", "starlette", "ui")
+    import_optional("ui", "jinja2", "jinja2", "ui")
     from effactor_interpreters.durable.pages.app import RunsApp
 
     return RunsApp(durable, engine, allow, redact).asgi

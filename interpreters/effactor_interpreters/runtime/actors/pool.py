@@ -124,7 +124,10 @@ class PoolRouter(Router):
                 f"pool: each worker must handle one message at a time, but {kind.__name__} is "
                 f"declared reentrant or concurrent; spawn {kind.__name__} without a pool"
             )
-        if configuration.props.over(replace(declared, concurrency=None)) != configuration.props:
+        if (
+            configuration.props.with_defaults(replace(declared, concurrency=None))
+            != configuration.props
+        ):
             raise ValueError(
                 f"pool: the pool cannot apply the options of {kind.__name__}, {declared!r}, "
                 f"because a function creates its workers; write pool({kind.__name__}, ...), or "

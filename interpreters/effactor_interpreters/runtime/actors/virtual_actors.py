@@ -23,7 +23,7 @@ from effactor.actors._errors import ActorStopped
 from effactor.actors._mailbox_order_and_overflow import FifoInbox, Full
 from effactor.actors._ref import ActorRef, binding_of
 from effactor.actors._spawn_options import props
-from effactor.actors._virtual import ROOT, Address, VirtualId, kind_of, name_of
+from effactor.actors._virtual import ROOT, Address, VirtualId, checked_virtual_id, kind_of
 from effactor_interpreters.fibers.outcomes import FATAL
 from effactor_interpreters.fibers.timer_labels import TimeoutLabel
 from effactor_interpreters.runtime.actors.configured import ConfiguredCell
@@ -387,7 +387,7 @@ class Activations(Part):
 
         *how* holds the spawn options for the actor's next start.
         """
-        name = name_of(where, cls, id_)
+        name = checked_virtual_id(where, cls, id_)
         activation = self.active.get(name)
         if activation is None:
             self.system.bind()

@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from typing import TYPE_CHECKING, final
 
-from effactor._internal.arguments import Duration, waiting_time
+from effactor._internal.arguments import Duration, checked_timeout
 from effactor.actors._checks import check_options
 from effactor_interpreters.runtime.asking import deadlocks
 from effactor_interpreters.runtime.state.cell import Cell
@@ -29,7 +29,7 @@ def ask_seconds(system: System, timeout: Duration | None, where: str) -> float |
         return system.ask_timeout
     if (type(timeout) is float or type(timeout) is int) and 0 <= timeout < math.inf:
         return timeout  # the usual case needs no further checks
-    return None if timeout == math.inf else waiting_time(where, timeout)
+    return None if timeout == math.inf else checked_timeout(where, timeout)
 
 
 def time_to_wait(
@@ -88,7 +88,8 @@ class Asker:
         limits = [] if timeout is None else [timeout]
         fiber = self.fiber
         # Turn the program's deadline into a timeout for the ask. Skip this if the deadline will
-        # interrupt the fiber anyway (`interrupts_fiber`), or if the fiber is uninterruptible (`masked`).
+        # interrupt the fiber anyway (`interrupts_fiber`), or if the fiber is uninterruptible
+        # (`masked`).
         if (
             fiber is not None
             and fiber.deadline

@@ -12,7 +12,7 @@ from typing_extensions import TypeVar, override
 
 from effactor.actors._envelope import SendOptions
 from effactor.streams._iterated import Iterated
-from effactor.streams._running import unacknowledged
+from effactor.streams._running import nothing_to_acknowledge
 from effactor_interpreters.fibers.timer_labels import ask_timeout_label
 from effactor_interpreters.runtime.asking.asker import Asker, ask_seconds, limit_of
 from effactor_interpreters.runtime.asking.deadlocks import Party, external_consumer
@@ -47,7 +47,7 @@ class Pulled(Iterated[T]):
 
     def taken(self) -> Callable[[], object]:
         """Return a function that acknowledges all items taken so far."""
-        return unacknowledged()
+        return nothing_to_acknowledge()
 
     def leave(self) -> None:
         """Stop reading from this source."""

@@ -12,7 +12,7 @@ from itertools import chain, islice
 from types import coroutine
 from typing import TYPE_CHECKING, Any, final
 
-from effactor.streams._running import MAX_CHUNK_SIZE, unacknowledged
+from effactor.streams._running import MAX_CHUNK_SIZE, nothing_to_acknowledge
 from effactor_interpreters.runtime.state.replies import settle
 from effactor_interpreters.runtime.turns.turn import as_task
 
@@ -47,7 +47,7 @@ class IterableSource:
 
     def taken(self) -> Callable[[], object]:
         """Return a function that does nothing: these items need no acknowledgment."""
-        return unacknowledged()
+        return nothing_to_acknowledge()
 
 
 @final
@@ -199,7 +199,7 @@ class AsyncIterableSource:
 
     def taken(self) -> Callable[[], object]:
         """Return a function that does nothing: these items need no acknowledgment."""
-        return unacknowledged()
+        return nothing_to_acknowledge()
 
 
 async def cancel_and_wait(task: Task[None] | None) -> None:

@@ -233,7 +233,7 @@ class Dispatchers(Part):
     ) -> Callable[[], Any] | None:
         """If the actor should run in a host process, return a factory for its local proxy."""
         kind = factory.func if isinstance(factory, partial) else factory
-        name = props.over(getattr(kind, "__effactor_props__", DEFAULT)).dispatcher
+        name = props.with_defaults(getattr(kind, "__effactor_props__", DEFAULT)).dispatcher
         if name not in self.hosts:
             return None
         is_proxy = hasattr(kind, "__effactor_placed__")

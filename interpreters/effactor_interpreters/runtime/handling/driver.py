@@ -23,7 +23,7 @@ from typing import TYPE_CHECKING, Any, Final, final
 from effactor._internal.quoting import quoted
 from effactor.actors._behavior import NoGuardHolds
 from effactor.actors._errors import ActorStopped
-from effactor.actors._message import PLAIN, is_declared
+from effactor.actors._message import PLAIN_REPLY_TYPES, is_declared
 from effactor.programs._program import Program
 from effactor_interpreters.fibers.outcomes import Marker
 from effactor_interpreters.runtime.handling.receiving import receive, report_failure
@@ -125,7 +125,7 @@ def _drive(driver: Driver) -> Steps[None]:
                 answer = cell.behavior.every[type(item)](cell.actor, item)
                 if type(answer) is COROUTINE:
                     answer = yield from answer
-                if type(answer) not in PLAIN and isinstance(answer, WORK):
+                if type(answer) not in PLAIN_REPLY_TYPES and isinstance(answer, WORK):
                     if len(cell.system.pool) < PROGRAM_DEPTH_RESERVE and isinstance(
                         answer, Program
                     ):
@@ -236,7 +236,7 @@ def batch(cell: Cell, inbox: Any) -> Steps[None]:
                 answer = handler(cell.actor, item)
                 if type(answer) is COROUTINE:
                     answer = yield from answer
-                if answer is None or type(answer) in PLAIN:
+                if answer is None or type(answer) in PLAIN_REPLY_TYPES:
                     if reply is None:
                         continue  # the common case: a tell needs no reply
                 elif isinstance(answer, WORK):

@@ -16,7 +16,7 @@ from types import GeneratorType
 from typing import TYPE_CHECKING, Any, Final, cast
 
 from effactor._internal.quoting import quoted
-from effactor.actors._message import PLAIN
+from effactor.actors._message import PLAIN_REPLY_TYPES
 from effactor.programs._step_keys import new_attempt
 from effactor_interpreters.fibers.outcomes import Marker
 from effactor_interpreters.runtime.handling.handler_calls import call_handler, finish_work
@@ -117,7 +117,7 @@ async def _call_handler(envelope: MessageEnvelope, message: object) -> Any:
         answer = call_handler(cell, envelope, message)
         if type(answer) is COROUTINE:
             answer = await answer
-        if type(answer) not in PLAIN and isinstance(answer, WORK):
+        if type(answer) not in PLAIN_REPLY_TYPES and isinstance(answer, WORK):
             answer = await finish_work(cell, envelope, message, answer)
         return answer
     finally:

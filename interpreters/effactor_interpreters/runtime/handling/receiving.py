@@ -10,7 +10,7 @@ from __future__ import annotations
 from asyncio import CancelledError
 from typing import TYPE_CHECKING, Any
 
-from effactor.actors._message import PLAIN, is_declared
+from effactor.actors._message import PLAIN_REPLY_TYPES, is_declared
 from effactor.events import Delivered, HandlerRaised, Replied
 from effactor.programs._step_keys import SubtaskId, unstored_work
 from effactor_interpreters.fibers.context_variables import (
@@ -93,7 +93,7 @@ def receive(envelope: MessageEnvelope, cell: Cell, *, is_prepared: bool = False)
             answer = call_handler(cell, envelope, message)
             if type(answer) is COROUTINE:
                 answer = yield from answer
-            if type(answer) not in PLAIN and isinstance(answer, WORK):
+            if type(answer) not in PLAIN_REPLY_TYPES and isinstance(answer, WORK):
                 answer = yield from finish_work(cell, envelope, message, answer)
         else:
             if configuration.inner_chain is None:

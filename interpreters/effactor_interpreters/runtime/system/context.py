@@ -5,7 +5,7 @@ from __future__ import annotations
 from threading import get_ident
 from typing import TYPE_CHECKING, Any
 
-from effactor._internal.arguments import Duration, in_seconds, time_left
+from effactor._internal.arguments import Duration, checked_delay, in_seconds
 from effactor.actors._behavior_builder import check_become
 from effactor.actors._checks import check_options, check_spawn, require_ref
 from effactor.actors._errors import ActorStopped
@@ -13,7 +13,7 @@ from effactor.actors._ref import ActorRef, binding_of
 from effactor.actors._spawn_options import props
 from effactor.actors._supervision import StopMode
 from effactor.actors._timers import ScheduleOnce
-from effactor.schedules._kinds import SHORTEST
+from effactor.schedules._kinds import MIN_INTERVAL
 from effactor_interpreters.runtime.actors.finding import binding_for
 from effactor_interpreters.runtime.actors.spawning import spawn
 from effactor_interpreters.runtime.actors.watching import unwatch, watch
@@ -195,7 +195,7 @@ class CellContext(Orchestrating):
         """Send a message after a delay."""
         cell = self._cell
         ref = _timer_target("schedule_once", cell, to)
-        delay = time_left("schedule_once", "delay", delay)
+        delay = checked_delay("schedule_once", "delay", delay)
         timer = Scheduled(cell, message, ref, "once")
         envelope = envelope_of(cell.system.current_cell())
         tell_after_delay(ScheduleOnce(delay, ref, message), timer, cell, envelope)
@@ -206,7 +206,7 @@ class CellContext(Orchestrating):
     ) -> Recurring:
         """Send a message repeatedly, at each multiple of an interval from now."""
         ref = _timer_target("every", self._cell, to)
-        interval = in_seconds("every", "interval", interval, least=SHORTEST)
+        interval = in_seconds("every", "interval", interval, least=MIN_INTERVAL)
         return Recurring(self._cell, interval, message, ref)
 
 

@@ -9,7 +9,7 @@ from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, cast
 
-from effactor._internal.arguments import count, waiting_time
+from effactor._internal.arguments import checked_timeout, count
 from effactor._internal.quoting import quoted
 from effactor.actors._checks import check_options, check_spawn
 from effactor.actors._ref import ActorRef, Ask
@@ -17,7 +17,7 @@ from effactor.actors._sending import AskEphemeral
 from effactor.actors._spawn_stop_join import Lookup
 from effactor.actors._streamed_replies import CREDITS
 from effactor.programs._errors import BranchesFailed
-from effactor.programs._parallel import FirstSuccess, Gather, Zip, check_concurrency, collected
+from effactor.programs._parallel import FirstSuccess, Gather, Zip, check_concurrency, checked_tuple
 from effactor.programs._program import Fail, FlatMap, Lash
 from effactor_interpreters.fibers.at_once import AtOnce, NoReplyYet
 from effactor_interpreters.fibers.outcomes import OperationFailed
@@ -71,7 +71,7 @@ class Orchestrating:
         """Send several messages to one target concurrently, and return the replies."""
         builder = _AskBuilder("traverse", how, several=True)
         check_concurrency("traverse", concurrency)
-        given = collected("traverse", "inputs", inputs)
+        given = checked_tuple("traverse", "inputs", inputs)
         messages = messages_for(self._cell.system, target, given)
         programs = tuple([builder.one(target, message) for message in messages])
         return builder.run(self._cell, Gather(programs, concurrency, "fail_fast"))
@@ -159,7 +159,7 @@ class _AskBuilder:
     def __init__(self, where: str, how: dict[str, Any], *, several: bool = False) -> None:
         """Validate the keyword arguments *how*. Set *several* if they apply to many messages."""
         self._where = where
-        self.timeout: float | None = waiting_time(where, how.pop("timeout", None))
+        self.timeout: float | None = checked_timeout(where, how.pop("timeout", None))
         self.options: SendOptions | None = how.pop("options", None)
         if how:
             raise TypeError(f"{where}: unknown option {next(iter(how))!r}")
@@ -178,7 +178,7 @@ class _AskBuilder:
         programs: list[Program[Any, Any]] = []
         if _is_awaitable(asks):
             raise _not_a_pair_error(self._where, asks)
-        for pair in collected(self._where, "asks", asks):
+        for pair in checked_tuple(self._where, "asks", asks):
             match pair:
                 case (target, message):
                     programs.append(self.one(target, message))

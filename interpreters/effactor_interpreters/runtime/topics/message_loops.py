@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple, final
 
 from typing_extensions import override
 
-from effactor.streams._running import unacknowledged
+from effactor.streams._running import nothing_to_acknowledge
 from effactor_interpreters.runtime.asking.reply_consumers import Pulled, call_on_system_thread
 from effactor_interpreters.runtime.state.dead_letters import SLOW
 from effactor_interpreters.runtime.topics.group_retries import Deliveries
@@ -99,7 +99,7 @@ class _MessageSource:
 
     def taken(self) -> Callable[[], object]:
         """Return a function that acknowledges all messages taken so far."""
-        return unacknowledged()
+        return nothing_to_acknowledge()
 
     def end(self) -> None:
         """Mark the source as finished, and wake the consumer."""

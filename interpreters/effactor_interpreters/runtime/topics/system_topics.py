@@ -10,7 +10,7 @@ from typing_extensions import override
 from effactor._internal.arguments import check_type, count
 from effactor._internal.quoting import quoted
 from effactor.topics._broker import Broker, check_not_redis
-from effactor.topics._topic import MOST_WAITING, Subscription, Topic, subscription_of
+from effactor.topics._topic import MAX_QUEUED_MESSAGES, Subscription, Topic, subscription_of
 from effactor_interpreters.runtime.state.parts import Part, Reading
 
 if TYPE_CHECKING:
@@ -130,7 +130,7 @@ class Topics(Part):
 
 
 def open_messages(
-    system: System, topic: Topic[Any] | Subscription[Any], capacity: int = MOST_WAITING
+    system: System, topic: Topic[Any] | Subscription[Any], capacity: int = MAX_QUEUED_MESSAGES
 ) -> Messages:
     """Subscribe code outside of actors, as `ActorSystem.messages` describes."""
     system.bind()

@@ -22,7 +22,7 @@ from io import BytesIO
 from typing import Final, get_args
 
 from effactor._internal.quoting import quoted
-from effactor.faults._fault import RECORDED, check_clock
+from effactor.faults._fault import RECORDED_KINDS, check_clock
 from effactor_interpreters.simulation.choices.conditions import TASK_ORDERS, Conditions
 from effactor_interpreters.simulation.choices.script import (
     IDENTITY_BYTES,
@@ -102,7 +102,7 @@ class Recording:
             last = each.position
         _varint(data, len(self.script.faults))
         for fault in self.script.faults:
-            _varint(data, RECORDED.index(fault.kind))
+            _varint(data, RECORDED_KINDS.index(fault.kind))
             _varint(data, _PLACES.index(fault.place))
             # Add 1 to `lasting`, because it is -1 for a permanent fault and varints are unsigned.
             numbers = fault.at, fault.events, fault.message, fault.lasting + 1, fault.default
@@ -128,11 +128,12 @@ def is_of_later_release(token: str) -> bool:
     return prefix is not None and int(prefix[1]) > _FORMAT
 
 
-def decode(token: str, scenario: str | None) -> Recording:
+def decode(token: str, scenario: str | None, *, is_command_line: bool = False) -> Recording:
     """Decode a token.
 
     Args:
         scenario: The name of the scenario that the token must belong to. None skips that check.
+        is_command_line: Whether errors name options of `effactor replay` instead of arguments.
     """
     is_text = isinstance(token, str)  # pyright: ignore[reportUnnecessaryIsInstance]
     if is_text and token.startswith(_OLD):
@@ -158,7 +159,8 @@ def decode(token: str, scenario: str | None) -> Recording:
         raise BadToken(token, "it is damaged; copy the complete token") from None
     if written is None:
         reason = f"it does not belong to the scenario {scenario!r}"
-        raise BadToken(token, f'{reason}; if the scenario was renamed, replay with mode="guided"')
+        option = "--guided" if is_command_line else 'mode="guided"'
+        raise BadToken(token, f"{reason}; if the scenario was renamed, replay with {option}")
     cheap = {("drop", "step"), ("duplicate", "step")}
     if sum((each.kind, each.place) not in cheap for each in written.script.faults) > _MAX_FAULTS:
         reason = f"it has more than {_MAX_FAULTS:,} faults, so the replay would take too long"
@@ -189,7 +191,7 @@ def _read(reader: _TokenReader, scenario: str | None) -> Recording | None:
         deviations.append(Deviation(position, index, event, default, at))
     faults: list[RecordedFault] = []
     for _ in range(reader.varint()):
-        kind = RECORDED[reader.varint()]
+        kind = RECORDED_KINDS[reader.varint()]
         place = _PLACES[reader.varint()]
         at, events, message, lasting, default = (reader.varint() for _ in range(5))
         target = reader.text()

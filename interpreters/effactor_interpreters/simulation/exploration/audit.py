@@ -15,8 +15,8 @@ from itertools import zip_longest
 from typing import TYPE_CHECKING, Any, Final
 
 from effactor._internal.canonical import canonical
-from effactor.programs._names import shown
-from effactor.traces._record import TraceRecord, sentence
+from effactor.programs._names import format_value
+from effactor.traces._record import TraceRecord, describe_record
 from effactor_interpreters.simulation.errors import NonDeterminism
 from effactor_interpreters.simulation.scenario.run import Run, repeatable_end, repeatable_trace
 from effactor_interpreters.simulation.servers.connections import LEFTOVER_STATE
@@ -27,12 +27,12 @@ if TYPE_CHECKING:
 
 # How many records of two traces we compare to see whether they have the same events in a different
 # order.
-_NEARBY: Final = 100
+_COMPARED_RECORDS: Final = 100
 _DAY: Final = 86_400
 """The seconds in a day. We assume that a number within a day of `time.time()` is a timestamp."""
 _UNITS: Final = (1, 10**3, 10**6, 10**9)
 """Ticks per second for clocks that count seconds, milliseconds, microseconds or nanoseconds."""
-_ADDRESS: Final = 2**32
+_MIN_ADDRESS: Final = 2**32
 """The threshold above which we assume that an integer is a memory address."""
 _WORDS: Final = re.compile(r"[\w.+-]+")
 _NUMBER: Final = re.compile(r"-?\d+(?:\.\d+)?(?:e[+-]?\d+)?")
@@ -94,15 +94,20 @@ def _is_server_choice(first: Run[Any], second: Run[Any]) -> bool:
 
 
 def _difference(first: Run[Any], second: Run[Any]) -> NonDeterminism | None:
-    one = first.trace.records
-    two = second.trace.records
+    one = first.recorded.trace.records
+    two = second.recorded.trace.records
     for index, (a, b) in enumerate(zip_longest(_texts(first), _texts(second))):
         if a != b:
-            return _different(one[index:], two[index:])
+            return _difference_error(one[index:], two[index:])
     ends = [run.value if run.error is None else run.error for run in (first, second)]
     texts = repeatable_end(first), repeatable_end(second)
     if texts[0] != texts[1]:
-        return NonDeterminism(shown(ends[0]), shown(ends[1]), "the end of the run", _likely(*texts))
+        return NonDeterminism(
+            format_value(ends[0]),
+            format_value(ends[1]),
+            "the end of the run",
+            _likely_cause(*texts),
+        )
     made = first.recorded
     remade = second.recorded
     if made.choices != remade.choices or made.widths != remade.widths:
@@ -120,7 +125,9 @@ def contradiction(failing: Run[Any]) -> NonDeterminism:
     """
     error = failing.error
     likely = failing.recorded.why_runs_differ(LEFTOVER_STATE)
-    found = NonDeterminism("it passed", f"it raised {shown(error)}", "the end of the run", likely)
+    found = NonDeterminism(
+        "it passed", f"it raised {format_value(error)}", "the end of the run", likely
+    )
     found.__cause__ = error
     return found.with_traceback(None if error is None else error.__traceback__)
 
@@ -133,14 +140,17 @@ def _text(record: TraceRecord) -> tuple[Any, ...]:
     return (record.kind, record.source, record.target, record.time, canonical(record.subject))
 
 
-def _different(one: Sequence[TraceRecord], two: Sequence[TraceRecord]) -> NonDeterminism:
+def _difference_error(one: Sequence[TraceRecord], two: Sequence[TraceRecord]) -> NonDeterminism:
     """Return the error for two traces that differ. Both arguments start at the first difference."""
     likely = LEFTOVER_STATE
     if _same_multiset(one, two):
         likely = ORDER
     elif one and two and (one[0].kind, one[0].source) == (two[0].kind, two[0].source):
-        likely = _likely(canonical(one[0].subject), canonical(two[0].subject))
-    a, b = (f"{rest[0].source}: {sentence(rest[0])}" if rest else "the end" for rest in (one, two))
+        likely = _likely_cause(canonical(one[0].subject), canonical(two[0].subject))
+    a, b = (
+        f"{rest[0].source}: {describe_record(rest[0])}" if rest else "the end"
+        for rest in (one, two)
+    )
     return NonDeterminism(a, b, f"step {(one or two)[0].step}", likely)
 
 
@@ -148,7 +158,7 @@ def _same_multiset(one: Sequence[TraceRecord], two: Sequence[TraceRecord]) -> bo
     """Return whether both traces start with the same events, but in a different order."""
     # Each record's count in `one`, minus its count in `two`.
     surplus: Counter[tuple[str, ...]] = Counter()
-    for a, b in zip(one[:_NEARBY], two[:_NEARBY], strict=False):
+    for a, b in zip(one[:_COMPARED_RECORDS], two[:_COMPARED_RECORDS], strict=False):
         surplus[_unnumbered(a)] += 1
         surplus[_unnumbered(b)] -= 1
         if not any(surplus.values()):
@@ -165,7 +175,7 @@ def _unnumbered(record: TraceRecord) -> tuple[str, ...]:
     return tuple(_NUMBERED.sub("#", text) for text in texts)
 
 
-def _likely(one: str, two: str) -> str:
+def _likely_cause(one: str, two: str) -> str:
     """Guess the cause of nondeterminism from the text of one value in two runs."""
     if _IN_A_REPR.search(one):
         one = _IN_A_REPR.sub("0x", one)
@@ -184,7 +194,7 @@ def _likely(one: str, two: str) -> str:
         return CLOCK
     if _CHANCE.search(one) and _CHANCE.search(two):
         return CHANCE
-    if any(number >= _ADDRESS and number.is_integer() for number in numbers):
+    if any(number >= _MIN_ADDRESS and number.is_integer() for number in numbers):
         return ADDRESS
     return LEFTOVER_STATE
 
@@ -197,4 +207,4 @@ def _is_clock(number: float) -> bool:
     since = (abs(number / unit - c) < _MINUTE for unit in (1, 10**9) for c in clocks[1:])
     # Accept a match with a monotonic clock only if the number is fractional or very large. A small
     # whole number is more likely a counter.
-    return any(near) or ((not number.is_integer() or number > _ADDRESS) and any(since))
+    return any(near) or ((not number.is_integer() or number > _MIN_ADDRESS) and any(since))

@@ -11,12 +11,12 @@ from __future__ import annotations
 
 from collections.abc import Callable, Coroutine, Sequence
 from dataclasses import replace
-from typing import Any, Final, Literal, overload
+from typing import Any, Literal, overload
 
 from effactor._internal.arguments import check_choice
 from effactor._internal.typevars import A
 from effactor.programs._errors import Livelock
-from effactor.programs._names import shown
+from effactor.programs._names import format_value
 from effactor.programs._program import Program
 from effactor_interpreters.simulation.choices.script import (
     ScriptChooser,
@@ -38,13 +38,6 @@ from effactor_interpreters.simulation.scenario.run import (
     Setup,
 )
 from effactor_interpreters.simulation.scenario.simulation import Simulation
-
-CHANGED: Final = (
-    "the program has changed since the token was created, or it behaves differently in each "
-    'process, as with the order of a set of strings (PYTHONHASHSEED); replay with mode="guided" '
-    "(effactor replay --guided), which looks for the same events in changed code"
-)
-"""The likely cause that we report when a strict replay diverges from the recorded run."""
 
 
 @overload
@@ -138,13 +131,16 @@ def replay_checked(
     servers: RealServers,
     *,
     is_warm: bool,
+    is_command_line: bool = False,
 ) -> Run[Any]:
     """Like `replay`, but with arguments that are already validated.
 
-    Set *is_warm* to skip the warm-up run if the scenario has already run in this process.
+    Set *is_warm* to skip the warm-up run if the scenario has already run in this process. With
+    *is_command_line*, errors name the options of `effactor replay` instead of arguments.
     """
     # Only a strict replay checks the scenario's name, so that a guided replay works after a rename.
-    recording = decode(token, scenario_name(scenario) if mode == "strict" else None)
+    name = scenario_name(scenario) if mode == "strict" else None
+    recording = decode(token, name, is_command_line=is_command_line)
     script = recording.script
     # A token holds no servers, because their URLs may have passwords.
     conditions = replace(recording.conditions, servers=servers)
@@ -156,7 +152,7 @@ def replay_checked(
         # Even in guided mode, try a strict replay first. If the code is unchanged, that gives
         # exactly the recorded run.
         run = again(ScriptChooser(script, "strict"))
-        mismatch = _mismatch(run, recording)
+        mismatch = _mismatch(run, recording, is_command_line=is_command_line)
         if mismatch is None:
             return run
         if mode == "guided":
@@ -172,26 +168,34 @@ def replay_checked(
     return run
 
 
-def _mismatch(run: Run[Any], recording: Recording) -> NonDeterminism | None:
+def _mismatch(
+    run: Run[Any], recording: Recording, *, is_command_line: bool
+) -> NonDeterminism | None:
     """Return an error that says how a strict replay differs from its token, or None."""
     error = run.error
     if isinstance(error, Livelock):
         # Don't report a livelock as a mismatch. The replay may simply have a lower `max_steps` than
         # the recorded run.
         return None
+    option = "--guided" if is_command_line else 'mode="guided" (effactor replay --guided)'
+    likely = (
+        "the program has changed since the token was created, or it behaves differently in each "
+        f"process, as with the order of a set of strings (PYTHONHASHSEED); replay with {option}, "
+        "which looks for the same events in changed code"
+    )
     # In this case the replay stopped early, at the first choice where the possible events differed
     # from the recorded events.
     if isinstance(error, NonDeterminism) and run.misaligned:
-        return NonDeterminism(error.expected, error.found, likely=CHANGED)
+        return NonDeterminism(error.expected, error.found, likely=likely)
     # Either the run ended before it used all recorded choices, or the scenario swallowed the
     # chooser's `NonDeterminism`.
     if run.misaligned:
-        end = "no failure" if error is None else shown(error)
+        end = "no failure" if error is None else format_value(error)
         expected = f"{run.misaligned} more deviations or faults"
-        return NonDeterminism(expected, f"the end of the run, and {end}", likely=CHANGED)
+        return NonDeterminism(expected, f"the end of the run, and {end}", likely=likely)
     # The replay made all the recorded choices. Check that the events between those choices were the
     # same too.
     if run.recorded.program != recording.program:
         expected = "the same events as in the recorded run, up to its last deviation or fault"
-        return NonDeterminism(expected, "different events before it", likely=CHANGED)
+        return NonDeterminism(expected, "different events before it", likely=likely)
     return None

@@ -7,11 +7,19 @@ from platform import python_version
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from effactor._internal.quoting import one_line, text_of, without_addresses
-from effactor.traces._html import code, element, safe
-from effactor.traces._sequence import DrawnRun, badge, changes_of, compared, duration, runs_html
+from effactor.traces._html import code, element, safe_html
+from effactor.traces._sequence import (
+    DrawnRun,
+    badge,
+    changes_of,
+    comparison_html,
+    duration,
+    runs_html,
+)
 from effactor_interpreters.simulation.errors import Violation
 from effactor_interpreters.simulation.reports import explain
-from effactor_interpreters.simulation.reports.diagram import with_clients
+from effactor_interpreters.simulation.reports.diagram import with_readable_names
+from effactor_interpreters.simulation.reports.facts import with_annotations
 from effactor_interpreters.simulation.reports.observed_steps import (
     ObservedRun,
     ProcessDeath,
@@ -33,11 +41,11 @@ if TYPE_CHECKING:
     from effactor.traces._steps import DiagramStep, KeyedSteps
     from effactor_interpreters.simulation.reports.facts import FailureFacts
 
-_TITLE: Final = 100  # the maximum length of the page title
-_ERROR: Final = 4_000  # the maximum length of the error message on the page
+_MAX_TITLE_LENGTH: Final = 100  # the maximum length of the page title
+_MAX_ERROR_LENGTH: Final = 4_000  # the maximum length of the error message on the page
 # The maximum number of steps that the diagram numbers, if we could not identify a specific race.
-_NUMBERED: Final = 8
-_RECORDS: Final = 2_000  # the maximum number of trace records that the page lists
+_MAX_NUMBERED_STEPS: Final = 8
+_MAX_RECORDS: Final = 2_000  # the maximum number of trace records that the page lists
 _KEY: Final = {
     "<mark>": " <mark>Marked</mark> values differ between the runs.",
     'class="state"': ' <span class="state">Blue boxes</span> hold what a step has changed.',
@@ -65,6 +73,7 @@ class ComparedRuns(NamedTuple):
 
 def compare_runs(failure: FailureFacts, observe: Callable[[str], ObservedRun]) -> ComparedRuns:
     """Rerun the failing and the passing run, by passing their tokens to *observe*."""
+    failure = with_annotations(failure)
     runs = [observe(token) for token in (failure.token, failure.passing_token) if token]
     # If the run that should pass has failed this time, don't show it as the passing run.
     if runs[-1].error is not None:
@@ -76,8 +85,8 @@ def compare_runs(failure: FailureFacts, observe: Callable[[str], ObservedRun]) -
         # without being redacted, so they might contain part of a secret.
         failure = replace(failure, error=again.error, deviations=tuple(again.deviations))
     if not again.is_swept:
-        failure = replace(failure, died=again.run.died, trace=again.run.trace)
-    failure = with_clients(failure)
+        failure = replace(failure, died=again.run.died, trace=again.run.recorded.trace)
+    failure = with_readable_names(failure)
     failing, *others = steps_of_runs(runs)
     passing = others[0] if others else {}
     if again.is_swept:
@@ -90,7 +99,11 @@ def compare_runs(failure: FailureFacts, observe: Callable[[str], ObservedRun]) -
 def title_of(error: BaseException) -> str:
     """Return the error's first line as a title, or its class name if that is empty or too long."""
     text = without_addresses(text_of(error)).partition("\n")[0]
-    return one_line(text, _TITLE) if 0 < len(text) <= _TITLE else type(error).__name__
+    return (
+        one_line(text, _MAX_TITLE_LENGTH)
+        if 0 < len(text) <= _MAX_TITLE_LENGTH
+        else type(error).__name__
+    )
 
 
 def failure_element(runs: ComparedRuns) -> str:
@@ -105,10 +118,10 @@ def failure_element(runs: ComparedRuns) -> str:
     _add_remarks(twins, runs.deaths)
     sentence = "".join(map(_part, _capitalized(story)))
     rows = "".join(_story_row(step, twins[step]) for step in story.steps)
-    trace = replace(failure.trace, records=failure.trace.records[:_RECORDS])
-    count = "All" if len(failure.trace) <= _RECORDS else "The first"
+    trace = replace(failure.trace, records=failure.trace.records[:_MAX_RECORDS])
+    count = "All" if len(failure.trace) <= _MAX_RECORDS else "The first"
     how = "\n".join([*explain.how_found(failure), f"Python {python_version()}"])
-    diagram = runs_html(_drawn(runs))
+    diagram = runs_html(_runs_to_draw(runs))
     key = "".join(text for html, text in _KEY.items() if html in diagram)
     parts = [
         _heading(failure),
@@ -117,7 +130,7 @@ def failure_element(runs: ComparedRuns) -> str:
         diagram,
         _other_workflows(failure),
         f'<p class="key">Time runs downwards.{key}</p>' if runs.passing else "",
-        f'<h2>Replay</h2><pre class="command">{safe(explain.command(failure))}</pre>',
+        f'<h2>Replay</h2><pre class="command">{safe_html(explain.command(failure))}</pre>',
         _details("How it was found", how),
         _details(f"{count} {len(trace):,} events", trace.to_text()),
     ]
@@ -126,20 +139,23 @@ def failure_element(runs: ComparedRuns) -> str:
 
 def _other_workflows(failure: FailureFacts) -> str:
     needs = explain.preconditions(failure)
-    sentences = [needs and f"The failure needs {needs}", explain.unrelated(failure).capitalize()]
+    sentences = [
+        needs and f"The failure needs {needs}",
+        explain.describe_unrelated(failure).capitalize(),
+    ]
     text = " ".join(f"{sentence}." for sentence in sentences if sentence)
-    return text and f'<p class="key">{safe(text)} Only the workflows that race are drawn.</p>'
+    return text and f'<p class="key">{safe_html(text)} Only the workflows that race are drawn.</p>'
 
 
 def _heading(failure: FailureFacts) -> str:
     error = failure.error
     title = title_of(error)
     where = "a crash sweep" if failure.strategy == explain.SWEEP else failure.scenario
-    heading = f'<p class="about">{safe(f"{type(error).__name__} in {where}")}</p>'
-    heading += f"<h1>{safe(title)}</h1>"
+    heading = f'<p class="about">{safe_html(f"{type(error).__name__} in {where}")}</p>'
+    heading += f"<h1>{safe_html(title)}</h1>"
     rest = without_addresses(text_of(error)).removeprefix(title).strip()
-    rest = "\n".join(filter(None, [rest[:_ERROR], *explain.caveats(failure)]))
-    return f'{heading}<pre class="error">{safe(rest)}</pre>' if rest else heading
+    rest = "\n".join(filter(None, [rest[:_MAX_ERROR_LENGTH], *explain.caveats(failure)]))
+    return f'{heading}<pre class="error">{safe_html(rest)}</pre>' if rest else heading
 
 
 def _story_of_search(failure: FailureFacts, steps: KeyedSteps) -> FailureSentence:
@@ -160,7 +176,7 @@ def _story_of_search(failure: FailureFacts, steps: KeyedSteps) -> FailureSentenc
         if step.changes:
             latest_writes[step.source] = step
     ordered = [step for step in steps.values() if step in chosen]
-    return FailureSentence([explain.summary(failure)], ordered[:_NUMBERED])
+    return FailureSentence([explain.summary(failure)], ordered[:_MAX_NUMBERED_STEPS])
 
 
 def _add_remarks(
@@ -191,16 +207,16 @@ def _part(part: SentencePart) -> str:
     if isinstance(part, Mention):
         return f'<span class="whole">{badge(part.step)}{part.text and code(part.text)}</span>'
     if isinstance(part, Participant):
-        return f"<b>{safe(part.name)}</b>"
-    return safe(part)
+        return f"<b>{safe_html(part.name)}</b>"
+    return safe_html(part)
 
 
 def _story_row(step: DiagramStep, twin: DiagramStep | None) -> str:
     line = code(step.label.text(80))
     if step.line is not None:
         line = f"{code(step.line.text) if step.line.text else line}"
-        line += f" <small>{safe(step.line.place)}</small>"
-    who = "" if step.kind == "crash" else safe(step.source)
+        line += f" <small>{safe_html(step.line.place)}</small>"
+    who = "" if step.kind == "crash" else safe_html(step.source)
     return f"<li>{badge(step)}<b>{who}</b><div>{line}</div><div>{_effect(step, twin)}</div></li>"
 
 
@@ -209,7 +225,7 @@ def _effect(step: DiagramStep, twin: DiagramStep | None) -> str:
         return changes_of(step, twin)
     if step.reply is not None and step.reply.head != "None":
         other = twin.reply if twin else None
-        effect = f"gets {compared(step.reply, other, 50, names=True)}"
+        effect = f"gets {comparison_html(step.reply, other, 50, names=True)}"
         if other is not None and other != step.reply:
             text = other.text(40, names=True, unlike=[step.reply])
             effect += f" <i>where the passing run gets</i> {code(text)}"
@@ -218,11 +234,13 @@ def _effect(step: DiagramStep, twin: DiagramStep | None) -> str:
         # We saw no change, but can only say "looks like": two different objects may have the same
         # repr, and we compare only a part of large values.
         return "<i>writes what looks like the old value</i>"
-    remark = f" <em>{safe(step.remark)}</em>" if step.remark else ""
-    return (compared(step.label, twin.label if twin else None, 120) if step.line else "") + remark
+    remark = f" <em>{safe_html(step.remark)}</em>" if step.remark else ""
+    return (
+        comparison_html(step.label, twin.label if twin else None, 120) if step.line else ""
+    ) + remark
 
 
-def _drawn(runs: ComparedRuns) -> list[DrawnRun]:
+def _runs_to_draw(runs: ComparedRuns) -> list[DrawnRun]:
     error = runs.failure.error
     has_crash = any(step.kind == "crash" for step in runs.failing.values())
     is_swept = runs.failure.strategy == explain.SWEEP and has_crash
@@ -242,6 +260,4 @@ def _drawn(runs: ComparedRuns) -> list[DrawnRun]:
 
 
 def _details(title: str, text: str) -> str:
-    return (
-        f'<details class="more"><summary>{safe(title)}</summary><pre>{safe(text)}</pre></details>'
-    )
+    return f'<details class="more"><summary>{safe_html(title)}</summary><pre>{safe_html(text)}</pre></details>'

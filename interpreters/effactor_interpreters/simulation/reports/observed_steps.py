@@ -9,21 +9,21 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from effactor.actors._errors import Deadlock
-from effactor.traces._snapshot import changes_between, snapshot_of, words
+from effactor.traces._snapshot import changes_between, snapshot_of, snapshot_of_text
 from effactor.traces._steps import (
     DiagramStep,
     KeyedSteps,
     SourceLine,
     StepKind,
     StepList,
-    keyed,
+    index_steps,
     lane_of,
 )
 from effactor_interpreters.fibers.endless_waits import waits_of
 from effactor_interpreters.fibers.timer_labels import RunTimerLabel
 from effactor_interpreters.simulation.choices.script import unnumbered
 from effactor_interpreters.simulation.events.events import SCENARIO
-from effactor_interpreters.simulation.events.timers import ending, is_timeout
+from effactor_interpreters.simulation.events.timers import describe_firing, is_timeout
 from effactor_interpreters.simulation.reports.diagram import path_of
 from effactor_interpreters.simulation.reports.observer import (
     LockUse,
@@ -79,7 +79,7 @@ class ObservedRun(NamedTuple):
     Attributes:
         error: The run's exception, or None if it passed.
         deviations: How the run differs from the default order, or from a run without a crash.
-        is_swept: Whether the run belongs to a crash sweep.
+        swept_run: The id of a crash sweep's main durable run, or None outside of a sweep.
         deaths: The crashes that the sweep caused.
         repeated: The operations that ran both before and after a crash.
     """
@@ -88,9 +88,13 @@ class ObservedRun(NamedTuple):
     observer: StepObserver
     error: BaseException | None
     deviations: Sequence[str]
-    is_swept: bool = False
+    swept_run: str | None = None
     deaths: Sequence[ProcessDeath] = ()
     repeated: Sequence[object] = ()
+
+    @property
+    def is_swept(self) -> bool:
+        return self.swept_run is not None
 
 
 def steps_of_runs(runs: Sequence[ObservedRun]) -> list[KeyedSteps]:
@@ -107,7 +111,7 @@ def steps_of_runs(runs: Sequence[ObservedRun]) -> list[KeyedSteps]:
     first, *others = (_StepMaker(*pair, shared, has_locks=has_locks).steps() for pair in pairs)
     for steps in others:
         _rename_lanes(steps, first)
-    return [keyed(steps) for steps in (first, *others)]
+    return [index_steps(steps) for steps in (first, *others)]
 
 
 def _rename_lanes(steps: Sequence[DiagramStep], model: Sequence[DiagramStep]) -> None:
@@ -179,7 +183,7 @@ def _checked_variables(run: ObservedRun) -> set[str]:
     """
     owners = {id(use.place.owner) for use in _all_uses(run) if use.path == SCENARIO}
     # Skip programs that use `free_call`, because their writes are already drawn beside the call.
-    callers = {record.source for record in run.run.trace if record.kind == "call"}
+    callers = {record.source for record in run.run.recorded.trace if record.kind == "call"}
     of_tasks = (use for use in _variable_uses(run) if not use.client)
     writes = (use for use in of_tasks if use.place.writes and use.path not in callers)
     return {use.place.text for use in writes if id(use.place.owner) in owners and not run.is_swept}
@@ -198,7 +202,7 @@ class _StepMaker:
     ) -> None:
         self._observed = observed
         self._has_locks = has_locks
-        self._names: Mapping[str, str] = observed.run.clients
+        self._names: Mapping[str, str] = observed.run.recorded.clients
         self._list = StepList(self._lane)
         self._calls: dict[str, DiagramStep] = {}  # each program's latest `free_call` step, by path
         self._time = 0.0
@@ -214,7 +218,7 @@ class _StepMaker:
         noise = noise_in(run)
         late = {record.step: record for record in run.late}
         self._add_uses(entries[0])
-        for record in run.trace:
+        for record in run.recorded.trace:
             if isinstance(record.subject, Deadlock) and record.subject is self._observed.error:
                 break  # the remaining records only show the error propagating
             point = None if focus is None else focus.tracker.point_of_record(record.step)
@@ -236,8 +240,10 @@ class _StepMaker:
         return self._without_idle_timers()
 
     def _lane(self, path: str) -> str:
-        lane = lane_of(self._names.get(path, path))
-        return "the run" if self._observed.is_swept and lane == "run sweep" else lane
+        name = self._names.get(path, path)
+        if isinstance(name, DurableRunName) and name.run == self._observed.swept_run:
+            return "the run"
+        return lane_of(name)
 
     def _add_record(self, record: TraceRecord, entry: ObservedEntry, point: Hashable) -> None:
         is_own = self._observed.is_swept and record.source == _SWEPT_RUN
@@ -260,21 +266,23 @@ class _StepMaker:
         elif record.kind == "timer":
             self._describe_timer(step, record.subject)
         elif record.kind == "restart":
-            step.label = words(f"restarts after {type(record.subject).__name__}")
+            step.label = snapshot_of_text(f"restarts after {type(record.subject).__name__}")
         elif record.kind == "io":
             self._describe_io(step, record)
         elif record.kind == "crash" and is_own:
-            step.label = words("The process dies")
+            step.label = snapshot_of_text("The process dies")
             step.source = self._list.steps[0].source if len(self._list.steps) > 1 else "the run"
             step.target = step.source
 
     def _describe_timer(self, step: DiagramStep, what: str) -> None:
         if isinstance(what, RunTimerLabel):
-            step.label = words(ending("timer"))
+            step.label = snapshot_of_text(describe_firing("timer"))
             step.source = self._lane(DurableRunName.of(what.run))
             step.target = step.source
             return
-        step.label = words(ending(what).replace(" to /", " to "))
+        # Shorten a receiver's path as the lanes do. The label has no field for that path, because
+        # asks and tells would pay for it outside of simulations too.
+        step.label = snapshot_of_text(describe_firing(what).replace(" to /", " to "))
         if is_timeout(what):
             step.detail = "timeout"
 
@@ -283,10 +291,10 @@ class _StepMaker:
         if isinstance(subject, DatabaseRequest):
             step.kind = "statement"
             step.target = lane_of(record.target)
-            step.label = words(subject.label)
+            step.label = snapshot_of_text(subject.label)
             step.shape = subject.shape
             return
-        step.label = words(render(str(subject), self._names))
+        step.label = snapshot_of_text(render(str(subject), self._names))
         if not isinstance(subject, RequestOutcome):
             return
         if subject.kind == "waits":
@@ -316,7 +324,7 @@ class _StepMaker:
         behind = [step.source for step in waits if step.target == last.source]
         if len(behind) == 1 and not any(step.target in behind for step in waits):
             (holder,) = behind
-            label = words(f"waits for the lock of {holder}")
+            label = snapshot_of_text(f"waits for the lock of {holder}")
             wait = DiagramStep("wait", last.source, holder, label, last.time)
             wait.line = last.line
             steps.insert(index + 1, wait)
@@ -355,7 +363,7 @@ class _StepMaker:
 
     def _add_lock(self, use: LockUse) -> None:
         if self._has_locks:
-            label = words(f"{use.verb} {use.lock}")
+            label = snapshot_of_text(f"{use.verb} {use.lock}")
             step = DiagramStep(use.verb, self._lane(use.path), _LOCKS, label, self._time)
             step.shape = use.lock
             step.line = use.line
@@ -363,7 +371,9 @@ class _StepMaker:
 
     def _add_variable(self, use: VariableUse, name: str) -> None:
         kind: StepKind = "write" if use.place.writes else "read"
-        step = DiagramStep(kind, self._lane(use.path), VARIABLES, words(f"{kind} {name}"))
+        step = DiagramStep(
+            kind, self._lane(use.path), VARIABLES, snapshot_of_text(f"{kind} {name}")
+        )
         step.time = self._time
         step.client = use.client and self._lane(use.client)
         step.resource = name
@@ -392,7 +402,9 @@ class _StepMaker:
             if lock := observer.awaited_locks.get(path):
                 what = f"the lock {lock}"
             lane = self._lane(path)
-            step = DiagramStep("wait", lane, lane, words(f"waits for {what}"), self._time)
+            step = DiagramStep(
+                "wait", lane, lane, snapshot_of_text(f"waits for {what}"), self._time
+            )
             step.line = observer.last_line(path)
             if wait.reply is not None:
                 step.detail = "reply"

@@ -34,7 +34,7 @@ from effactor.traces._snapshot import (
     changes_between,
     snapshot_of,
     snapshot_of_fields,
-    words,
+    snapshot_of_text,
 )
 from effactor_interpreters.fibers.parallel import branch_in
 from effactor_interpreters.fibers.source_lines import frames_of, is_user_file, line_of
@@ -213,11 +213,11 @@ class StepObserver:
         # was called. This line can be removed when we drop support for 3.12. See:
         # https://github.com/python/cpython/issues/103615
         sys._getframe().f_trace_opcodes = True  # noqa: SLF001  # pyright: ignore[reportPrivateUsage]
-        sys.settrace(self._called)
+        sys.settrace(self._on_call)
         if self.focus is not None:
             # Trace threads only if we know which workflows race. Tracing all threads would cost too
             # much, because a server runs whole web frameworks in its threads.
-            threading.settrace(self._called)
+            threading.settrace(self._on_call)
         return self
 
     def __exit__(self, *_error: object) -> None:
@@ -227,7 +227,7 @@ class StepObserver:
         self._end_write()
         self._end_turn()
 
-    def _stops(self) -> bool:
+    def _stop_if_too_expensive(self) -> bool:
         """Stop tracing if it has become too expensive, and return whether it has stopped."""
         if self._work > _MAX_WORK:
             self.is_complete = False
@@ -250,12 +250,12 @@ class StepObserver:
 
     # ------------------------------------------------------------ calls
 
-    def _called(self, frame: FrameType, _event: str, _arg: object) -> Any:
+    def _on_call(self, frame: FrameType, _event: str, _arg: object) -> Any:
         code = frame.f_code
         world = current_world.get()
         if world is None or world.participants.system is None or world.record.has_ended:
             return None
-        if self._stops():
+        if self._stop_if_too_expensive():
             return None
         if self._is_out_of_focus():
             self._end_write()
@@ -266,7 +266,11 @@ class StepObserver:
             self._enter(world, frame)
             return self._trace_instructions(frame)
         caller = frame.f_back
-        if caller is not None and is_written_by_user(caller.f_code) and _is_senders(caller, world):
+        if (
+            caller is not None
+            and is_written_by_user(caller.f_code)
+            and _belongs_to_sender(caller, world)
+        ):
             self._note_site(world, frame, source_line(caller))
         # Detect calls to the simulator's own functions by comparing code objects. That way, those
         # functions do not have to notify the observer.
@@ -281,7 +285,7 @@ class StepObserver:
             self._note_lock(world, frame, "release")
         elif code is _ACQUIRES:
             frame.f_trace_lines = False
-            return self._acquiring
+            return self._trace_acquire
         return None
 
     def _trace_instructions(self, frame: FrameType) -> Any:
@@ -424,7 +428,7 @@ class StepObserver:
         if self._active is not None and self._active.path != path:
             self._end_turn()
         self._work += 1
-        if self._stops() or _is_setting_up(frame):
+        if self._stop_if_too_expensive() or _is_setting_up(frame):
             return
         client = self._client(world)
         if world.participants.cell_at(path) is not None and not client:
@@ -479,7 +483,7 @@ class StepObserver:
         count = self._lock_names[name]
         self._locks[lock] = name if count == 1 else f"{name}#{count}"
 
-    def _acquiring(self, frame: FrameType, event: str, result: object) -> Any:
+    def _trace_acquire(self, frame: FrameType, event: str, result: object) -> Any:
         world = current_world.get()
         if event == "return" and world is not None:
             if result is True:
@@ -488,7 +492,7 @@ class StepObserver:
                 self.awaited_locks[world.participants.sender()] = self._locks.get(
                     frame.f_locals["self"], ""
                 )
-        return self._acquiring
+        return self._trace_acquire
 
     def _note_lock(
         self, world: SimulatedWorld, frame: FrameType, verb: Literal["acquire", "release"]
@@ -560,7 +564,7 @@ def thread_stack(world: SimulatedWorld, path: str) -> list[FrameType]:
 
 def task_stack(world: SimulatedWorld, path: str) -> list[FrameType]:
     """Return the frames of a suspended task, innermost last."""
-    for task in world.loop().unfinished():
+    for task in world.loop().unfinished_tasks():
         if task.effactor_path == path and task is not world.participants.current_task():
             return list(frames_of(task.get_coro()))
     return []
@@ -574,7 +578,7 @@ def _users_stack(frame: FrameType | None) -> tuple[str, ...]:
     return tuple(reversed(lines))
 
 
-def _is_senders(frame: FrameType, world: SimulatedWorld) -> bool:
+def _belongs_to_sender(frame: FrameType, world: SimulatedWorld) -> bool:
     """Return whether *frame* belongs to the task or actor that is currently running.
 
     This is not always the case. While one actor spawns another, the runtime calls methods of the
@@ -619,7 +623,7 @@ def _value_at(place: MemoryPlace, frame: FrameType) -> object:
         case "all items":
             return owner
         case (key,) if class_of(owner) is set:
-            return words("present") if key in owner else ABSENT
+            return snapshot_of_text("present") if key in owner else ABSENT
         case (key,):
             return owner.get(key, ABSENT)
         case name if isinstance(owner, CodeType):

@@ -40,7 +40,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, Final, NamedTuple, TypeVar
 
 from typing_extensions import override
 
-from effactor._internal.arguments import imported
+from effactor._internal.arguments import import_optional
 from effactor_interpreters.fibers.phrases import join_phrases, phrase
 from effactor_interpreters.fibers.synchronous import SECOND
 from effactor_interpreters.simulation.choices.servers import WITHOUT_TLS
@@ -95,7 +95,7 @@ FROM pg_attrdef JOIN pg_class ON pg_class.oid = adrelid GROUP BY relname
 _INSERT: Final = re.compile(r"(?i)\b(?:insert\s+into|copy)\s+(?:\S+\.)?\"?(\w+)")
 _DEADLOCK: Final = "40P01"
 """The SQLSTATE `deadlock_detected`."""
-_SHOWN: Final = 2
+_MAX_SHOWN: Final = 2
 """The maximum number of statements that the trace shows for one request."""
 
 CLOCK_IS_BEHIND: Final = (
@@ -137,7 +137,9 @@ class PostgresWatcher:
     """
 
     def __init__(self, url: ServerUrl) -> None:
-        self._asyncpg = imported("a Postgres URL in servers", "asyncpg", "asyncpg", "postgres")
+        self._asyncpg = import_optional(
+            "a Postgres URL in servers", "asyncpg", "asyncpg", "postgres"
+        )
         self._url = url
         self._loop = asyncio.SelectorEventLoop()
         self._connection: Any = None  # asyncpg has no types
@@ -214,7 +216,7 @@ class PostgresWatchers:
         """Leave the connections open, because later runs reuse them."""
 
 
-class _OwedCommit(NamedTuple):
+class _PostponedCommit(NamedTuple):
     """An implicit commit that we have postponed to a separate step.
 
     Attributes:
@@ -255,7 +257,7 @@ class PostgresLink(ServerLink):
         self._listens = False
         # The types of upcoming replies to our own injected messages, which the client must not see.
         self._hidden: deque[bytes] = deque()
-        self._owed: _OwedCommit | None = None
+        self._postponed_commit: _PostponedCommit | None = None
 
     @property
     def pid(self) -> int:
@@ -274,8 +276,8 @@ class PostgresLink(ServerLink):
 
     @property
     @override
-    def owes_commit(self) -> bool:
-        return self._owed is not None and not self.is_closed
+    def has_postponed_commit(self) -> bool:
+        return self._postponed_commit is not None and not self.is_closed
 
     @override
     def serve_now(self) -> bool:
@@ -285,7 +287,7 @@ class PostgresLink(ServerLink):
         # our statement is waiting for. Run a postponed commit now. This works even while the event
         # loop is blocked.
         committing = [
-            each for each in self._postgres.links if each.owes_commit and not each.is_busy
+            each for each in self._postgres.links if each.has_postponed_commit and not each.is_busy
         ]
         return self.is_busy and any(each.serve_now() for each in committing)
 
@@ -295,9 +297,9 @@ class PostgresLink(ServerLink):
     def take_request(self) -> OutgoingRequest | None:
         if not self._has_started:
             return self._take_first_request()
-        if self._owed is not None:
+        if self._postponed_commit is not None:
             role = RequestRole.IMPLICIT_COMMIT
-            return OutgoingRequest(self._owed.text, self._commit, role, may_commit=True)
+            return OutgoingRequest(self._postponed_commit.text, self._commit, role, may_commit=True)
         messages: list[wire.WireMessage] = []
         for message in wire.messages_in(self.from_client):
             if message.kind == wire.TERMINATE:
@@ -402,9 +404,9 @@ class PostgresLink(ServerLink):
         return is_whole and is_outside and may_change_rows(sql)
 
     def _send_uncommitted(self, data: bytes, kinds: Sequence[bytes], text: str) -> None:
-        self._owed = _OwedCommit(text, is_simple=kinds[-1] == wire.QUERY)
+        self._postponed_commit = _PostponedCommit(text, is_simple=kinds[-1] == wire.QUERY)
         self._is_idle = False
-        if self._owed.is_simple:
+        if self._postponed_commit.is_simple:
             self._hidden += (wire.COMMAND_COMPLETE, wire.READY, wire.READY)
             self._send(wire.query(b"BEGIN") + data, [wire.QUERY, wire.QUERY])
         else:
@@ -412,9 +414,9 @@ class PostgresLink(ServerLink):
 
     def _commit(self) -> None:
         """Send the postponed commit. If the request failed, the server rolls back instead."""
-        assert self._owed is not None
-        is_simple = self._owed.is_simple
-        self._owed = None
+        assert self._postponed_commit is not None
+        is_simple = self._postponed_commit.is_simple
+        self._postponed_commit = None
         if is_simple:
             self._hidden.append(wire.COMMAND_COMPLETE)
             self._send(wire.query(b"COMMIT"), [wire.QUERY])
@@ -448,7 +450,7 @@ class PostgresLink(ServerLink):
             real.recv(1)  # the server closes this connection once it has signalled the backend
 
     @override
-    def ask_for_pushes(self) -> None:
+    def flush_notifications(self) -> None:
         # Send a Sync message to make the server flush its notifications, but only while the
         # connection is idle. In a transaction the server withholds notifications anyway, and a Sync
         # would end the client's pipeline.
@@ -513,7 +515,7 @@ class PostgresLink(ServerLink):
         while self._due and wire.READY not in self._due[0]:
             self._due.popleft()
         self._is_skipping = not self._due
-        if self._owed is not None:
+        if self._postponed_commit is not None:
             # We had postponed this statement's autocommit to a later step. The error has already
             # released the statement's locks, so end its transaction now.
             self._commit()
@@ -522,8 +524,8 @@ class PostgresLink(ServerLink):
 
 
 def _joined(statements: Sequence[str]) -> str:
-    more = len(statements) - _SHOWN
-    return "; ".join(statements[:_SHOWN]) + (f"; and {more} more" if more > 0 else "")
+    more = len(statements) - _MAX_SHOWN
+    return "; ".join(statements[:_MAX_SHOWN]) + (f"; and {more} more" if more > 0 else "")
 
 
 class PostgresServer(RealServer[PostgresLink]):
@@ -563,7 +565,7 @@ class PostgresServer(RealServer[PostgresLink]):
                 for look in self.connections.after_transaction:
                     look()
             except OSError as error:
-                raise self.connections.lose(self.url, error) from error
+                raise self.connections.record_server_failure(self.url, error) from error
 
     def check_statement(self, sql: str) -> None:
         """Record whether *sql* uses random numbers, directly or through a column's default."""
@@ -573,7 +575,7 @@ class PostgresServer(RealServer[PostgresLink]):
             check(self._watcher.defaults.get(table, ""), f"a default of {table}")
 
     @override
-    def do_all_wait(self) -> bool:
+    def are_all_blocked(self) -> bool:
         busy = self.busy_links()
         if any(not link.pid or link.is_interrupted or link.is_closing for link in busy):
             return False

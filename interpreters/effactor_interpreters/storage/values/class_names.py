@@ -26,7 +26,7 @@ from weakref import WeakKeyDictionary
 from effactor._internal.arguments import check_type
 from effactor._internal.module_names import (
     importable_module,
-    is_of_effactor,
+    is_effactor_module,
     module_of,
     public_package,
 )
@@ -127,7 +127,7 @@ def _possible_names(cls: type[Any]) -> Iterator[str]:
     # modules.
     others = sorted(sys.modules.keys() - {"__main__", "builtins", "sys"})
     for module in (cls.__module__, *others, "__main__"):
-        if is_of_effactor(module):
+        if is_effactor_module(module):
             continue
         for variable, content in list(_variables(sys.modules.get(module)).items()):
             if content is cls:
@@ -155,7 +155,7 @@ def _loaded_class(name: str) -> Any:
             found = _variables(found).get(part)
         if issubclass(type(found), type):
             return found
-    return _private_class(module, path) if is_of_effactor(module) else None
+    return _private_class(module, path) if is_effactor_module(module) else None
 
 
 def _private_class(package: str, name: str) -> object:

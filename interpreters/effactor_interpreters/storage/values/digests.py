@@ -30,7 +30,7 @@ from effactor._internal.declared import NO_DEFAULT, declared_fields
 from effactor._internal.exception_parts import take_apart
 from effactor._internal.fields import fields
 from effactor._internal.quoting import class_of
-from effactor._internal.subclasses import plain_equal
+from effactor._internal.subclasses import as_builtin_value
 from effactor.topics._topic import Topic
 from effactor_interpreters.storage.values import models
 from effactor_interpreters.storage.values.forms import form_of
@@ -140,7 +140,7 @@ class Digester:
         content = models.content_of(value)
         if content is not NO_DEFAULT:
             return f"{self._name(cls)}({self.text(content)})"
-        plain = plain_equal(value)
+        plain = as_builtin_value(value)
         if plain is not None:
             return self.text(plain)
         return self._code(value)

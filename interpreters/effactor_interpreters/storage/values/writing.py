@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any, Final, final
 
 from effactor._internal.declared import NO_DEFAULT
 from effactor._internal.quoting import class_of, quoted
-from effactor._internal.subclasses import plain_equal
+from effactor._internal.subclasses import as_builtin_value
 from effactor.programs._program import Program
 from effactor_interpreters.storage.django_databases import is_model_or_queryset
 from effactor_interpreters.storage.values import models
@@ -221,7 +221,7 @@ class ValueWriter:
         if content is not NO_DEFAULT:
             data = self.write_part(content, "", is_hidden=True)
             return {self._key_of(cls): {"!value": data, "!repr": self.write(quoted(value))}}
-        plain = plain_equal(value)
+        plain = as_builtin_value(value)
         if plain is None:
             raise RefusedPart(unsupported_type_message(cls))
         return self.write(plain)

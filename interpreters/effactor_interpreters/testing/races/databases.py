@@ -34,7 +34,7 @@ from typing import Any, Final, NamedTuple, TypeAlias, TypeVar
 
 from typing_extensions import override
 
-from effactor._internal.arguments import imported
+from effactor._internal.arguments import import_optional
 from effactor_interpreters.simulation.choices.servers import ServerUrl
 from effactor_interpreters.simulation.internals.patches import Patches
 from effactor_interpreters.simulation.sandbox.guard import outside_simulation
@@ -42,7 +42,7 @@ from effactor_interpreters.simulation.servers.postgres import connect_to_postgre
 from effactor_interpreters.simulation.servers.redis import RedisWatcher
 from effactor_interpreters.storage.sqlite_files import FileConnection
 from effactor_interpreters.testing.races.blocked_sockets import real_sockets
-from effactor_interpreters.testing.races.generated import SMALL
+from effactor_interpreters.testing.races.generated import MIN_GENERATED_INTEGER
 from effactor_interpreters.testing.races.outcomes import Column, Row, Table, pattern_of
 
 T = TypeVar("T")
@@ -162,7 +162,7 @@ def id_offset(sequence: int, variant: int) -> int:
 
     *sequence* is the number of the sequence, and *variant* is the number of the run.
     """
-    return sequence * SMALL + variant * SMALL // 10
+    return sequence * MIN_GENERATED_INTEGER + variant * MIN_GENERATED_INTEGER // 10
 
 
 def name_of(location: Location) -> str:
@@ -314,7 +314,7 @@ class PostgresDatabase(ServerDatabase):
     def __init__(self, url: ServerUrl) -> None:
         super().__init__(url)
         self._url = url
-        self._asyncpg = imported("a Postgres URL", "asyncpg", "asyncpg", "postgres")
+        self._asyncpg = import_optional("a Postgres URL", "asyncpg", "asyncpg", "postgres")
         self._loop: asyncio.AbstractEventLoop | None = None
         self._connection: Any = None  # asyncpg has no type hints
         self._relations: dict[str, _Relation] | None = None
@@ -415,7 +415,7 @@ class PostgresDatabase(ServerDatabase):
         for number, (name, counter) in enumerate(snapshot.sequences.items(), 1):
             value = counter.value + id_offset(number, variant)
             # Do not advance a sequence close to its maximum, because inserts would then fail.
-            if variant and value + SMALL < limits[name]:
+            if variant and value + MIN_GENERATED_INTEGER < limits[name]:
                 moved[name] = _Counter(value, is_called=True)
         self._set_sequences(moved)
 

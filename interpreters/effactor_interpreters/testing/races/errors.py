@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing_extensions import override
 
-from effactor._internal.errors import EffactorError, listed
+from effactor._internal.errors import EffactorError, join_truncated
 
 
 class RaceFound(EffactorError, AssertionError):
@@ -37,7 +37,7 @@ class RaceFound(EffactorError, AssertionError):
     @override
     def __str__(self) -> str:
         results = f"the results are {self.results} concurrently, and {self.serial_results}"
-        lines = [listed(self.differences, "\n")]
+        lines = [join_truncated(self.differences, "\n")]
         if self.results != self.serial_results or not self.differences:
             lines.append(f"{results} sequentially")
         return f"{self.kind}: " + "\n".join(filter(None, lines))
