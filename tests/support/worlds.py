@@ -196,8 +196,11 @@ class Placed(Simulated):
                 and getattr(getattr(factory, "__effactor_behavior__", None), "is_simple", False)
                 and not (system.observed or system.traced)
             )
-            if system in systems and not stays_at_home and how.with_defaults(declared).dispatcher is
-            None:
+            if (
+                system in systems
+                and not stays_at_home
+                and how.with_defaults(declared).dispatcher is None
+            ):
                 how = replace(how, dispatcher="process")
             return create(system, parent, factory, name, how, **more)
 

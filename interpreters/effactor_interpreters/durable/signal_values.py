@@ -56,7 +56,7 @@ class SignalValues:
     def value_for(
         self, wait: Operation[Any, Any], position: str, signal: JournalEvent, *, is_quiet: bool
     ) -> object:
-        """Return the value that *wait* receives, or `WRONG_SIGNAL_TYPE` if *signal* has the wrong type.
+        """Return the value that *wait* receives, or `WRONG_SIGNAL_TYPE` if *signal* does not fit.
 
         Raise `UnusableSignal` if the run cannot continue with this signal.
         """

@@ -177,8 +177,8 @@ class DiscardWatcher:
     def check_candidate(self) -> None:
         """Check whether the candidate program was really discarded, and if so add it to `discards`.
 
-        The method `on_node_built` records a candidate, but does not check it until the next program is
-        built. So call this method at the end of the run, to check the last candidate.
+        The method `on_node_built` records a candidate, but does not check it until the next program
+        is built. So call this method at the end of the run, to check the last candidate.
         """
         candidate = self._candidate
         if candidate is None:

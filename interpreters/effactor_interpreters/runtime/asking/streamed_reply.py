@@ -120,7 +120,7 @@ class _RoomForItemWait(Wait):
     def deadlock(self) -> Deadlock | None:
         """Return a `Deadlock` error if the consumer is in turn waiting for this handler."""
         consumer = self._stream.consumer
-        # A `has_timeout` handler runs under a timeout such as `asyncio.timeout`, so it cannot deadlock.
+        # A handler that runs under a timeout, such as `asyncio.timeout`, cannot deadlock.
         if self.finished or self.link() is None or self._sender.has_timeout or consumer is None:
             return None
         return find_cycle(self._sender, consumer, TAKING)

@@ -62,9 +62,8 @@ _INTERVAL: Final = 1.0  # seconds between two polls
 _REPORT_AFTER: Final = 10.0
 _CLAIMED_AT_ONCE: Final = 100
 _MAX_CHANNELS: Final = 1000  # We stop claiming new channels while we are delivering this many.
-_NEW_CHANNEL_NOTIFICATION: Final = (
-    "outbox"  # the name of the database notification that announces a new channel
-)
+# The name of the database notification that announces a new channel.
+_NEW_CHANNEL_NOTIFICATION: Final = "outbox"
 
 
 @final

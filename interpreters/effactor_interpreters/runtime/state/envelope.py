@@ -336,9 +336,9 @@ class MessageEnvelope:
 
     def outgoing_headers(self) -> dict[str, Any]:
         """Return the headers to send to another process, including the tracing headers."""
-        # Normally we send the trace context that was captured from the sender. But if `is_being_handled`
-        # is true, a local proxy's handler is forwarding the message. In that case, send the proxy's
-        # current span.
+        # Normally we send the trace context that was captured from the sender. But if
+        # `is_being_handled` is true, a local proxy's handler is forwarding the message. In that
+        # case, send the proxy's current span.
         carried = None if self.is_being_handled else self.carried
         headers = {**self.headers, **self.cell.system.carrier.headers(carried)}
         if self.step_cause is not None:

@@ -21,8 +21,8 @@ OWNING_SYSTEMS: Final[ContextVar[tuple[System, ...]]] = ContextVar("effactor_own
 In a handler or a step, this is only its own system, regardless of the caller. Each
 `async with system` adds a system, and tasks inherit the value.
 
-`enter_system`, `call_within` and a new actor's context set it. `resolve_in_current_system` reads it to find the
-system for a virtual actor.
+`enter_system`, `call_within` and a new actor's context set it. `resolve_in_current_system` reads it
+to find the system for a virtual actor.
 """
 
 ENTERED_SYSTEM: Final[ContextVar[System | None]] = ContextVar("effactor_system", default=None)

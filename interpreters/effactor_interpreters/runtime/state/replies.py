@@ -64,8 +64,8 @@ class Link(Protocol):
     target: Cell
     message: object
     # A cache for deadlock detection: the actor at the end of this chain of asks, and the counter
-    # `system.settled_ask_count` when we found that actor. The cache is valid only while the counter is
-    # unchanged.
+    # `system.settled_ask_count` when we found that actor. The cache is valid only while the counter
+    # is unchanged.
     end: tuple[Cell, int] | None
 
 
