@@ -255,13 +255,13 @@ def test_a_clock_shows_a_time_when_it_says_and_not_before(
     shown = 0
     for passed, drift in changes:
         now += passed
-        assert clock.shows(now) >= shown
-        shown = clock.shows(now)
+        assert clock.reading_at(now) >= shown
+        shown = clock.reading_at(now)
         clock.set(now, 0, drift)
-        assert clock.shows(now) == shown
-        assert clock.shows(now) + clock.ahead == now
+        assert clock.reading_at(now) == shown
+        assert clock.reading_at(now) + clock.ahead == now
     now += later
-    time = clock.shows(now) + wait
+    time = clock.reading_at(now) + wait
     when = clock.when(time)
-    assert clock.shows(when) >= time
-    assert when <= now or clock.shows(when - 1) < time
+    assert clock.reading_at(when) >= time
+    assert when <= now or clock.reading_at(when - 1) < time

@@ -413,7 +413,7 @@ def test_a_middleware_owns_its_crash(routes: str) -> None:
 def test_each_token_of_one_user_names_that_user() -> None:
     for claims in b'{"sub": "ann", "exp": 1}', zlib.compress(b'{"_user_id": "ann"}'):
         token = urlsafe_b64encode(claims).decode().rstrip("=")
-        assert Credentials.among([("cookie", f"session=.{token}.signature")]).user == "ann"
+        assert Credentials.from_headers([("cookie", f"session=.{token}.signature")]).user == "ann"
 
 
 def test_users_whom_a_proxy_names_compete(routes: str) -> None:

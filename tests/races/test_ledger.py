@@ -45,7 +45,7 @@ def ledger_of(findings: Sequence[tuple[str, Finding]], *accepted: str) -> Ledger
     for test, found in findings:
         name = twice(Operation(f"POST {test}", ()))
         new = ledger.known_for(name).to_report(found)
-        reported = found.about(new)._replace(report="text") if new else found
+        reported = found.reporting_only(new)._replace(report="text") if new else found
         ledger.add(Pair(name, []), PairResult(name, findings=[reported]), test)
     return ledger
 
@@ -126,14 +126,14 @@ def test_two_successes_are_worse_than_a_lost_update_more_rows_and_a_crash() -> N
     findings = [finding(f"POST /a {what}") for what in ("response", "t.x", "count(t)")]
     findings.append(finding("POST /a error(OSError)", kind="error"))
     assert [each.rank for each in findings] == [0, 1, 2, 3]
-    kinds = [each.about(each.symptoms).kind for each in findings]
+    kinds = [each.reporting_only(each.symptoms).kind for each in findings]
     assert kinds == ["response", "data", "data", "error"]
 
 
 def test_a_finding_ranks_by_its_worst_symptom() -> None:
     accepted_twice = finding("POST /a response", "POST /a count(t)")
     assert accepted_twice.rank == 0
-    assert accepted_twice.about(accepted_twice.symptoms).kind == "data"
+    assert accepted_twice.reporting_only(accepted_twice.symptoms).kind == "data"
     assert finding("POST /a t.x", "POST /a count(t)").rank == 1
 
 
@@ -214,7 +214,7 @@ def test_an_operation_gets_at_most_two_partners() -> None:
 def sent(
     path: str, status: int = 201, *, adds: str = "", reads: str = "loan", token: str = ""
 ) -> RecordedRequest:
-    credentials = Credentials.among([("authorization", token), ("accept", path)])
+    credentials = Credentials.from_headers([("authorization", token), ("accept", path)])
     content = Content("POST", path, "", "", b"", credentials)
     answered = SentRequest(content, {}, Response(status), Inherited(AsyncMock()))
     operation = Operation(answered.route, (Change(adds, "+"),) if adds else ())

@@ -25,7 +25,7 @@ def statement(
 ) -> Any:
     role = RequestRole.IMPLICIT_COMMIT if sql == IMPLICIT_COMMIT else role
     request = DatabaseRequest.of(f"/{NAMES[operation]}/task", sql, role)
-    return SimpleNamespace(subject=request, target=database, is_another_way=False)
+    return SimpleNamespace(subject=request, target=database, is_variant=False)
 
 
 def search(
@@ -151,16 +151,16 @@ def test_one_operation_alone_does_not_overlap() -> None:
     assert search([READ, WRITE], [])[0].has_overlapped is False
 
 
-def other_event(*, is_another_way: bool = False) -> Any:
-    return SimpleNamespace(subject=None, is_another_way=is_another_way)
+def other_event(*, is_variant: bool = False) -> Any:
+    return SimpleNamespace(subject=None, is_variant=is_variant)
 
 
 def test_other_events_come_before_statements_but_not_for_ever() -> None:
     chooser = FollowingSchedule((1,))
     routine = statement(0, "SET x", role=RequestRole.ROUTINE)
-    seldom = other_event(is_another_way=True)
+    seldom = other_event(is_variant=True)
     assert chooser(0, [seldom, seldom]) == 0
-    timer = Mock(spec=Firing, subject=None, is_another_way=False)
+    timer = Mock(spec=Firing, subject=None, is_variant=False)
     assert chooser(0, [timer, other_event(), routine]) == 1
     options = [seldom, statement(0, READ), statement(1, READ), statement(1, WRITE), routine]
     assert [chooser(0, options) for _ in range(399)] == [4] * 197 + [2] + [4] * 199 + [2, 4]

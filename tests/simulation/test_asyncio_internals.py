@@ -61,7 +61,7 @@ def test_a_function_with_other_parameters_is_named(monkeypatch: pytest.MonkeyPat
 
 @pytest.mark.usefixtures("unchecked")
 def test_an_unknown_way_to_resume_a_task_is_named(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(asyncio_internals, "RESUMING", ("",))
+    monkeypatch.setattr(asyncio_internals, "RESUME_CALLBACK_NAMES", ("",))
     with pytest.raises(RuntimeError, match="a task resumes by an unknown callback, task_wakeup"):
         simulate(pure(1))
 

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from effactor.interpreters import explore, simulate
-from effactor_interpreters.simulation.events.timers import MOST_OFFERED
+from effactor_interpreters.simulation.events.timers import MAX_OFFERED
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine
@@ -51,15 +51,15 @@ def test_a_task_among_240_takes_hardly_more_calls_than_among_60(
 def test_the_verdict_says_when_not_all_tasks_were_among_the_options(
     scenario: Clients,
 ) -> None:
-    assert explore(partial(scenario, MOST_OFFERED // 2), 1).left_out == ()
-    verdict = explore(partial(scenario, MOST_OFFERED + 1), 1)
+    assert explore(partial(scenario, MAX_OFFERED // 2), 1).left_out == ()
+    verdict = explore(partial(scenario, MAX_OFFERED + 1), 1)
     assert "not tried: orders in which a task or timer overtakes 32 others" in str(verdict)
 
 
 def test_the_verdict_says_when_not_all_timers_were_among_the_options() -> None:
     async def test() -> None:
         sleeps: list[asyncio.Task[None]] = []
-        for _ in range(MOST_OFFERED + 1):
+        for _ in range(MAX_OFFERED + 1):
             sleeps.append(asyncio.create_task(asyncio.sleep(1)))
             await asyncio.sleep(0)
         await asyncio.wait(sleeps)

@@ -39,7 +39,7 @@ class Log(Actor[str]):
 
 
 def pausing(test: Any, runs: int, **conditions: Any) -> SearchOutcome:
-    trials = Trials(as_scenario("explore", test), 0, 10_000).under(**conditions)
+    trials = Trials(as_scenario("explore", test), 0, 10_000).with_conditions(**conditions)
     found = search(Pausing(0), trials, runs)
     assert found.failing is None, found.failing
     return found

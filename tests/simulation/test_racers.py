@@ -137,7 +137,7 @@ def test_preconditions_are_named_in_one_line() -> None:
 def test_a_workflow_that_could_not_be_moved_is_not_called_unrelated(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr(racers._Experiments, "_has_kept", lambda *_: False)
+    monkeypatch.setattr(racers._Experiments, "_followed_order", lambda *_: False)
     programs = [asks("open", "open"), asks("pay", "check", "act"), asks("undo", "undo"), BROWSE]
     text = failure_of(shop(programs, in_order("open", "check", "undo", "act"))).explain(200)
     assert "1 more workflow does not matter; 1 more workflow may have to run before or" in text

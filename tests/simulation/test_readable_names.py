@@ -13,7 +13,7 @@ from effactor.traces._digest import digest
 from effactor_interpreters.fibers.phrases import phrase
 from effactor_interpreters.simulation.events.events import mention
 from effactor_interpreters.simulation.exploration.explore import failure_of
-from effactor_interpreters.simulation.reports.explain import explain, first
+from effactor_interpreters.simulation.reports.explain import describe_order, explain
 from effactor_interpreters.simulation.reports.facts import FailureFacts
 from effactor_interpreters.simulation.reports.readable_names import one_line_phrase, render
 from effactor_interpreters.simulation.sandbox.threads.calls import TransportEvent
@@ -25,7 +25,9 @@ SENTENCE = phrase(mention("/pay#1/send#1"), " waits for ", mention("/pay#1/send#
 def test_a_message_that_looks_like_the_path_of_a_task_is_not_rewritten() -> None:
     one = TraceRecord(1, "tell", "/pay#1/send#1", "/shop", "pay#1/send#1")
     other = TraceRecord(2, "tell", "/bank", "/shop", "close")
-    failure = FailureFacts(ValueError(), "", (first(one, other),), Trace(()), clients=NAMES)
+    failure = FailureFacts(
+        ValueError(), "", (describe_order(one, other),), Trace(()), clients=NAMES
+    )
     assert "shop receives 'pay#1/send#1' from pay#1 before 'close'" in explain(failure, 200)
 
 
@@ -33,7 +35,7 @@ def test_two_tasks_with_the_same_name_are_shown_with_their_paths() -> None:
     one = TraceRecord(1, "wake", "/pay#1/send#1", "/pay#1/send#1", "begins")
     other = TraceRecord(2, "wake", "/pay#1/send#2", "/pay#1/send#2", None)
     expected = "pay#1 (send#1) begins before pay#1 (send#2) continues"
-    assert render(first(one, other), NAMES) == expected
+    assert render(describe_order(one, other), NAMES) == expected
 
 
 def test_a_deadlock_is_reported_with_the_names_of_its_tasks() -> None:

@@ -23,7 +23,7 @@ from effactor_interpreters.simulation.choices.script import Script, ScriptChoose
 from effactor_interpreters.simulation.choices.token import decode
 from effactor_interpreters.simulation.exploration import trials
 from effactor_interpreters.simulation.exploration.explore import failure_of
-from effactor_interpreters.simulation.exploration.reduction import reduced
+from effactor_interpreters.simulation.exploration.reduction import reduce_failure
 from effactor_interpreters.simulation.exploration.search_loop import search
 from effactor_interpreters.simulation.sandbox.guard import guarded
 from effactor_interpreters.simulation.scenario.arguments import as_scenario
@@ -154,7 +154,7 @@ def test_a_long_livelock_is_shrunk_in_fewer_runs(monkeypatch: pytest.MonkeyPatch
 
     enough = reruns()
     assert enough > 10
-    monkeypatch.setattr(shrinking, "STEPS", 600)
+    monkeypatch.setattr(shrinking, "MAX_LIVELOCK_STEPS", 600)
     assert reruns() < enough
 
 
@@ -181,7 +181,7 @@ def test_shrinking_ends_with_its_time_and_the_report_says_so(
 ) -> None:
     scenario = overtaken_by_all(2, 2)
     assert "time limit" not in str(explore(scenario, strategy="random"))
-    monkeypatch.setattr(shrinking, "SECONDS", 0)
+    monkeypatch.setattr(shrinking, "DEFAULT_TIME_LIMIT", 0)
     failure = explore(scenario, strategy="random").failure
     assert failure is not None
     assert failure.reruns <= 5, "only the binary search for the last deviation that is needed"
@@ -192,10 +192,10 @@ def test_shrinking_ends_with_its_time_and_the_report_says_so(
 def test_a_round_of_shrinking_that_the_time_ends_is_no_proof_that_nothing_can_be_removed(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    def take_out(self: Any, _part: str) -> None:
+    def remove_chunks(self: Any, _part: str) -> None:
         self.deadline = 0
 
-    monkeypatch.setattr(vars(shrinking)["_Shrinker"], "take_out", take_out)
+    monkeypatch.setattr(vars(shrinking)["_Shrinker"], "remove_chunks", remove_chunks)
     failure = explore(overtaken_by_all(2, 2), strategy="random").failure
     assert failure is not None
     assert failure.is_cut_short
@@ -217,7 +217,7 @@ def test_a_failure_has_a_cause_although_no_time_is_left_to_shrink_it(seed: int) 
     found = search(trials_of.plan("random"), trials_of, 2000)
     assert found.failing is not None
     with guarded():
-        finding = reduced(trials_of, found, found.failing, perf_counter())
+        finding = reduce_failure(trials_of, found, found.failing, perf_counter())
     assert finding.is_cut_short
     assert replay(test, finding.passing.token).ok
     deviations = finding.run.recorded.script.deviations
@@ -232,7 +232,7 @@ def test_a_failure_has_a_cause_although_no_time_is_left_to_shrink_it(seed: int) 
 def test_nothing_can_be_removed_from_a_shrunk_failure_however_many_runs_that_takes(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr(shrinking, "SEARCHED", 3)  # the only limit on the number of runs
+    monkeypatch.setattr(shrinking, "MAX_SEARCH_RUNS", 3)  # the only limit on the number of runs
     scenario = overtaken_by_all(3, 4)
     for seed in range(3):
         failure = explore(scenario, seed=seed, strategy="random").failure

@@ -15,7 +15,7 @@ from effactor.interpreters import Simulation, simulate
 from effactor.traces import Trace
 from effactor.traces._digest import digest
 from effactor_interpreters.fibers.timer_labels import SleepLabel, TimeoutLabel, run_timer_label
-from effactor_interpreters.simulation.events.timers import ending
+from effactor_interpreters.simulation.events.timers import describe_firing
 
 
 @pytest.mark.parametrize(
@@ -28,12 +28,12 @@ from effactor_interpreters.simulation.events.timers import ending
     ],
 )
 def test_the_words_of_a_label_do_not_decide_its_kind(label: str, expected: str) -> None:
-    assert ending(label) == expected
+    assert describe_firing(label) == expected
 
 
 def test_labels_are_plain_strings_in_the_digest_and_the_json_of_a_trace() -> None:
     run = simulate(free_sleep(1).then(free_sleep(5)).timeout(2).or_else(pure(None)))
-    timers = Trace(tuple(record for record in run.trace if record.kind == "timer"))
+    timers = Trace(tuple(record for record in run.recorded.trace if record.kind == "timer"))
     assert [type(record.subject) for record in timers] == [SleepLabel, TimeoutLabel]
     plain = Trace(tuple(replace(record, subject=str(record.subject)) for record in timers))
     assert digest(timers) == digest(plain)
@@ -53,7 +53,8 @@ def test_the_timeout_of_an_agents_run_is_labelled_as_a_timeout() -> None:
         with pytest.raises(TimeoutError):
             await AgentSystem(sim.system).run(Slow, "text", timeout=1)
 
-    labels = [record.subject for record in simulate(scenario).trace if record.kind == "timer"]
+    trace = simulate(scenario).recorded.trace
+    labels = [record.subject for record in trace if record.kind == "timer"]
     assert list(map(type, labels)) == [TimeoutLabel]
 
 

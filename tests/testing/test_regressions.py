@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from effactor_interpreters.testing.regressions import SavedToken, change, file_of, kept
+from effactor_interpreters.testing.regressions import SavedToken, change, file_of, saved_tokens
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -20,8 +20,8 @@ def tests(tmp_path: Path) -> Path:
 def test_a_token_is_kept_under_the_name_of_its_test(tests: Path) -> None:
     name = "TestShop::test_sells[two words # one]"
     change(tests, add=[SavedToken("ef1:AA", name, "a\nb")])
-    assert kept(tests, name) == [SavedToken("ef1:AA", name)]
-    assert kept(tests, "test_other") == []
+    assert saved_tokens(tests, name) == [SavedToken("ef1:AA", name)]
+    assert saved_tokens(tests, "test_other") == []
     assert file_of(tests) == tests.parent / ".effactor/regressions/test_shop.txt"
     assert file_of(tests).read_text(encoding="utf-8").splitlines()[2:] == [
         "# a b",
@@ -62,7 +62,7 @@ def test_a_file_without_tokens_goes(tests: Path) -> None:
 def test_a_line_ends_only_where_a_line_ends(tests: Path, strange: str) -> None:
     entry = SavedToken("ef1:AA", f"test_x[{strange}]")
     change(tests, add=[entry])
-    assert kept(tests, entry.test) == [entry]
+    assert saved_tokens(tests, entry.test) == [entry]
 
 
 def test_half_a_character_in_a_comment_is_written_all_the_same(tests: Path) -> None:
@@ -74,7 +74,7 @@ def test_a_file_that_is_no_text_is_left_as_it_is(tests: Path) -> None:
     file_of(tests).parent.mkdir(parents=True)
     file_of(tests).write_bytes(b"\xff\xfe")
     for use in (
-        lambda: kept(tests, "test_x"),
+        lambda: saved_tokens(tests, "test_x"),
         lambda: change(tests, add=[SavedToken("a", "test_x")]),
     ):
         with pytest.raises(OSError, match=r"test_shop\.txt is not a text file in UTF-8"):

@@ -51,7 +51,7 @@ from effactor_interpreters.simulation.scenario.arguments import (
 from effactor_interpreters.simulation.scenario.run import MAX_STEPS, Run, Scenario
 from effactor_interpreters.simulation.scenario.simulation import Simulation
 from effactor_interpreters.simulation.strategies.pos import Priorities
-from effactor_interpreters.testing.session_summary import note as note_hits
+from effactor_interpreters.testing.session_summary import record_hits
 
 MAX_DRAWS: Final = 2000
 """The maximum number of choices that one run draws from Hypothesis.
@@ -182,8 +182,8 @@ class World:
         scenario = as_scenario("world.run", scenario)
         source = self._settings.source
         with _outside_the_deadline():
-            run = self._searched(scenario, Numbers(source)) if source else self._replayed(scenario)
-        note_hits(run.hits)
+            run = self._search(scenario, Numbers(source)) if source else self._replay(scenario)
+        record_hits(run.hits)
         final = getattr(_build_context(), "is_final", False)
         if run.error is None:
             self._ran.append(run.token)
@@ -195,7 +195,7 @@ class World:
             # Hypothesis uses these exceptions for control flow, for example in `assume`.
             raise error
         if final and source is not None:
-            run = self._trials(scenario).smallest(run, run.seed, None).run
+            run = self._trials(scenario).shrink_failure(run, run.seed, None).run
             error = run.error or error
         self._ran.append(run.token)
         if final:
@@ -223,7 +223,7 @@ class World:
     def _trials(self, scenario: Any, seed: int = 0) -> Trials:
         return Trials(scenario, seed, self._settings.max_steps, self._settings.conditions)
 
-    def _replayed(self, scenario: Any) -> Run[Any]:
+    def _replay(self, scenario: Any) -> Run[Any]:
         context = _build_context()
         if context is not self._context:
             # Hypothesis has started a new execution of the example, so replay the given tokens from
@@ -234,10 +234,10 @@ class World:
             return replay(scenario, self._given[len(self._ran)])
         return self._trials(scenario).in_default_order()
 
-    def _searched(self, scenario: Any, numbers: Numbers) -> Run[Any]:
+    def _search(self, scenario: Any, numbers: Numbers) -> Run[Any]:
         trials = self._trials(scenario, numbers.below(_SEEDS))
         with guarded():
-            first = trials.once(chooser_of(self._settings.strategy, numbers), 0)
+            first = trials.run_once(chooser_of(self._settings.strategy, numbers), 0)
             if first.error is not None:
                 return first
             # Try more schedules, for which Hypothesis draws only the seed. This helps shrinking:
@@ -245,7 +245,7 @@ class World:
             # changing the data and the schedule together.
             plan = trials.plan("portfolio")
             found = search(plan, trials, self._settings.schedules - 1)
-        note_hits(found.hits)
+        record_hits(found.hits)
         return found.failing or first
 
     def _failure_report(self, scenario: Any, run: Run[Any]) -> str:

@@ -57,7 +57,7 @@ def _strategy(text: str) -> str:
 
 # The parser for each setting. A setting such as "seed" is available as `--effactor-seed` on the
 # command line, and as `effactor_seed` in the configuration file.
-_READ: Final[dict[str, Callable[[str], Any]]] = {
+_PARSERS: Final[dict[str, Callable[[str], Any]]] = {
     "schedules": _reader(int, "a whole number of at least 1", lambda number: number >= 1),
     "seed": _reader(int, "a whole number of at least 0", lambda number: number >= 0),
     "strategy": _strategy,
@@ -80,9 +80,9 @@ _HELP: Final = {
 def add_options(parser: pytest.Parser) -> None:
     """Register effactor's command-line options and ini settings with pytest."""
     group = parser.getgroup("effactor", "effactor: tests in the simulator")
-    for name in _READ:
+    for name in _PARSERS:
         flag = f"--effactor-{name.replace('_', '-')}"
-        group.addoption(flag, type=_READ[name], metavar=name.upper(), help=_HELP[name])
+        group.addoption(flag, type=_PARSERS[name], metavar=name.upper(), help=_HELP[name])
         # Declare the setting as a string, because older pytest versions have no numeric ini types.
         parser.addini(f"effactor_{name}", _HELP[name], default="")
     group.addoption(
@@ -95,10 +95,10 @@ def add_options(parser: pytest.Parser) -> None:
     )
 
 
-def configured(config: pytest.Config) -> dict[str, Any]:
+def ini_settings(config: pytest.Config) -> dict[str, Any]:
     """Read the settings of the configuration file; raise `pytest.UsageError` if one is wrong."""
     settings: dict[str, Any] = {}
-    for name, read in _READ.items():
+    for name, read in _PARSERS.items():
         try:
             if text := str(config.getini(f"effactor_{name}")):
                 settings[name] = read(text)
@@ -108,7 +108,7 @@ def configured(config: pytest.Config) -> dict[str, Any]:
     return settings
 
 
-def marked(item: pytest.Item) -> dict[str, Any]:
+def mark_arguments(item: pytest.Item) -> dict[str, Any]:
     """Return the keyword arguments of the test's `explore` marks.
 
     If several marks give the same argument, the mark closest to the test wins. An unknown argument
@@ -142,7 +142,11 @@ def settings_of(item: pytest.Item) -> dict[str, Any]:
 
     The command line overrides the test's mark, and the mark overrides the configuration file.
     """
-    mark = {name: value for name, value in marked(item).items() if name not in {"servers", "reset"}}
-    options = {name: item.config.getoption(f"effactor_{name}") for name in _READ}
+    mark = {
+        name: value
+        for name, value in mark_arguments(item).items()
+        if name not in {"servers", "reset"}
+    }
+    options = {name: item.config.getoption(f"effactor_{name}") for name in _PARSERS}
     given = {name: value for name, value in options.items() if value is not None}
-    return {"schedules": SCHEDULES} | configured(item.config) | mark | given
+    return {"schedules": SCHEDULES} | ini_settings(item.config) | mark | given

@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from effactor_interpreters.testing import session_summary
-from effactor_interpreters.testing.options import TIMEOUT_SETTINGS, add_options, configured
+from effactor_interpreters.testing.options import TIMEOUT_SETTINGS, add_options, ini_settings
 from effactor_interpreters.testing.regressions import change
 from effactor_interpreters.testing.server_options import (
     SERVER_OPTIONS,
@@ -28,7 +28,7 @@ from effactor_interpreters.testing.server_options import (
     configured_servers,
     without_passwords,
 )
-from effactor_interpreters.testing.session_summary import Finding, collected, finding_of
+from effactor_interpreters.testing.session_summary import Finding, collect_hits, finding_of
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator, Sequence
@@ -96,7 +96,7 @@ def pytest_configure(config: pytest.Config) -> None:
         from effactor_interpreters.testing.races.session import RaceSession
 
         config.pluginmanager.register(RaceSession(config), "effactor-races")
-    configured(config)  # report invalid settings before any test runs
+    ini_settings(config)  # report invalid settings before any test runs
     if not hasattr(config, "workerinput"):
         config.pluginmanager.register(FindingCollector(config), "effactor-findings")
 
@@ -209,7 +209,7 @@ def pytest_runtest_call(item: pytest.Item) -> Generator[None, object, object]:
     simulator from catching pytest-timeout's exception.
     """
     __tracebackhide__ = True
-    with collected() as hits, _timeout_outside_of_runs(item):
+    with collect_hits() as hits, _timeout_outside_of_runs(item):
         result = yield
     if hits:
         item.stash.setdefault(_FINDING, Finding()).hits = dict(hits)

@@ -52,7 +52,7 @@ def file_of(test_file: Path) -> Path:
     return test_file.parent / FOLDER / f"{test_file.stem}.txt"
 
 
-def kept(test_file: Path, test: str) -> list[SavedToken]:
+def saved_tokens(test_file: Path, test: str) -> list[SavedToken]:
     """Return the saved replay tokens of one test.
 
     Raises:

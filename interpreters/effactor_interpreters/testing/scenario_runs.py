@@ -41,7 +41,7 @@ from effactor_interpreters.simulation.scenario.arguments import (
 from effactor_interpreters.simulation.scenario.run import MAX_STEPS
 from effactor_interpreters.simulation.shrinking.shrink import same_finding
 from effactor_interpreters.testing.options import settings_of
-from effactor_interpreters.testing.regressions import SavedToken, kept
+from effactor_interpreters.testing.regressions import SavedToken, saved_tokens
 from effactor_interpreters.testing.scenarios import scenario_of
 from effactor_interpreters.testing.server_options import without_passwords
 from effactor_interpreters.testing.session_summary import Finding, ProgressLine
@@ -56,7 +56,9 @@ if TYPE_CHECKING:
     from effactor_interpreters.testing.shared_loops import SharedLoopWatch
 
 
-_NOWHERE: Final = os.fdopen(os.open(os.devnull, os.O_WRONLY), "w", encoding="utf-8", closefd=False)
+_NULL_STREAM: Final = os.fdopen(
+    os.open(os.devnull, os.O_WRONLY), "w", encoding="utf-8", closefd=False
+)
 """A stream that discards output. It is never closed, because a logging handler may keep a reference
 to it.
 """
@@ -214,7 +216,7 @@ class ItemSearch:
 
     def _kept(self) -> list[SavedToken]:
         try:
-            return kept(self._item.path, name_of(self._item))
+            return saved_tokens(self._item.path, name_of(self._item))
         except OSError as error:
             self._finding.notes.append(
                 f"{self._item.path.name}: the saved tokens cannot be read and were not replayed: "
@@ -298,7 +300,7 @@ class ItemSearch:
             if not is_of_later_release(entry.token):
                 finding.fixed.append(entry)
             return None
-        if outdated := _outdated(recording, self._settings):
+        if outdated := _why_outdated(recording, self._settings):
             finding.notes.append(f"{where} {outdated}")
             finding.fixed.append(entry)
             return None
@@ -407,7 +409,7 @@ def _progress(item: pytest.Function, settings: dict[str, Any]) -> ProgressLine |
     return ProgressLine(write, item.name, settings["schedules"], live=live)
 
 
-def _outdated(recording: Recording, settings: dict[str, Any]) -> str:
+def _why_outdated(recording: Recording, settings: dict[str, Any]) -> str:
     """Return why a saved token conflicts with the test's current settings, or "" if it doesn't."""
     given = {name: settings[name] for name in ("delivery", "faults") if name in settings}
     conditions = replace(DEFAULT_CONDITIONS, **given).checked("explore")
@@ -496,7 +498,7 @@ def _quiet(item: pytest.Function) -> Generator[None]:
     nowhere = logging.NullHandler()  # without any handler, logging writes to stderr
     root.handlers = [nowhere, *(each for each in root.handlers if each not in writers)]
     try:
-        with redirect_stdout(_NOWHERE), redirect_stderr(_NOWHERE):
+        with redirect_stdout(_NULL_STREAM), redirect_stderr(_NULL_STREAM):
             yield
     finally:
         root.handlers = [*writers, *(each for each in root.handlers if each is not nowhere)]

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Generator, Iterator, Mapping
 
 
-_TIMERS: Final = 3  # the maximum number of timers that the summary lists by name
+_MAX_NAMED_TIMERS: Final = 3  # the maximum number of timers that the summary lists by name
 
 
 @dataclass
@@ -62,21 +62,25 @@ def out_of_reach(findings: Mapping[str, Finding]) -> Iterator[str]:
     )
     if names := list(dict.fromkeys(name for _, name, _ in timers)):
         delay, _, test = timers[0]
-        more = f" and {len(names) - _TIMERS:,} more" if len(names) > _TIMERS else ""
+        more = (
+            f" and {len(names) - _MAX_NAMED_TIMERS:,} more"
+            if len(names) > _MAX_NAMED_TIMERS
+            else ""
+        )
         yield (
-            f"timers out of reach: {', '.join(names[:_TIMERS])}{more}; max_delay={delay} "
+            f"timers out of reach: {', '.join(names[:_MAX_NAMED_TIMERS])}{more}; max_delay={delay} "
             f"reaches the shortest in {test} (--effactor-max-delay)"
         )
 
 
 _counts: ContextVar[Counter[str] | None] = ContextVar("hits", default=None)
-"""How often each `sometimes` condition was true in the current test. `collected` sets this
-variable, and `note` adds to it.
+"""How often each `sometimes` condition was true in the current test. `collect_hits` sets this
+variable, and `record_hits` adds to it.
 """
 
 
 @contextmanager
-def collected() -> Generator[Counter[str]]:
+def collect_hits() -> Generator[Counter[str]]:
     """Yield a counter that sums up the `sometimes` counts recorded during the block."""
     counts = Counter[str]()
     token = _counts.set(counts)
@@ -86,8 +90,8 @@ def collected() -> Generator[Counter[str]]:
         _counts.reset(token)
 
 
-def note(hits: Mapping[str, int]) -> None:
-    """Add one run's `sometimes` counts to the test's totals. Do nothing outside `collected()`."""
+def record_hits(hits: Mapping[str, int]) -> None:
+    """Add one run's `sometimes` counts to the test's totals, if inside `collect_hits()`."""
     if (counts := _counts.get()) is not None:
         counts.update(hits)
 
@@ -97,7 +101,7 @@ QUIET_PERIOD: Final = 3.0
 
 _BAR_WIDTH: Final = 20  # characters
 
-_EVERY: Final = {True: 0.5, False: 10.0}
+_UPDATE_INTERVALS: Final = {True: 0.5, False: 10.0}
 """Seconds between progress updates, keyed by whether the output is a terminal. On a terminal, each
 update overwrites the previous line.
 """
@@ -132,7 +136,7 @@ class ProgressLine:
         now = self.clock()
         if now < self._next:
             return
-        self._next = now + _EVERY[self.live]
+        self._next = now + _UPDATE_INTERVALS[self.live]
         speed = runs / (now - self._began)
         if self.schedules is None:
             total = max(self.least, runs)

@@ -203,12 +203,12 @@ class _Relays:
                 real.close()
                 raise
             return self._relays[fd]
-        raise from_outside()
+        raise outside_connection_error()
 
     def of(self, fd: int) -> _Relay:
         """Return the relay for libpq's file descriptor *fd*."""
         if fd not in self._relays:
-            raise from_outside()
+            raise outside_connection_error()
         return self._relays[fd]
 
     def _notice_closed(self) -> None:
@@ -236,13 +236,13 @@ def simulated_fd(connections: OpenConnections, fd: int) -> int:
     return connections.state(_Relays).of(fd).simulated.fileno()
 
 
-def take_arrived(connections: OpenConnections, fd: int) -> bool:
+def forward_available_data(connections: OpenConnections, fd: int) -> bool:
     """Forward any available data to libpq's socket *fd*, and return whether it is readable."""
     relay = connections.state(_Relays).of(fd)
     return relay.has_unread() or relay.pull()
 
 
-def from_outside() -> Exception:
+def outside_connection_error() -> Exception:
     """Create the error for using a connection that was opened outside of the current run."""
     advice = "make it or its pool inside of the test, or share a SQLAlchemy engine instead"
     return escape("a connection of psycopg that was made outside of this run", advice)

@@ -82,19 +82,19 @@ class OwnPools:
         self.values.clear()
 
 
-_of_reset: Final[ContextVar[OwnPools | None]] = ContextVar("pools of reset", default=None)
+_reset_pools: Final[ContextVar[OwnPools | None]] = ContextVar("pools of reset", default=None)
 """The temporary pools of the user's async `reset` function, while that function is running."""
 
 
 def is_in_reset() -> bool:
     """Return whether the caller is running inside the user's async `reset` function."""
-    return _of_reset.get() is not None
+    return _reset_pools.get() is not None
 
 
 async def with_own_pools(call: Awaitable[object]) -> None:
     """Await *call* with temporary connection pools, and close their connections afterwards."""
     pools = OwnPools()
-    _of_reset.set(pools)
+    _reset_pools.set(pools)
     try:
         await call
     finally:
@@ -104,7 +104,7 @@ async def with_own_pools(call: Awaitable[object]) -> None:
         pools.end()
 
 
-class _MadeConnections:
+class _OpenedConnections:
     """Tracks the connections that drivers open in a run, to mark them as closed at its end."""
 
     def __init__(self, connections: OpenConnections) -> None:
@@ -134,7 +134,7 @@ def close_after_run(
         connections: OpenConnections, connection: Foreign, *args: object, **kwargs: object
     ) -> None:
         initialize(connection, *args, **kwargs)
-        connections.state(_MadeConnections).made.append((ref(connection), mark_closed))
+        connections.state(_OpenedConnections).made.append((ref(connection), mark_closed))
 
     patches.put_inside(current_connections, cls, "__init__", init)
 
@@ -186,7 +186,7 @@ class PerRun:
     def _pools_for(self, owner: Foreign) -> OwnPools | None:
         connections = current_connections.get()
         if connections is None:
-            return _of_reset.get()
+            return _reset_pools.get()
         pools = connections.state(OwnPools)
         process = connections.participants.current_process()
         if process is None or (self.is_indivisible is not None and self.is_indivisible(owner)):

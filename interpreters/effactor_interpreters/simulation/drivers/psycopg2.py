@@ -132,7 +132,7 @@ def _enter(connections: OpenConnections, connection: Foreign) -> None:
     """Check that *connection* belongs to this run, and wait until no other thread is using it."""
     of_run = connections.state(_Psycopg2Connections)
     if connection not in of_run.made:
-        raise libpq.from_outside()
+        raise libpq.outside_connection_error()
     of_run.wait_until_free(connection)
 
 
@@ -172,7 +172,7 @@ def _fileno(connections: OpenConnections, connection: Foreign) -> int:
 def _poll(connections: OpenConnections, connection: Foreign) -> int:
     """Read the notifications that have arrived."""
     _enter(connections, connection)
-    while libpq.take_arrived(connections, _real_fd(connection)):
+    while libpq.forward_available_data(connections, _real_fd(connection)):
         _real_poll(connection)
     return _real_poll(connection)
 

@@ -78,7 +78,7 @@ _REDIS: Final = PrivateNames(
 )
 
 
-def _emptied(_owner: Foreign, used: Foreign) -> Foreign:
+def _new_of_same_type(_owner: Foreign, used: Foreign) -> Foreign:
     """Return a fresh object of the same type as *used*, such as an empty list or a new lock."""
     return type(used)()
 
@@ -108,10 +108,10 @@ def install_sqlalchemy(patches: Patches, sqlalchemy: Foreign) -> None:
     ).install(patches)
     for pool in ("AsyncAdaptedQueuePool", "NullPool", "QueuePool", "StaticPool"):
         silence_after_run(patches, f"sqlalchemy.pool.impl.{pool}")
-    close_after_run(patches, sqlalchemy.pool.base._ConnectionRecord, _forget_user)
+    close_after_run(patches, sqlalchemy.pool.base._ConnectionRecord, _forget_checkout)
 
 
-def _forget_user(record: Foreign) -> None:
+def _forget_checkout(record: Foreign) -> None:
     """Make SQLAlchemy forget that an async connection is checked out.
 
     A task may still hold the connection when the run ends. The garbage collector would then try to
@@ -130,11 +130,11 @@ def new_pool(used: Foreign) -> Foreign:
         # those releases.
         # https://github.com/sqlalchemy/sqlalchemy/issues/10813
         pool.dispatch.connect.for_modify(pool.dispatch)._set_asyncio()
-    _initialize_dialect_apart(pool)
+    _initialize_dialect_per_pool(pool)
     return pool
 
 
-def _initialize_dialect_apart(pool: Foreign) -> None:
+def _initialize_dialect_per_pool(pool: Foreign) -> None:
     """Make a new pool initialize the engine's dialect itself, unless that is already done.
 
     SQLAlchemy initializes the dialect on an engine's first connection, and only connections from
@@ -258,16 +258,18 @@ def install_async_redis(patches: Patches, redis: Foreign) -> None:
     if hasattr(connection, "_close"):  # older releases do not warn about unclosed connections
         close_after_run(patches, connection, lambda each: each._close())
     pool = redis.ConnectionPool
-    PerRun(pool, "_available_connections", _emptied, _disconnect).install(patches)
-    PerRun(pool, "_in_use_connections", _emptied, _disconnect).install(patches)
+    PerRun(pool, "_available_connections", _new_of_same_type, _disconnect).install(patches)
+    PerRun(pool, "_in_use_connections", _new_of_same_type, _disconnect).install(patches)
     # A client with `single_connection_client=True` keeps its connection here.
     PerRun(redis.Redis, "connection", _nothing).install(patches)
     # Some older redis-py releases have no `_lock` or `_condition`.
-    PerRun(pool, "_lock", _emptied).install(patches)
-    PerRun(redis.BlockingConnectionPool, "_condition", _emptied).install(patches)
+    PerRun(pool, "_lock", _new_of_same_type).install(patches)
+    PerRun(redis.BlockingConnectionPool, "_condition", _new_of_same_type).install(patches)
     # The following attributes exist only in older releases of redis-py.
     PerRun(pool, "_created_connections", lambda _pool, _used: 0).install(patches)
-    PerRun(redis.BlockingConnectionPool, "_connections", _emptied, _disconnect).install(patches)
+    PerRun(redis.BlockingConnectionPool, "_connections", _new_of_same_type, _disconnect).install(
+        patches
+    )
     PerRun(redis.BlockingConnectionPool, "pool", _free_places).install(patches)
 
 
@@ -280,10 +282,10 @@ def install_redis(patches: Patches, redis: Foreign) -> None:
     """Make the connection pools of the synchronous Redis client start empty in each run."""
     _REDIS.check()
     pool = redis.ConnectionPool
-    PerRun(pool, "_available_connections", _emptied).install(patches)
-    PerRun(pool, "_in_use_connections", _emptied).install(patches)
+    PerRun(pool, "_available_connections", _new_of_same_type).install(patches)
+    PerRun(pool, "_in_use_connections", _new_of_same_type).install(patches)
     PerRun(pool, "_created_connections", lambda _pool, _used: 0).install(patches)
-    PerRun(redis.BlockingConnectionPool, "_connections", _emptied).install(patches)
+    PerRun(redis.BlockingConnectionPool, "_connections", _new_of_same_type).install(patches)
     PerRun(redis.BlockingConnectionPool, "pool", _free_places).install(patches)
 
 

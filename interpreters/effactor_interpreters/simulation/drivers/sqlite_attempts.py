@@ -56,7 +56,7 @@ def has_file(connection: sqlite3.Connection) -> bool:
 
 
 @contextmanager
-def waiting_for(connection: sqlite3.Connection, milliseconds: int) -> Generator[None]:
+def temporary_busy_timeout(connection: sqlite3.Connection, milliseconds: int) -> Generator[None]:
     """Set the connection's busy timeout to *milliseconds* for the duration of the block."""
     before = busy_timeout(connection)
     busy_timeout(connection, f"= {milliseconds}")
@@ -78,7 +78,7 @@ def attempt(connection: sqlite3.Connection, statement: Statement) -> object:
     SQLite raises the same error after its busy timeout as when it refuses to wait because of a
     deadlock. We can distinguish the two cases only by how long the call took.
     """
-    with waiting_for(connection, _PROBE_MILLISECONDS):
+    with temporary_busy_timeout(connection, _PROBE_MILLISECONDS):
         probes_left = _PROBES
         while True:
             began = _real_clock()
@@ -93,7 +93,7 @@ def attempt(connection: sqlite3.Connection, statement: Statement) -> object:
                     raise DatabaseLocked from error
 
 
-def after_readers(connection: sqlite3.Connection, statement: Statement) -> Statement:
+def with_commit_check(connection: sqlite3.Connection, statement: Statement) -> Statement:
     """Wrap a write with RETURNING so that it first checks whether it could commit.
 
     Outside of a transaction, the write commits only when its last row is fetched. The simulator
@@ -117,7 +117,7 @@ def after_readers(connection: sqlite3.Connection, statement: Statement) -> State
     return guarded
 
 
-def unless_partly_done(
+def without_partial_retry(
     connection: sqlite3.Connection, name: str, statements: Statement
 ) -> Statement:
     """Wrap `executemany` or `executescript` so that a partly applied call is never retried.

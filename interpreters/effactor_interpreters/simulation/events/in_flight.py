@@ -54,7 +54,7 @@ def _can_take(cell: ConfiguredCell) -> bool:
     return cell.can_take and not cell.starting and cell.is_alive
 
 
-def _ways_to_take(cell: ConfiguredCell, envelope: MessageEnvelope | None) -> list[SimulatedEvent]:
+def _inbox_events(cell: ConfiguredCell, envelope: MessageEnvelope | None) -> list[SimulatedEvent]:
     """Return one event for each idle pool worker that could take the message.
 
     We offer all of them, because in production a message can go to whichever worker has just
@@ -71,18 +71,18 @@ _DEFAULT_ORDER: Final = attrgetter("order")
 class EventsInFlight:
     """The messages, replies and program starts that have not been delivered yet."""
 
-    __slots__ = ("_inboxes", "_is_network", "_lines", "_loose", "_remote", "_unstashed")
+    __slots__ = ("_inboxes", "_is_network", "_queues", "_remote", "_unordered", "_unstashed")
 
     def __init__(self, delivery: Delivery) -> None:
         self._is_network = delivery == "network"
         # The `(sender, receiver)` pairs that are in different processes.
         self._remote: set[tuple[str, Cell]] = set()
         # The undelivered messages of each channel. Empty lists are removed.
-        self._lines: dict[Channel, list[MessageArrival]] = {}
+        self._queues: dict[Channel, list[MessageArrival]] = {}
         # Each actor's unstashed messages, which it handles before any others.
         self._unstashed: dict[Cell, deque[Unstashed]] = {}
         # Replies and program starts, which may happen in any order.
-        self._loose: list[SimulatedEvent] = []
+        self._unordered: list[SimulatedEvent] = []
         # An ordered set of the actors whose inbox has messages.
         self._inboxes: dict[ConfiguredCell, None] = {}
 
@@ -92,16 +92,16 @@ class EventsInFlight:
         """Record that the sender *source* is in a different process than the actor *cell*."""
         self._remote.add((source, cell))
 
-    def line_of(self, source: str, cell: Cell) -> str:
+    def queue_name(self, source: str, cell: Cell) -> str:
         """Return *source* if it has its own queue to *cell*, or `LOCAL` for the shared queue."""
         has_own = self._is_network or (self._remote and (source, cell) in self._remote)
         return source if has_own else LOCAL
 
-    def become_network(self) -> None:
+    def use_per_sender_queues(self) -> None:
         """Give each sender its own queue, so that delaying one sender does not block the rest."""
         self._is_network = True
-        sent = [event for line in self._lines.values() for event in line]
-        self._lines.clear()
+        sent = [event for line in self._queues.values() for event in line]
+        self._queues.clear()
         for event in sent:
             self.send(event)
 
@@ -114,18 +114,18 @@ class EventsInFlight:
             first: Put the message at the front of the queue. This is for the runtime's own
                 messages.
         """
-        channel = (self.line_of(event.source, event.cell), event.cell, event.urgent)
+        channel = (self.queue_name(event.source, event.cell), event.cell, event.urgent)
         event.channel = channel
-        event.line = line = self._lines.setdefault(channel, [])
+        event.line = line = self._queues.setdefault(channel, [])
         line.insert(0 if first else len(line), event)
 
     def send_back(self, event: Return) -> None:
         """Add a reply to the pending events."""
-        self._loose.append(event)
+        self._unordered.append(event)
 
     def begin(self, event: Beginning) -> None:
         """Add the start of a program to the pending events."""
-        self._loose.append(event)
+        self._unordered.append(event)
 
     def put_back(self, cell: Cell, events: list[Unstashed]) -> None:
         """Let an actor handle stashed messages again, in order, before all other messages."""
@@ -148,7 +148,7 @@ class EventsInFlight:
         unstashed = self._unstashed
         if unstashed:
             ready += self._put_back_first()
-        for line in self._lines.values():
+        for line in self._queues.values():
             first = line[0]
             if first.is_cancelled():
                 # Removing cancelled messages changes the dict that we are iterating, so start over.
@@ -160,7 +160,7 @@ class EventsInFlight:
                 ready.append(first)
         if self._inboxes:
             ready += self._takings(held)
-        loose = self._loose
+        loose = self._unordered
         if loose:
             before = len(ready)
             for event in loose:
@@ -168,7 +168,7 @@ class EventsInFlight:
                     ready.append(event)
             # Drop the replies that nobody is waiting for any more.
             if len(ready) - before != len(loose):
-                self._loose = ready[before:]
+                self._unordered = ready[before:]
         if len(ready) > 1:
             ready.sort(key=_DEFAULT_ORDER)
         return ready
@@ -192,7 +192,7 @@ class EventsInFlight:
                 del self._inboxes[taker]
             elif taker not in self._unstashed and _can_take(taker):
                 for envelope in self._next_in_inbox(taker, held):
-                    found += _ways_to_take(taker, envelope)
+                    found += _inbox_events(taker, envelope)
         return found
 
     def _next_in_inbox(
@@ -213,7 +213,7 @@ class EventsInFlight:
             if envelope.reply is not None and envelope.reply.done():
                 cancelled = envelope
             else:
-                first.setdefault(self.line_of(envelope.source, cell), envelope)
+                first.setdefault(self.queue_name(envelope.source, cell), envelope)
         if first:
             return list(first.values())
         # No live message is available, but the inbox may hold cancelled asks. The actor must still
@@ -225,11 +225,11 @@ class EventsInFlight:
         return [] if cancelled is None else [cancelled]
 
     def _forget_cancelled(self) -> None:
-        for channel, line in list(self._lines.items()):
+        for channel, line in list(self._queues.items()):
             while line and line[0].is_cancelled():
                 del line[0]
             if not line:
-                del self._lines[channel]
+                del self._queues[channel]
 
     def pending(self) -> list[SimulatedEvent]:
         """Return all undelivered events, including those that cannot happen yet."""
@@ -246,25 +246,25 @@ class EventsInFlight:
                 events.append(TakingFromInbox(taker, None))
             if candidates is not None:
                 wanted = (e for e in candidates() if e.reply is None or not e.reply.done())
-                events += [way for each in wanted for way in _ways_to_take(taker, each)]
-        return events + [event for event in self._loose if not _is_void(event)]
+                events += [way for each in wanted for way in _inbox_events(taker, each)]
+        return events + [event for event in self._unordered if not _is_void(event)]
 
     def receivers(self, system: System) -> list[str]:
         """Return the receiver's path for each undelivered message to an actor in *system*."""
-        cells = [event.cell for line in self._lines.values() for event in line]
+        cells = [event.cell for line in self._queues.values() for event in line]
         return [cell.ref.path for cell in cells if cell.system is system]
 
-    def is_any_to(self, system: System) -> bool:
+    def has_messages_for_system(self, system: System) -> bool:
         """Return whether any actor in *system* has an undelivered message."""
         return any(event.cell.system is system for event in self._messages())
 
-    def is_any_for(self, cell: Cell) -> bool:
+    def has_messages_for_actor(self, cell: Cell) -> bool:
         """Return whether an actor has an undelivered message, including system messages."""
         return any(self._messages_to(cell))
 
     def has_outcome_for(self, reply: object) -> bool:
         """Return whether an undelivered reply is going to complete the future *reply*."""
-        return any(type(event) is Return and event.reply is reply for event in self._loose)
+        return any(type(event) is Return and event.reply is reply for event in self._unordered)
 
     def count_to(self, cell: Cell) -> int:
         """Count an actor's undelivered messages, excluding system messages."""
@@ -272,34 +272,34 @@ class EventsInFlight:
 
     def _channels_to(self, cell: Cell) -> list[Channel]:
         if self._is_network or self._remote:
-            return [channel for channel in self._lines if channel[1] is cell]
+            return [channel for channel in self._queues if channel[1] is cell]
         # Look the two channels up directly. A scan would be slow, because shutdown calls this for
         # every actor.
         both: list[Channel] = [(LOCAL, cell, False), (LOCAL, cell, True)]
-        return [channel for channel in both if channel in self._lines]
+        return [channel for channel in both if channel in self._queues]
 
     def _messages_to(self, cell: Cell) -> Iterator[MessageArrival]:
         lines: list[Iterable[MessageArrival]] = [self._unstashed.get(cell, ())]
-        lines += [self._lines[channel] for channel in self._channels_to(cell)]
+        lines += [self._queues[channel] for channel in self._channels_to(cell)]
         return (event for line in lines for event in line if not event.is_cancelled())
 
     def _messages(self) -> Iterator[MessageArrival]:
-        lines: list[Iterable[MessageArrival]] = [*self._unstashed.values(), *self._lines.values()]
+        lines: list[Iterable[MessageArrival]] = [*self._unstashed.values(), *self._queues.values()]
         return (event for line in lines for event in line if not event.is_cancelled())
 
     # ------------------------------------------------------------ what happens, or is lost
 
-    def over(self, event: SimulatedEvent) -> None:
+    def remove(self, event: SimulatedEvent) -> None:
         """Remove an event that has been delivered or lost."""
         if type(event) is MessageArrival:
             line = event.line
             line.remove(event)
             if not line:
-                del self._lines[event.channel]
+                del self._queues[event.channel]
         elif isinstance(event, Unstashed):
             _ = self._unstashed[event.cell].popleft()
         elif not isinstance(event, TakingFromInbox):
-            self._loose.remove(event)
+            self._unordered.remove(event)
 
     def take_messages(
         self, cell: Cell, is_held: Callable[[SimulatedEvent], bool]
@@ -310,12 +310,12 @@ class EventsInFlight:
         """
         taken: list[MessageArrival] = [*self._unstashed.pop(cell, ())]
         for channel in self._channels_to(cell):
-            line = self._lines[channel]
+            line = self._queues[channel]
             free = list(takewhile(lambda event: not is_held(event), line))
             taken += [event for event in free if not isinstance(event.subject, SystemMessage)]
             line[: len(free)] = [each for each in free if isinstance(each.subject, SystemMessage)]
             if not line:
-                del self._lines[channel]
+                del self._queues[channel]
         return [event for event in taken if not event.is_cancelled()]
 
     def lose_messages(self, cell: Cell) -> list[MessageArrival]:
@@ -323,20 +323,20 @@ class EventsInFlight:
 
         System messages other than `START` stay in their queues.
         """
-        sent = [event for line in self._lines.values() for event in line if event.cell is cell]
+        sent = [event for line in self._queues.values() for event in line if event.cell is cell]
         lost = [e for e in sent if not isinstance(e.subject, SystemMessage) or e.subject is START]
         for event in lost:
-            self.over(event)
+            self.remove(event)
         lost += self._unstashed.pop(cell, ())
         return [event for event in lost if not event.is_cancelled()]
 
     def redirect(self, cell: Cell, made: Cell) -> None:
         """Redirect undelivered messages from the crashed actor *cell* to its successor *made*."""
-        for channel, line in list(self._lines.items()):
+        for channel, line in list(self._queues.items()):
             source, target, urgent = channel
             if target is cell:
-                del self._lines[channel]
-                self._lines[source, made, urgent] = line
+                del self._queues[channel]
+                self._queues[source, made, urgent] = line
                 for event in line:
                     event.cell = made
                     event.channel = (source, made, urgent)

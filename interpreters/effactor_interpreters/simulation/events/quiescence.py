@@ -62,7 +62,9 @@ class Quiescence:
             wait.callback()
 
     def _is_busy(self, system: System) -> bool:
-        if self._under_way.is_any_to(system) or any(map(is_busy, system.cells.values())):
+        if self._under_way.has_messages_for_system(system) or any(
+            map(is_busy, system.cells.values())
+        ):
             return True
         return any(
             line[0].system is system and type(owner) is not QuiescenceWait

@@ -6,7 +6,7 @@ them. All other timers are on time. A sleep in the test function itself is calle
 from jitter, a pause never overtakes work: the test uses it to wait for that work, so ending it
 first would cause a false alarm.
 
-Invariant: a step looks at no more than `MOST_OFFERED` + 1 timers, so its cost does not grow with
+Invariant: a step looks at no more than `MAX_OFFERED` + 1 timers, so its cost does not grow with
 the number of timers.
 """
 
@@ -35,7 +35,7 @@ LOOP_LAG: Final = 10_000_000
 order, and a timer may fire before a ready task runs.
 """
 
-MOST_OFFERED: Final = 32
+MAX_OFFERED: Final = 32
 """The maximum number of timers, and of ready tasks, that the simulator chooses from per step."""
 
 _DEADLINE: Final = attrgetter("when", "seq")
@@ -55,7 +55,7 @@ def verb_of(what: str, *, past: bool = False) -> str:
     return "fired" if past else "fires"
 
 
-def ending(what: str, source: str = "", *, past: bool = False) -> str:
+def describe_firing(what: str, source: str = "", *, past: bool = False) -> str:
     """Describe the firing of a timer, as in "the sleep of 1 s in shop ends".
 
     Args:
@@ -196,7 +196,7 @@ class SimulatedTimers:
         """Return the timers that may fire next, earliest first, skipping the *paused* actors.
 
         Returns:
-            At most `MOST_OFFERED` + 1 timers. The extra timer shows that the list was truncated.
+            At most `MAX_OFFERED` + 1 timers. The extra timer shows that the list was truncated.
         """
         queue = self.queue
         while queue and queue[0].cancelled:
@@ -241,7 +241,7 @@ class SimulatedTimers:
                     # This timer must wait for an earlier timer, so all later timers must wait too.
                     return found
             found.append(timer)
-            if len(found) > MOST_OFFERED:
+            if len(found) > MAX_OFFERED:
                 break
             strictest = strictest_sleep if timer.is_work else strictest_other
             if not strictest or _holds_up_more(timer, strictest[-1]):
@@ -258,7 +258,7 @@ class TimerReach:
 
     A timer fires before an event if that event is delayed until the timer's deadline. So at each
     event that could be delayed, we record the time left on the timers. We look only at new timers
-    and at the first `MOST_OFFERED` timers that are due, so the result for a later timer might be
+    and at the first `MAX_OFFERED` timers that are due, so the result for a later timer might be
     too high.
 
     Attributes:
@@ -294,6 +294,6 @@ class TimerReach:
         # We never delay an event past the end of a sleep in the test function. So only the timers
         # that are due before the next such sleep ends can overtake the event.
         pause = next(_not_cancelled(self._pauses), None)
-        for timer in (*islice(_not_cancelled(self._others), MOST_OFFERED), *new):
+        for timer in (*islice(_not_cancelled(self._others), MAX_OFFERED), *new):
             if pause is None or timer < pause:
                 self.needed[timer] = timer.when - on_time

@@ -20,23 +20,21 @@ its reply.
 
 from __future__ import annotations
 
-import re
 from collections import deque
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING
 
 from typing_extensions import override
 
+from effactor_interpreters.fibers.parallel import branch_in
 from effactor_interpreters.fibers.phrases import ResumePhrase, phrase
 from effactor_interpreters.simulation.events.events import SimulatedEvent, mention
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Iterator
+    from collections.abc import Callable, Iterator
 
     from effactor_interpreters.fibers.fiber import Fiber
     from effactor_interpreters.runtime.state.system import System
-
-_BRANCH: Final = re.compile(r"(\d+) of \d+")  # matches a branch's label, such as "2 of 5"
 
 
 @dataclass(slots=True, eq=False, repr=False)
@@ -69,17 +67,6 @@ class Turn(SimulatedEvent):
         return (
             phrase(f"{branch} of ", who, " ran") if branch else ResumePhrase.of(who, " continued")
         )
-
-
-def branch_in(labels: Iterable[object]) -> str:
-    """Return a name such as "branch 2" for a fiber's labels, or "" if it is not a branch.
-
-    Nested branches have dotted numbers: "branch 2.1" is the first branch inside the second branch.
-    *labels* may also be an event's key, which contains the labels.
-    """
-    found = filter(None, (_BRANCH.fullmatch(str(label)) for label in labels))
-    numbers = ".".join(each[1] for each in found)
-    return numbers and f"branch {numbers}"
 
 
 class Turns:
@@ -120,7 +107,7 @@ class Turns:
         """Return the first turn of each queue, oldest first."""
         return sorted((line[0] for line in self.lines.values()), key=_number)
 
-    def made_for(self, path: str, after: int) -> Turn | None:
+    def first_queued_for(self, path: str, after: int) -> Turn | None:
         """Return the first turn for *path* that was queued after event number *after*, if any."""
         found: Turn | None = None
         for line in self.lines.values():

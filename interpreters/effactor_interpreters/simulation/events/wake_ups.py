@@ -9,7 +9,7 @@ longer. So one deviation is enough for many others to overtake it.
 creates, wakes or cancels tasks and then awaits `asyncio.sleep(0)` continues after these tasks.
 
 With `order="asyncio"`, only the first ready task may resume. Otherwise any of the first
-`MOST_OFFERED` may, so that the cost of a step does not grow with the number of tasks.
+`MAX_OFFERED` may, so that the cost of a step does not grow with the number of tasks.
 
 A task that waits for a simulated database server is ready immediately, because the server takes no
 time. In production it would not be in the loop's queue yet, so everything may overtake it, with
@@ -47,14 +47,14 @@ from effactor_interpreters.simulation.events.events import (
     SimulatedEvent,
     mention,
 )
-from effactor_interpreters.simulation.events.timers import MOST_OFFERED
+from effactor_interpreters.simulation.events.timers import MAX_OFFERED
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Container, Iterator, Sequence
 
     from effactor_interpreters.simulation.internals.handles import SimulatedHandle
 
-_BEFORE_TIMERS: Final = 100
+_POLLS_BEFORE_TIMER: Final = 100
 """How many times a polling loop may call `sleep(0)` before we fire a pending timer.
 
 In production, the loop would finish this many iterations before even a short timer was due.
@@ -65,22 +65,22 @@ _LIVELOCK_ITERATIONS: Final = 2000
 livelock.
 """
 
-_TURN: Final = 100_000
+_ITERATION_NANOSECONDS: Final = 100_000
 """The nanoseconds that we assume for one iteration of `for i in range(n): await sleep(0)`."""
 
-_SPARE: Final = 10_000
+_EXTRA_ITERATIONS: Final = 10_000
 """How many extra iterations a run grants to loops like `for i in range(n): await sleep(0)`. Such a
 loop changes its variables, so it may end by itself. After this many iterations, we treat it as
 ordinary busy-waiting.
 """
 
-LATE: Final = 100
+LOW_PRIORITY_STEPS: Final = 100
 """The number of steps for which a ready task has the lowest priority after being overtaken.
 
 A larger number would starve the task, and a real event loop never starves a task.
 """
 
-TOO_MANY_READY: Final = f"orders in which a task or timer overtakes {MOST_OFFERED} others at once"
+TOO_MANY_READY: Final = f"orders in which a task or timer overtakes {MAX_OFFERED} others at once"
 """The text for the verdict's list of untested cases, if too many tasks or timers were ready."""
 
 
@@ -102,7 +102,8 @@ class WakeUp(SimulatedEvent):
         late_until: The step number until which the task has the lowest priority. It is set when a
             later event overtakes the task.
         since: When the task became ready, in nanoseconds.
-        place: After `sleep(0)`, the task's state as returned by `place_of`. Otherwise None.
+        place: After `sleep(0)`, the task's state as returned by `coroutine_snapshot`. Otherwise
+            None.
     """
 
     _kind = "wake"
@@ -126,7 +127,7 @@ class WakeUp(SimulatedEvent):
         return ResumePhrase.of(mention(self.source), " began" if self.begins else " continued")
 
 
-def place_of(suspended: Any) -> list[Any]:
+def coroutine_snapshot(suspended: Any) -> list[Any]:
     """Return a snapshot of a suspended coroutine, for detecting loops that make no progress.
 
     Returns:
@@ -141,7 +142,7 @@ class _Turn(NamedTuple):
     """A record of a task's most recent `sleep(0)`.
 
     Attributes:
-        place: The task's position and local variables; see `place_of`.
+        place: The task's position and local variables; see `coroutine_snapshot`.
         moves: How many steps had made progress by then; see `WakeUps.moves`.
         turns: How many `sleep(0)` calls came directly before, with no real wait in between.
     """
@@ -188,11 +189,11 @@ class WakeUps:
         self._last_turns: dict[str, _Turn] = {}  # each task's latest `sleep(0)`, by path
         self._since = 0  # the event number at which a task last started to busy-wait
         self._step = 0
-        self._idle = 0  # how many busy-wait iterations have run since the last real step
-        self._spare = _SPARE
+        self._idle_iterations = 0  # how many busy-wait iterations have run since the last real step
+        self._spare = _EXTRA_ITERATIONS
         # Whether a busy-waiting task seems to be counting, because its variables changed in its
         # latest iteration. Such a task gets extra iterations.
-        self._counts = False
+        self._is_counting = False
 
     def add(self, event: WakeUp, now: int) -> None:
         """Queue a task that has become ready, and detect whether it is busy-waiting."""
@@ -214,8 +215,10 @@ class WakeUps:
                 turns = last.turns + 1 if same or not event.is_callback else 0
                 # A task spins if it is in the same state as at its previous `sleep(0)`. The test's
                 # own task also spins if only a counter has changed.
-                spins = same or (event.source == SCENARIO and _is_same(last.place, place, _is_like))
-                if turns > _BEFORE_TIMERS or (spins and not self._exact):
+                spins = same or (
+                    event.source == SCENARIO and _is_same(last.place, place, _is_same_or_counter)
+                )
+                if turns > _POLLS_BEFORE_TIMER or (spins and not self._exact):
                     self.moves -= 1  # the task's last step made no progress
                     # Treat the task as busy-waiting in two cases: no other task has made progress
                     # since its last `sleep(0)`, or it is the test function in a loop that only
@@ -223,7 +226,7 @@ class WakeUps:
                     if last.moves == self.moves or (spins and not same and turns > 1):
                         queue = self.waiting
                         self._since = event.order[1]
-                        self._counts |= not same
+                        self._is_counting |= not same
             self._last_turns[event.source] = _Turn(place, self.moves, turns)
         elif self._has_reply and event.source in self._running:
             self.direct = event
@@ -303,7 +306,7 @@ class WakeUps:
                 return True
         return False
 
-    def among(self, others: list[SimulatedEvent], steps: int) -> list[SimulatedEvent]:
+    def merge_with(self, others: list[SimulatedEvent], steps: int) -> list[SimulatedEvent]:
         """Merge the wake-ups that may run now with the other possible events in *others*.
 
         Returns:
@@ -313,7 +316,7 @@ class WakeUps:
         ready = self.ready
         # Remove cancelled wake-ups, but only near the front, so that a long queue does not slow
         # each step.
-        while cancelled := [e for e in ready[: MOST_OFFERED + 1] if e.callback.is_cancelled]:
+        while cancelled := [e for e in ready[: MAX_OFFERED + 1] if e.callback.is_cancelled]:
             for event in cancelled:
                 ready.remove(event)
         if not ready or (len(ready) == 1 and not others):
@@ -322,7 +325,7 @@ class WakeUps:
         late: list[WakeUp] = []
         wakers: set[str] = set()
         paused = self._paused
-        room = MOST_OFFERED
+        room = MAX_OFFERED
         for event in ready:
             if not room:
                 self._left_out[TOO_MANY_READY] = None
@@ -363,19 +366,21 @@ class WakeUps:
         able = [each for each in self.waiting if each.target not in self._paused]
         if self._step != steps:
             self._step = steps
-            self._idle = 0
+            self._idle_iterations = 0
         if not others:
-            self._idle += 1
+            self._idle_iterations += 1
             # A loop like `for i in range(n): await sleep(0)` may end by itself. Estimate how much
             # time its iterations have taken, and let it continue until a timer would be due.
-            passed = now + self._idle * _TURN
+            passed = now + self._idle_iterations * _ITERATION_NANOSECONDS
             is_due = any(type(each) is Firing and each.timer.when <= passed for each in options)
-            if self._counts and self._spare and not is_due:
+            if self._is_counting and self._spare and not is_due:
                 self._spare -= 1
-            elif self._idle > (_BEFORE_TIMERS if options or not timers else _LIVELOCK_ITERATIONS):
+            elif self._idle_iterations > (
+                _POLLS_BEFORE_TIMER if options or not timers else _LIVELOCK_ITERATIONS
+            ):
                 return []
         if able:
-            self._counts = False
+            self._is_counting = False
             self.waiting = [each for each in self.waiting if each.target in self._paused]
         return able
 
@@ -396,7 +401,7 @@ def _is(one: Any, other: Any) -> bool:
     return one is other or (type(one) is type(other) in {int, float} and one == other)
 
 
-def _is_like(one: Any, other: Any) -> bool:
+def _is_same_or_counter(one: Any, other: Any) -> bool:
     """Return whether two values are the same object, equal floats, or both integers.
 
     Integers always match, because they might be loop counters.

@@ -1,4 +1,4 @@
-"""`reduced`: simplify the failure that a search has found, before it is reported.
+"""`reduce_failure`: simplify the failure that a search has found, before it is reported.
 
 A reported failure should rest on as few assumptions as possible. So after shrinking, short searches
 try to reproduce it under stricter conditions: in asyncio's own order, and without delays. A failure
@@ -41,23 +41,23 @@ class _Candidate(NamedTuple):
     reduced: ReducedRun
 
 
-def reduced(
+def reduce_failure(
     trials: Trials, found: SearchOutcome, failing: Run[Any], deadline: float | None
 ) -> ReducedRun:
     """Shrink and explain the failure of a search."""
-    best = _Candidate(trials, found.draw, trials.smallest(failing, found.draw, deadline))
+    best = _Candidate(trials, found.draw, trials.shrink_failure(failing, found.draw, deadline))
     # If this failing schedule passed earlier in the search, report the scenario as
     # nondeterministic. Skip the check if the search injects faults: it records them as choices, but
     # a rerun does not, so the two lists of choices can't be compared.
     if not trials.conditions.may_fail and found.has_passed(best.reduced.run, failing):
-        explained = trials.explained(best.reduced, best.draw, deadline, trials)
+        explained = trials.analyze(best.reduced, best.draw, deadline, trials)
         explained.run.error = contradiction(explained.run)
         return replace(explained, passing=NO_CONTRAST, cause=None, racers=None)
     best = _without_delay(best, deadline)
     if trials.conditions.order == "any" and best.reduced.run.recorded.has_reordered:
         best = _in_asyncio_order(best, trials, max(_RETRY_SCHEDULES, found.runs), deadline)
     try:
-        return best.trials.explained(best.reduced, best.draw, deadline, trials)
+        return best.trials.analyze(best.reduced, best.draw, deadline, trials)
     except SearchInterrupted:
         return best.reduced
 
@@ -66,11 +66,11 @@ def _without_delay(best: _Candidate, deadline: float | None) -> _Candidate:
     """Try to reproduce the failure with `max_delay=0`. Return *best* if that does not work."""
     if not best.reduced.run.recorded.has_delayed:
         return best
-    on_time = best.trials.under(max_delay=0)
+    on_time = best.trials.with_conditions(max_delay=0)
     found = _search_again(best, on_time, _RETRY_SCHEDULES, deadline)
     if found.failing is None or not same_finding(found.failing.error, best.reduced.run.error):
         return best
-    return _replaced(best, on_time, found, deadline)
+    return _shrink_replacement(best, on_time, found, deadline)
 
 
 def _in_asyncio_order(
@@ -80,7 +80,7 @@ def _in_asyncio_order(
 
     If we find none, return the best failure so far (*best*), with the number of runs that we tried.
     """
-    exact = trials.under(order="asyncio")
+    exact = trials.with_conditions(order="asyncio")
     found = _search_again(best, exact, schedules, deadline)
     error = None if found.failing is None else found.failing.error
     # Runs in asyncio's order take more steps, so a run may hit the step limit although it would
@@ -88,7 +88,7 @@ def _in_asyncio_order(
     is_too_long = isinstance(error, Livelock) and not isinstance(best.reduced.run.error, Livelock)
     if error is None or is_too_long:
         return best._replace(reduced=replace(best.reduced, runs_in_asyncio_order=found.runs))
-    return _without_delay(_replaced(best, exact, found, deadline), deadline)
+    return _without_delay(_shrink_replacement(best, exact, found, deadline), deadline)
 
 
 def _search_again(
@@ -105,7 +105,7 @@ def _search_again(
     return search(trials.plan("portfolio"), replace(trials, share=0), schedules, deadline)
 
 
-def _replaced(
+def _shrink_replacement(
     earlier: _Candidate, trials: Trials, found: SearchOutcome, deadline: float | None
 ) -> _Candidate:
     """Shrink the failing run in *found*, and return it as the replacement for *earlier*.
@@ -113,6 +113,6 @@ def _replaced(
     The result's count of reruns includes the reruns that were spent on *earlier*.
     """
     assert found.failing is not None
-    smallest = trials.smallest(found.failing, found.draw, deadline)
+    smallest = trials.shrink_failure(found.failing, found.draw, deadline)
     reruns = earlier.reduced.reruns + smallest.reruns
     return _Candidate(trials, found.draw, replace(smallest, reruns=reruns))

@@ -56,14 +56,14 @@ class FaultBudget:
         """Whether the search can no longer choose any fault."""
         return self.is_closed or not self.permitted or self._left == 0
 
-    def may(self, kind: Kind) -> bool:
+    def allows(self, kind: Kind) -> bool:
         """Return whether the budget allows one more fault of this kind."""
         if kind not in self.permitted or self.is_used_up:
             return False
         most = None if self._faults is None else self._faults.most.get(kind)
         return most is None or self._spent.get(kind, 0) < most
 
-    def hits(self, kind: Kind, target: str) -> bool:
+    def may_affect(self, kind: Kind, target: str) -> bool:
         """Return whether faults of this kind are allowed to affect *target*."""
         faults = self._faults
         return faults is not None and faults.permits(kind, target)

@@ -83,12 +83,12 @@ class FaultOffers:
             return []
         messages = [event for event in options if is_message(event)]
         found = [*self._of_actors(options), *self._of_messages(messages), *self._of_replicas()]
-        if self._budget.may("partition"):
+        if self._budget.allows("partition"):
             found += self._partitions(messages)
         return [each for each in found if self._budget.is_recoverable(each.fault)]
 
     def _of_actors(self, options: list[SimulatedEvent]) -> Iterator[FaultEvent]:
-        kinds: list[Kind] = [kind for kind in _ACTOR_FAULTS if self._budget.may(kind)]
+        kinds: list[Kind] = [kind for kind in _ACTOR_FAULTS if self._budget.allows(kind)]
         if not kinds:
             return
         already = {"pause": self._state.paused, "slow": self._state.slow}
@@ -102,7 +102,7 @@ class FaultOffers:
                 continue
             messages = sum(event.target == path for event in options)
             for kind in kinds:
-                if not self._budget.hits(kind, path) or path in already.get(kind, ()):
+                if not self._budget.may_affect(kind, path) or path in already.get(kind, ()):
                     continue
                 if kind in {"crash", "restart"} and self._crashes.is_starting(cell):
                     continue
@@ -113,9 +113,10 @@ class FaultOffers:
 
     def _of_messages(self, messages: Sequence[SimulatedEvent]) -> Iterator[FaultEvent]:
         for kind in MESSAGE_FAULTS:
-            for event in messages if self._budget.may(kind) else ():
+            for event in messages if self._budget.allows(kind) else ():
                 if not (
-                    self._budget.hits(kind, event.target) or self._budget.hits(kind, event.source)
+                    self._budget.may_affect(kind, event.target)
+                    or self._budget.may_affect(kind, event.source)
                 ):
                     continue
                 if kind == "duplicate" and (
@@ -131,7 +132,9 @@ class FaultOffers:
         replicas = self._replicas
         for process in replicas.processes.values():
             for kind in REPLICA_FAULTS if process.is_serving and process.has_work else ():
-                if not self._budget.may(kind) or not self._budget.hits(kind, process.system.name):
+                if not self._budget.allows(kind) or not self._budget.may_affect(
+                    kind, process.system.name
+                ):
                     continue
                 if kind == "kill_replica" and not replicas.has_successors(process):
                     continue
@@ -155,7 +158,7 @@ class FaultOffers:
             cell = self._participants.cell_at(path)
             if (
                 cell is None
-                or not self._budget.hits("partition", path)
+                or not self._budget.may_affect("partition", path)
                 or path in self._state.down()
             ):
                 continue
@@ -172,7 +175,7 @@ class FaultOffers:
         actors = [
             path
             for path in _roots(self._participants.systems)
-            if self._budget.hits("partition", path)
+            if self._budget.may_affect("partition", path)
         ]
         seed = f"{self._seed}:sides:{self._counters.steps}"
         for detail, held in splits(actors, messages, seed):

@@ -269,7 +269,7 @@ class Replicas:
         # Keep strong references to the tasks, because the loop holds them only weakly. Garbage
         # collecting a task would run its `finally` blocks, and a killed process must not run any
         # code.
-        stop.suspended += self._loop.unfinished()
+        stop.suspended += self._loop.unfinished_tasks()
         self._end_system(system)
         for inner in list(self._participants.systems):
             if self._participants.is_killed(inner):

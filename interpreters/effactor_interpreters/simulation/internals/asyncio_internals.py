@@ -181,7 +181,10 @@ def _problems_of_a_task() -> list[str]:
         while trial.ready:
             callback = trial.ready.pop()
             name = getattr(callback.func, "__name__", "")
-            if getattr(callback.func, "__self__", None) is not task or name not in RESUMING:
+            if (
+                getattr(callback.func, "__self__", None) is not task
+                or name not in RESUME_CALLBACK_NAMES
+            ):
                 problems.append(f"a task resumes by an unknown callback, {name or callback.func}")
             callback()
             if not future.done():
@@ -249,7 +252,7 @@ def run_handle(handle: asyncio.Handle) -> None:
 #
 # Their private fields are unknown to type checkers, so these functions take `Any`.
 
-RESUMING: Final = ("", "task_wakeup", "__step", "__wakeup")
+RESUME_CALLBACK_NAMES: Final = ("", "task_wakeup", "__step", "__wakeup")
 """The `__name__` of each callback that resumes a task. One callback of the C task has no name."""
 
 END_OF_SLEEP: Final[object] = vars(asyncio.futures).get("_set_result_unless_cancelled")

@@ -40,7 +40,7 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 
-added: Final[dict[int, int]] = {}
+insertion_order: Final[dict[int, int]] = {}
 """The insertion order of the items in all `StableSet`s, as `{id(item): sequence number}`. An item's
 most recent insertion counts. All sets share this table, so a copy of a set has the same order as
 the original.
@@ -93,14 +93,14 @@ class StableSet(set[Any], metaclass=ProxyMeta):
     @override
     def add(self, item: Any, /) -> None:
         if not isinstance(item, int | str) and item not in self:
-            added[id(item)] = next(_numbers)
+            insertion_order[id(item)] = next(_numbers)
         super().add(item)
 
     @override
     def __iter__(self) -> Any:
-        # Sort the items by when they were added. Ints and strings are not tracked in `added`, so
-        # they all get the key 0 and keep their usual set order.
-        ordered = sorted(super().__iter__(), key=lambda item: added.get(id(item), 0))
+        # Sort the items by when they were added. Ints and strings are not tracked in
+        # `insertion_order`, so they all get the key 0 and keep their usual set order.
+        ordered = sorted(super().__iter__(), key=lambda item: insertion_order.get(id(item), 0))
         # Advance a real iterator too, so that changing the set during iteration still raises an
         # error.
         return (item for _, item in zip(super().__iter__(), ordered, strict=False))
@@ -116,7 +116,7 @@ class StableSet(set[Any], metaclass=ProxyMeta):
         return item
 
 
-def is_wanted_in(module: dict[str, Any]) -> bool:
+def needs_stable_set(module: dict[str, Any]) -> bool:
     """Return whether to replace `set` with `StableSet` in the module with these globals."""
     is_async = "asyncio" in module or "anyio" in module
     folders = Path(str(module.get("__file__"))).parents if is_async else ()
@@ -246,16 +246,16 @@ class _Holders:
         if len(sys.modules) != self._modules:
             self._modules = len(sys.modules)
             for name in list(sys.modules):
-                self._look(name, known, is_stdlib_or_effactor)
+                self._scan_module(name, known, is_stdlib_or_effactor)
             self._own = tuple(name for name in self._found if _is_own(sys.modules.get(name)))
         else:
             for name in self._own:
-                self._look(name, known, is_stdlib_or_effactor)
+                self._scan_module(name, known, is_stdlib_or_effactor)
         for each, _, names in list(self._found.values()):
             if names and (module := each()) is not None:
                 yield module, names
 
-    def _look(
+    def _scan_module(
         self, name: str, known: Container[int], is_stdlib_or_effactor: Callable[[str], bool]
     ) -> None:
         module = sys.modules.get(name)
@@ -273,11 +273,11 @@ class _Holders:
         if before is not None and before[1] == len(space) and before[0]() is module:
             return
         file = space.get("__file__")
-        # Scan a module that has a file, unless `is_stdlib_or_effactor(file)` is true. Scan a module without
-        # a file only if it is `__main__`, where a notebook keeps the user's code.
+        # Scan a module that has a file, unless `is_stdlib_or_effactor(file)` is true. Scan a module
+        # without a file only if it is `__main__`, where a notebook keeps the user's code.
         if name == "__main__" if file is None else not is_stdlib_or_effactor(str(file)):
             names = tuple(n for n, v in space.items() if id(v) in known)
-            names += ("set",) if is_wanted_in(space) else ()
+            names += ("set",) if needs_stable_set(space) else ()
             self._found[name] = ref(module), len(space), names
         else:
             self._found.pop(name, None)

@@ -26,7 +26,8 @@ from effactor_interpreters.fibers.endless_waits import phrases_of
 from effactor_interpreters.fibers.phrases import PathMention
 from effactor_interpreters.simulation.choices.conditions import plural
 from effactor_interpreters.simulation.events.events import short
-from effactor_interpreters.simulation.events.timers import ending
+from effactor_interpreters.simulation.events.timers import describe_firing
+from effactor_interpreters.simulation.reports.facts import with_annotations
 from effactor_interpreters.simulation.reports.readable_names import render
 from effactor_interpreters.simulation.servers.requests import DatabaseRequest
 
@@ -36,24 +37,24 @@ if TYPE_CHECKING:
     from effactor_interpreters.simulation.reports.facts import FailureFacts
 
 
-_LONGEST: Final = 32
+_MAX_ROUND_LENGTH: Final = 32
 """The maximum length of a repeating group of records that a diagram can collapse."""
 
-_FEWEST: Final = 3
+_MIN_EQUAL_ROUNDS: Final = 3
 """Identical groups of records are collapsed if they occur at least this often in a row.
 
 Two occurrences stay visible, because they may be the race itself.
 """
 
-_FEWEST_ALIKE: Final = 10
+_MIN_SIMILAR_ROUNDS: Final = 10
 """How many consecutive repetitions of a group of records it takes to collapse them, if the
 repetitions differ in their values.
 """
 
-_COMPARED: Final = 2_000
+_COMPARED_CHARACTERS: Final = 2_000
 """How many characters of two values we compare to decide whether their records are identical."""
 
-_MANY: Final = 60
+_LONG_TRACE: Final = 60
 """In a trace with more records than this, we collapse repetitions even if their values differ."""
 
 _USUAL_GAP: Final = 26
@@ -103,12 +104,12 @@ class Folded:
     def notes(self, marks: Mapping[int, str]) -> dict[int, str]:
         """Return the margin notes, by record number. They show times, repetitions and *marks*."""
         notes = {**self.remarks(), **marks}
-        for step, time in _clock(self.records).items():
+        for step, time in _time_labels(self.records).items():
             notes[step] = f"at {time}: {notes[step]}" if step in notes else f"at {time}"
         return notes
 
 
-def _clock(records: Sequence[TraceRecord]) -> dict[int, str]:
+def _time_labels(records: Sequence[TraceRecord]) -> dict[int, str]:
     """Return the formatted time of each record at which the clock advanced, by record number."""
     pairs = zip([0.0, *(record.time for record in records)], records, strict=False)
     return {record.step: f"{record.time:.10g} s" for time, record in pairs if record.time != time}
@@ -120,7 +121,7 @@ def fold(records: Sequence[TraceRecord], marked: Collection[int]) -> Folded:
     In a long trace, also collapse repetitions whose values differ.
     """
     folded = _folded(records, marked, is_equal=True)
-    if len(folded.records) <= _MANY:
+    if len(folded.records) <= _LONG_TRACE:
         return folded
     alike = _folded(folded.records, {*marked, *folded.again}, is_equal=False)
     return Folded(alike.records, folded.again | alike.again)
@@ -130,7 +131,7 @@ def _folded(records: Sequence[TraceRecord], kept: Collection[int], *, is_equal: 
     numbers: dict[object, int] = {}
     known: list[int] = []
     for r in records:
-        what = brief(r.subject, _COMPARED) if is_equal else type(r.subject).__name__
+        what = brief(r.subject, _COMPARED_CHARACTERS) if is_equal else type(r.subject).__name__
         # Records that look the same get the same id. A record that must stay visible gets a unique
         # id, so that it is never collapsed.
         look = r.step if r.step in kept else (r.kind, r.source, r.target, what)
@@ -138,7 +139,7 @@ def _folded(records: Sequence[TraceRecord], kept: Collection[int], *, is_equal: 
     folded = Folded()
     at = 0
     while at < len(known):
-        length, rounds = _rounds(known, at, _FEWEST if is_equal else _FEWEST_ALIKE)
+        length, rounds = _rounds(known, at, _MIN_EQUAL_ROUNDS if is_equal else _MIN_SIMILAR_ROUNDS)
         folded.records.extend(records[at : at + length])
         end = at + length * rounds
         if rounds > 1:
@@ -158,7 +159,7 @@ def _rounds(looks: Sequence[int], at: int, fewest: int) -> tuple[int, int]:
     Returns the group's length and its number of consecutive occurrences, or `(1, 1)` if there is no
     such group.
     """
-    for length in range(1, _LONGEST + 1):
+    for length in range(1, _MAX_ROUND_LENGTH + 1):
         end = at + length
         while end < len(looks) and looks[end] == looks[end - length]:
             end += 1
@@ -238,11 +239,12 @@ def path_of(name: str) -> str:
     return f"/{name}"
 
 
-def with_clients(failure: FailureFacts) -> FailureFacts:
+def with_readable_names(failure: FailureFacts) -> FailureFacts:
     """Return a copy of *failure* in which tasks and programs have readable names.
 
     The copy is only for display: its paths no longer match the paths in a replay.
     """
+    failure = with_annotations(failure)
     names = failure.clients
     if not names:
         return failure
@@ -310,9 +312,9 @@ def sequence(
     """
     events = [record for record in trace if record.kind in SHOWN or record.step in marks]
     folded = fold(events, marks)
-    near = _near(folded.records, marks)
+    near = _records_to_draw(folded.records, marks)
     # The left margin holds the timestamps.
-    margin = max((len(time) + 1 for time in _clock(near).values()), default=0)
+    margin = max((len(time) + 1 for time in _time_labels(near).values()), default=0)
     free = room - margin
     # Normally, draw at most `_COLUMNS` columns. Allow more if there is room to make every column
     # `_WIDE_GAP` wide and still show the margin notes.
@@ -343,7 +345,7 @@ def sequence(
     width = gap * len(names)
     headings, legend = _headings([short(path) for path in names], gap - 2)
     lines = [" " * margin + _row(width, dict(zip(place.values(), headings, strict=True)))]
-    clock = _clock(near)
+    clock = _time_labels(near)
     remarks = {**folded.remarks(), **marks}
     after = 0  # the index of the event that we would draw next if none were skipped
     for record in near:
@@ -351,7 +353,7 @@ def sequence(
         is_arrow = record.kind in ARROWS and record.source != record.target
         space = abs(place[record.source] - place[record.target]) - _ARROW_ENDS if is_arrow else free
         text = label(record) if is_arrow else f"* {note(record)}"
-        distinct = _distinct(record, near, space) if is_arrow else None
+        distinct = _distinguishing_label(record, near, space) if is_arrow else None
         drawn = _event(record, distinct or text, place, width, free)
         event = clock.get(record.step, "").ljust(margin) + drawn[:free]
         remark = f"<- {remarks[record.step]}" if record.step in remarks else ""
@@ -387,7 +389,7 @@ def _headings(names: Sequence[str], width: int) -> tuple[list[str], list[str]]:
     return [_cut(name, width) for name in numbered], [f"({name})" for name in numbered]
 
 
-def _near(records: Sequence[TraceRecord], marks: Mapping[int, str]) -> list[TraceRecord]:
+def _records_to_draw(records: Sequence[TraceRecord], marks: Mapping[int, str]) -> list[TraceRecord]:
     """Choose the records to draw, starting with those closest to a mark or to the end."""
     anchors = {i for i, record in enumerate(records) if record.step in marks}
     anchors.add(len(records) - 1)
@@ -457,7 +459,9 @@ def _on_arrow(text: str, room: int) -> str:
     return f" {cut} " if padding else cut
 
 
-def _distinct(record: TraceRecord, drawn: Iterable[TraceRecord], room: int) -> str | None:
+def _distinguishing_label(
+    record: TraceRecord, drawn: Iterable[TraceRecord], room: int
+) -> str | None:
     """Return a label that shows how a message differs from similar messages in the diagram.
 
     Returns None if the usual label is still unambiguous when truncated to *room*.
@@ -486,7 +490,7 @@ def label(record: TraceRecord) -> str:
 def note(record: TraceRecord) -> str:
     """Return the text for a record that is drawn in a single column, without an arrow."""
     if record.kind == "timer":
-        return ending(record.subject)
+        return describe_firing(record.subject)
     if record.kind in {"crash", "begin"}:
         return "crashes" if record.kind == "crash" else "begins"
     if record.kind in {"fault", "io", "wake"}:

@@ -14,13 +14,13 @@ from typing import TYPE_CHECKING, Final
 
 from effactor._internal.quoting import one_line
 from effactor.traces._steps import SourceLine
-from effactor_interpreters.fibers.source_lines import is_user_file, line_of
+from effactor_interpreters.fibers.source_lines import is_user_file
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
     from types import CodeType, FrameType
 
-_LINE: Final = 200  # source lines with more characters than this are truncated
+_MAX_LINE_LENGTH: Final = 200  # source lines with more characters than this are truncated
 
 _EXECUTING: Final = tuple(
     os.sep.join(("", *folders, ""))  # noqa: PTH118 - a part of a text
@@ -53,7 +53,7 @@ def is_written_by_user(code: CodeType) -> bool:
 def source_line(frame: FrameType) -> SourceLine:
     file = frame.f_code.co_filename
     text = linecache.getline(file, frame.f_lineno or 0).strip()
-    return SourceLine(file, frame.f_lineno, one_line(text, _LINE))
+    return SourceLine(file, frame.f_lineno, one_line(text, _MAX_LINE_LENGTH))
 
 
 def statement_line(stack: Sequence[FrameType]) -> SourceLine | None:

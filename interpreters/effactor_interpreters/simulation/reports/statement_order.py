@@ -40,7 +40,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.simulation.events.events import SimulatedEvent
     from effactor_interpreters.simulation.scenario.run import Run
 
-_SENDERS: Final = 6
+_MAX_SENDERS: Final = 6
 """How many tasks we examine at most when searching for the two racing statements.
 
 For each task, we try running its statements after those of all other tasks.
@@ -164,7 +164,7 @@ class _InOrder:
             elif _is_ordered(event.subject):
                 # A statement that is not in the planned order runs first.
                 ranks[index] = self._ranks.get(self._ids.peek(event.subject), -1)
-            elif not (event.is_another_way or event.is_fault or is_cancellation(event)):
+            elif not (event.is_variant or event.is_fault or is_cancellation(event)):
                 return index
         if not ranks:
             return 0
@@ -208,10 +208,10 @@ def statement_cause(
     if type(again.error) is not type(failing.error):
         return None
     causes: list[StatementCause] = []
-    for sender in movable[:_SENDERS]:
+    for sender in movable[:_MAX_SENDERS]:
         own = {each for each, name in zip(order, senders, strict=True) if name == sender}
         swap = deciding_swap(order, own, again, lambda each: rerun(_InOrder(each)), has_passed)
-        if swap is not None and _was_steered(swap):
+        if swap is not None and _ran_as_planned(swap):
             pair = (swap.earlier, swap.later)
             described = (_as_racing(swap.failing, *pair), _as_racing(swap.failing, *reversed(pair)))
             steps = tuple(statements[each].step for each in pair)
@@ -221,7 +221,7 @@ def statement_cause(
     return next(iter(causes), None)
 
 
-def _was_steered(swap: Swap[_StatementId, StatementRun]) -> bool:
+def _ran_as_planned(swap: Swap[_StatementId, StatementRun]) -> bool:
     """Return whether the two statements ran in the planned, opposite orders in the two runs.
 
     *swap* has a failing and a passing run. A database lock can keep either from following its plan.
@@ -248,7 +248,10 @@ def _as_racing(run: StatementRun, statement: _StatementId, other: _StatementId) 
         return RacingStatement(sender, record.subject.text, is_commit=True)
     writes = _committed_by(record, statements.values())
     if not writes:
-        return RacingStatement(sender, record.subject.text, is_commit=False)
+        is_action = record.subject.action is not None
+        return RacingStatement(
+            sender, record.subject.text, is_commit=False, is_protocol_action=is_action
+        )
     opposed = _committed_by(statements[other], statements.values()) or [statements[other].subject]
     words = {word for each in opposed for word in _WORD.findall((each.sql or each.text).lower())}
     conflicting = [each for each in writes if written_table(each.text) in words]
@@ -296,7 +299,7 @@ def with_statements(run: Run[Any], relevant: tuple[int, ...]) -> tuple[int, ...]
             shown.add(record.step)
     shown |= {*run.recorded.deviating_steps, *run.recorded.fault_steps}
     is_relevant = frozenset(relevant)
-    for record in run.trace:
+    for record in run.recorded.trace:
         is_detail = (
             record.kind == "wake"
             or record.target in DATABASES
@@ -316,7 +319,7 @@ def without_details(run: Run[Any]) -> tuple[int, ...]:
     """
     if not _statements(run):
         return ()
-    return with_statements(run, tuple(record.step for record in run.trace))
+    return with_statements(run, tuple(record.step for record in run.recorded.trace))
 
 
 def noise_in(run: Run[Any]) -> set[int]:

@@ -86,7 +86,7 @@ _PROCESSES: Final = (
 _HYPOTHESIS: Final = os.path.join("site-packages", "hypothesis", "")  # noqa: PTH118 - of a text
 
 
-def _keeps_its_names(file: str) -> bool:
+def _keeps_real_clocks(file: str) -> bool:
     """Return whether a module should keep its imported references to the real clocks.
 
     This applies to the standard library, effactor and Hypothesis. Hypothesis reads a clock at each
@@ -206,11 +206,15 @@ def _install(patches: Patches) -> None:
     # Run imports and `platform.processor()` outside of the simulation. The latter starts a
     # subprocess on its first call.
     for owner, name in (loads, (vars(platform)["_Processor"], "get")):
-        patches.put(owner, name, staticmethod(partial(_outside, patches, getattr(owner, name))))
-    patches.put_names(_keeps_its_names)
+        patches.put(
+            owner,
+            name,
+            staticmethod(partial(_call_outside_simulation, patches, getattr(owner, name))),
+        )
+    patches.put_names(_keeps_real_clocks)
 
 
-def _outside(patches: Patches, real: Any, *args: Any, **kwargs: Any) -> Any:
+def _call_outside_simulation(patches: Patches, real: Any, *args: Any, **kwargs: Any) -> Any:
     """Call *real*, which does one-time work such as an import, outside of the simulation.
 
     Only the first run does this work. If it were simulated, that run would differ from all later
@@ -227,7 +231,7 @@ def _outside(patches: Patches, real: Any, *args: Any, **kwargs: Any) -> Any:
             random.setstate(state)
         if patches.after_import is not None:
             patches.after_import()
-        patches.put_names(_keeps_its_names)
+        patches.put_names(_keeps_real_clocks)
     return result
 
 

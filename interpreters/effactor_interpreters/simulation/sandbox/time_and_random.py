@@ -31,7 +31,7 @@ from hashlib import sha512
 from typing import TYPE_CHECKING, Any, Final
 
 from effactor._internal.private_names import PYTHON, Defined, PrivateNames, Used
-from effactor_interpreters.simulation.internals.patches import Patches, added
+from effactor_interpreters.simulation.internals.patches import Patches, insertion_order
 from effactor_interpreters.simulation.sandbox.threads.scheduler import (
     SimulatedThreads,
     current_threads,
@@ -141,7 +141,11 @@ _seed_generator: Any = Generator.seed
 # `uuid` remembers the last timestamp that it used (since Python 3.14 also for versions 6 and 7). We
 # reset these globals so that one run cannot affect the next.
 # https://github.com/python/cpython/blob/v3.14.0/Lib/uuid.py
-_LATEST: Final = vars(uuid).keys() & {"_last_timestamp", "_last_timestamp_v6", "_last_timestamp_v7"}
+_UUID_TIMESTAMP_GLOBALS: Final = vars(uuid).keys() & {
+    "_last_timestamp",
+    "_last_timestamp_v6",
+    "_last_timestamp_v7",
+}
 
 
 def _install_entropy(patches: Patches) -> None:
@@ -186,8 +190,8 @@ def _as_completed(real: Any, _: Randomness, fs: Any, *, timeout: float | None = 
 
 def begin_run(seed: int) -> None:
     """Reset the global state of `random`, `uuid` and `StableSet` for a new run."""
-    added.clear()
-    for name in _LATEST:
+    insertion_order.clear()
+    for name in _UUID_TIMESTAMP_GLOBALS:
         setattr(uuid, name, None)
     _seed_random(seed)
 
@@ -200,7 +204,7 @@ def _seed_random(seed: int) -> None:
     _generator.gauss_next = None
 
 
-def module_was_drawn(seed: int) -> bool:
+def was_global_random_used(seed: int) -> bool:
     """Return whether the global `random` generator has been used since it was seeded.
 
     We compare its next number, which is faster than `getstate`. That consumes the number, so call

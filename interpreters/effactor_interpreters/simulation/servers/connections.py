@@ -69,7 +69,7 @@ class OpenConnections:
         before_end: Callbacks to call before the run's unfinished tasks are closed.
         after_end: Callbacks that close the real connections after those tasks are closed.
         warnings: Messages that explain why the run's result may be misleading.
-        trouble: The server error that aborts the search, or None.
+        server_error: The server error that aborts the search, or None.
         repeatable_records: The length of the trace when a server first chose which waiting
             statement to resume, or None if that never happened. Beyond this point, a rerun may
             differ.
@@ -99,7 +99,7 @@ class OpenConnections:
         self.before_end: list[Callable[[], None]] = []
         self.after_end: list[Callable[[], None]] = []
         self.warnings: dict[str, None] = {}
-        self.trouble: ConnectionError | None = None
+        self.server_error: ConnectionError | None = None
         self.repeatable_records: int | None = None
         self.has_reset: bool = has_reset
         self._states: dict[object, DriverState] = {}
@@ -131,13 +131,13 @@ class OpenConnections:
         if self.repeatable_records is None:
             self.repeatable_records = len(self.record.entries)
 
-    def lose(self, url: ServerUrl, error: OSError) -> ConnectionError:
+    def record_server_failure(self, url: ServerUrl, error: OSError) -> ConnectionError:
         """Record that a server has failed, and return the error that aborts the search."""
-        if self.trouble is None:
-            self.trouble = ConnectionError(
+        if self.server_error is None:
+            self.server_error = ConnectionError(
                 f"the simulation cannot continue with {url.name}: {error}"
             )
-        return self.trouble
+        return self.server_error
 
     def add_remarks(self, remarks: list[str]) -> None:
         """Add hints about a server to show in the report if the run fails."""

@@ -37,7 +37,7 @@ from effactor_interpreters.simulation.servers.links import (
     ServerLink,
     connect_to,
 )
-from effactor_interpreters.simulation.servers.redis_expiry import KeyExpiry, on_real_time
+from effactor_interpreters.simulation.servers.redis_expiry import KeyExpiry, with_real_expiry_time
 from effactor_interpreters.simulation.servers.redis_messages import (
     ERRORS,
     PUSH,
@@ -59,7 +59,7 @@ if TYPE_CHECKING:
 _SEARCH_NAME: Final = b"effactor-search"
 """The client name that marks a database as being in use by a search."""
 
-_MARK: Final = b"effactor-" + os.urandom(8).hex().encode()
+_PING_MARKER: Final = b"effactor-" + os.urandom(8).hex().encode()
 """A random argument for our own PINGs, so that we can recognize their replies."""
 
 _SUBSCRIBING: Final = frozenset(("SUBSCRIBE", "PSUBSCRIBE", "SSUBSCRIBE", "MONITOR"))
@@ -67,7 +67,7 @@ _ROUTINE: Final = frozenset(("AUTH", "CLIENT", "HELLO", "PING", "QUIT", "SELECT"
 _TRANSACTION_ENDS: Final = frozenset(("EXEC", "DISCARD", "RESET"))
 _BLOCKED: Final = re.compile(rb"\bid=(\d+) .* flags=\w*b")
 """In a line of CLIENT LIST, the flag `b` marks a client that is blocked."""
-_SHOWN: Final = 4
+_MAX_SHOWN: Final = 4
 """The maximum number of commands that the trace shows for one transaction."""
 
 
@@ -189,8 +189,8 @@ class RedisLink(ServerLink):
             if command.name == "SELECT" and command.words[1:]:
                 self.database: str = command.words[1].decode(errors="replace")
         shown = [command.short() for command in commands]
-        if len(shown) > _SHOWN:
-            shown[_SHOWN - 1 : -1] = ["..."]
+        if len(shown) > _MAX_SHOWN:
+            shown[_MAX_SHOWN - 1 : -1] = ["..."]
         role = RequestRole.of(is_routine=all(command.name in _ROUTINE for command in commands))
         send = partial(self._send, commands)
         return OutgoingRequest("; ".join(shown), send, role, role is RequestRole.STATEMENT)
@@ -203,7 +203,7 @@ class RedisLink(ServerLink):
                 self._send_one(command)
             else:
                 self._send_blocking(command, timeout_index)
-        self.ask_for_pushes()
+        self.flush_notifications()
 
     def _send_one(self, command: RedisCommand) -> None:
         name = command.name
@@ -223,7 +223,7 @@ class RedisLink(ServerLink):
             self.watched.clear()
         if name not in _ROUTINE:
             self._redis.sent_words += command.words[1:]
-        self.write(on_real_time(command, self._redis.time_of_day).encode())
+        self.write(with_real_expiry_time(command, self._redis.time_of_day).encode())
 
     def _send_blocking(self, command: RedisCommand, timeout_index: int) -> None:
         words = list(command.words)
@@ -242,13 +242,13 @@ class RedisLink(ServerLink):
         self._send_one(RedisCommand(words))
 
     @override
-    def ask_for_pushes(self) -> None:
+    def flush_notifications(self) -> None:
         if not self._has_subscribed:
             return
         if self._is_in_multi:
             raise ConnectionError("a connection that has subscribed must send MULTI with its EXEC")
         self._due.append(_DueReply.MARK)
-        self.write(RedisCommand([b"PING", _MARK]).encode())
+        self.write(RedisCommand([b"PING", _PING_MARKER]).encode())
 
     @override
     def on_blocked(self) -> None:
@@ -275,7 +275,7 @@ class RedisLink(ServerLink):
             due = self._due[0] if self._due and not reply.startswith(PUSH) else None
             if due is _DueReply.CLIENT_ID:
                 self._on_client_id(reply)
-            elif due is _DueReply.MARK and _MARK in reply:
+            elif due is _DueReply.MARK and _PING_MARKER in reply:
                 self._due.popleft()
             else:
                 self.for_client.extend(reply)
@@ -336,9 +336,9 @@ class RedisServer(RealServer[RedisLink]):
         try:
             with moved_to(None):
                 for expiry in self._expiries.values():
-                    expiry.notice(self.sent_words, self._sent_at)
+                    expiry.record_expiries(self.sent_words, self._sent_at)
         except OSError as error:
-            raise self.connections.lose(self.url, error) from error
+            raise self.connections.record_server_failure(self.url, error) from error
 
     @override
     def new_link(self, client: MemorySocket, address: object) -> RedisLink:
@@ -355,7 +355,7 @@ class RedisServer(RealServer[RedisLink]):
             self.connections.leave_out(f"other random numbers of Redis ({command.name})")
 
     @override
-    def do_all_wait(self) -> bool:
+    def are_all_blocked(self) -> bool:
         busy = self.busy_links()
         if not all(link.may_block and link.client_id and not link.is_closing for link in busy):
             return False

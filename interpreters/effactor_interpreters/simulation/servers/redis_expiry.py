@@ -59,7 +59,7 @@ end
 # runs, each TTL has counted down a little. So the script guesses the original TTL by choosing the
 # roundest possible number, such as 5000 ms for 4998 ms. ARGV[3] is the real time just before the
 # command.
-_NOTICE: Final = (
+_RECORD_EXPIRIES: Final = (
     _EXPIRY_OF
     + b"""
 for _, key in ipairs(KEYS) do
@@ -128,7 +128,7 @@ class KeyExpiry:
         self._milliseconds = now
         self._has_spared_keys = bool(watched)
 
-    def notice(self, words: Sequence[bytes], sent_at: int) -> None:
+    def record_expiries(self, words: Sequence[bytes], sent_at: int) -> None:
         """Record the expiries that the latest commands have set.
 
         Args:
@@ -137,7 +137,7 @@ class KeyExpiry:
         """
         keys = [word for word in dict.fromkeys(words) if len(word) <= _LONGEST_KEY]
         if keys:
-            self._run(_NOTICE, keys, sent_at // _MILLISECOND)
+            self._run(_RECORD_EXPIRIES, keys, sent_at // _MILLISECOND)
 
     def _run(self, script: bytes, keys: Sequence[bytes], milliseconds: int) -> None:
         arguments = self._deadlines, b"%d" % self._milliseconds, b"%d" % milliseconds
@@ -145,7 +145,7 @@ class KeyExpiry:
         self._deadlines = reply.partition(b"\r\n")[2].removesuffix(b"\r\n")
 
 
-def on_real_time(command: RedisCommand, time_of_day: int) -> RedisCommand:
+def with_real_expiry_time(command: RedisCommand, time_of_day: int) -> RedisCommand:
     """Convert an absolute expiry time in *command* from virtual time to real time.
 
     Call this outside of the simulation, because it reads the real clock.

@@ -18,10 +18,10 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
 _WIDTH: Final = 72
-_END: Final = 24
+_TAIL_LENGTH: Final = 24
 """How many trailing characters of a long statement we keep, so that `FOR UPDATE` stays visible."""
 
-_COLUMNS: Final = 24
+_MAX_COLUMNS_LENGTH: Final = 24
 """The longest SELECT column list that we show, in characters. A longer list becomes "..."."""
 
 _HIDDEN: Final = re.compile(
@@ -89,7 +89,7 @@ def short_sql(sql: str, parameters: Sequence[object] = (), *, quotes_names: bool
     # Count each number as one character, so that a longer id does not change where we truncate.
     parts = _NUMBER_OR_CHARACTER.findall(text)
     if len(parts) > _WIDTH:
-        parts[_WIDTH - _END - 3 : -_END] = ["..."]
+        parts[_WIDTH - _TAIL_LENGTH - 3 : -_TAIL_LENGTH] = ["..."]
     return "".join(parts)
 
 
@@ -115,7 +115,7 @@ def _without_values(sql: str, *, quotes_names: bool) -> str:
     if len(tables) == 1 and " JOIN " not in text:
         text = re.sub(rf"\b{tables.pop()}\.", "", text)
     columns = _SELECT_LIST.match(text)
-    if columns is not None and len(columns[2]) > _COLUMNS:
+    if columns is not None and len(columns[2]) > _MAX_COLUMNS_LENGTH:
         text = f"{columns[1]} ... {text[columns.start(3) :]}"
     return text
 

@@ -31,10 +31,10 @@ from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, TypeAlias
 from effactor._internal.canonical import canonical
 from effactor._internal.fields import brief
 from effactor.traces._record import TraceRecord
+from effactor_interpreters.fibers.parallel import branch_in
 from effactor_interpreters.fibers.phrases import phrase
 from effactor_interpreters.simulation.events.events import SCENARIO, short
-from effactor_interpreters.simulation.events.turns import branch_in
-from effactor_interpreters.simulation.reports.explain import first
+from effactor_interpreters.simulation.reports.explain import describe_order
 from effactor_interpreters.simulation.reports.facts import RacingPoints, RacingWorkflows
 from effactor_interpreters.simulation.sandbox.call_sites import place
 from effactor_interpreters.simulation.scenario.run import has_passed
@@ -55,7 +55,7 @@ if TYPE_CHECKING:
         YieldPoint,
     )
 
-_FEWEST: Final = 3
+_MIN_WORKFLOWS: Final = 3
 """The minimum number of workflows for which we look for the ones that race.
 
 If a run has only two workflows, both must be in the race.
@@ -63,13 +63,13 @@ If a run has only two workflows, both must be in the race.
 
 _POINTS_OF_ONE_ASK: Final = 2  # a workflow with one ask has two yield points: start and reply
 
-_MOST_WORK: Final = 500_000
+_MAX_RUN_SIZE: Final = 500_000
 """The size of the largest run that we analyze, as its workflow count times its step count.
 
 Analyzing a larger run would take minutes.
 """
 
-_MOST_MOVED: Final = 6
+_MAX_POSTPONED: Final = 6
 """How many workflows we try postponing, at most, to find the steps that race. This also limits how
 many timeouts we try leaving out.
 """
@@ -98,7 +98,7 @@ class _TrackedRun(NamedTuple):
     def records(self) -> dict[YieldPoint, list[TraceRecord]]:
         """Group the trace records by the yield point (a workflow's wait) that they follow."""
         grouped: dict[YieldPoint, list[TraceRecord]] = {}
-        for record in self.run.trace:
+        for record in self.run.recorded.trace:
             grouped.setdefault(self.tracker.point_of_record(record.step), []).append(record)
         return grouped
 
@@ -123,7 +123,7 @@ def find_racers(
         run: Runs the scenario under the search's conditions.
     """
     for tracker in filter(_may_have_unrelated, track_workflows(failing, repeat)):
-        if len({point.workflow for point in tracker.points}) * failing.steps > _MOST_WORK:
+        if len({point.workflow for point in tracker.points}) * failing.steps > _MAX_RUN_SIZE:
             continue
         orders = (tuple(tracker.order_of_effects(by_first=each)) for each in (False, True))
         for order in dict.fromkeys(orders):
@@ -148,7 +148,7 @@ def _may_have_unrelated(tracker: WorkflowTracker) -> bool:
     points = (point for point in tracker.points if point.wait.what != "wake")
     lengths = Counter(point.workflow[:1] for point in points if point.workflow != TEST)
     long_ones = sum(length > _POINTS_OF_ONE_ASK for length in lengths.values())
-    return max(at_once, long_ones) >= _FEWEST
+    return max(at_once, long_ones) >= _MIN_WORKFLOWS
 
 
 class _Experiments:
@@ -185,7 +185,7 @@ class _Experiments:
         # Choose the workflows that we will try to postpone, normally the `racers`. That list is
         # empty if the test fails even when the workflows run sequentially. In that case, use all
         # workflows whose order affects the result (`involved`).
-        moved = (racers or involved)[:_MOST_MOVED]
+        moved = (racers or involved)[:_MAX_POSTPONED]
         # Limit how far we postpone a racing workflow. Suppose that A and B race, and the test fails
         # only if C runs after both. Moving A past C would make the test pass, and we would wrongly
         # report a race between A and C.
@@ -224,13 +224,17 @@ class _Experiments:
         if self._fails(as_last) and self._fails(as_first):
             self._unrelated.add(workflow)
         elif self._fails(as_last):
-            self._one_way[workflow] = "last" if self._has_kept(others, as_first) else "unknown"
+            self._one_way[workflow] = (
+                "last" if self._followed_order(others, as_first) else "unknown"
+            )
         elif self._fails(as_first):
-            self._one_way[workflow] = "first" if self._has_kept(others, as_last) else "unknown"
+            self._one_way[workflow] = (
+                "first" if self._followed_order(others, as_last) else "unknown"
+            )
         self._failing = next(filter(self._fails, (as_last, as_first)), self._failing)
         self._order = self._failing.tracker.order_of_effects()
 
-    def _has_kept(self, order: Sequence[YieldPoint], experiment: _TrackedRun) -> bool:
+    def _followed_order(self, order: Sequence[YieldPoint], experiment: _TrackedRun) -> bool:
         """Return whether a rerun resumed its workflows in the planned *order*.
 
         We stop comparing once a workflow takes a different code path, and ignore workflows that are
@@ -281,7 +285,7 @@ class _Experiments:
         normally holds two racing steps. Here it holds the timeout twice.
         """
         timeouts = [point for point in self._order if point.is_timeout and point in self._places]
-        for timeout in timeouts[:_MOST_MOVED]:
+        for timeout in timeouts[:_MAX_POSTPONED]:
             experiment = self._run_in_order([point for point in self._order if point != timeout])
             if has_passed(experiment.run):
                 return [Swap(timeout, timeout, self._failing, experiment)]
@@ -308,8 +312,8 @@ class _Experiments:
         # report leads with: the latest check-then-act race, which is the most informative kind, or
         # else the latest pair.
         swaps = sorted(swaps, key=lambda swap: -self._places[swap.later])
-        main = next((swap for swap in swaps if self._opening(swap, swaps)), swaps[0])
-        opening = self._opening(main, swaps)
+        main = next((swap for swap in swaps if self._find_check(swap, swaps)), swaps[0])
+        opening = self._find_check(main, swaps)
         pairs = [self._racing(main)]
         named = {main.earlier.workflow, main.later.workflow}
         for swap in swaps:
@@ -338,7 +342,7 @@ class _Experiments:
         passing = Contrast(tuple(_contrast(main, pairs[0], records)), main.passing.run.token)
         return Explanation(found, frozenset(numbers), passing)
 
-    def _opening(self, swap: _Swap, swaps: Sequence[_Swap]) -> _Swap | None:
+    def _find_check(self, swap: _Swap, swaps: Sequence[_Swap]) -> _Swap | None:
         """Find the "check" of a check-then-act race whose "act" is in *swap*.
 
         Return the item of *swaps* that contains the check, or None if there is no such item.
@@ -411,7 +415,7 @@ def _contrast(
     actor = next((target for target in earlier if target in later), None)
     if actor is None or swap.earlier == swap.later:
         return
-    yield phrase("if ", first(later[actor], earlier[actor]))
+    yield phrase("if ", describe_order(later[actor], earlier[actor]))
     # Look for a reply that differs between the passing run and the failing rerun. These two runs
     # differ only in the order of the racing steps. The original failing run would be a worse
     # baseline, because it also orders unrelated workflows differently.

@@ -103,12 +103,14 @@ class Reordering:
         # If the first allowed option is not the default (index 0), the default event's receiver
         # must get another event first. Choose the event that unblocks it.
         if timely[number] and self._removing:
-            number = self._in_the_way(options[0], timely, number)
+            number = self._blocking_event(options[0], timely, number)
         self._left[self._events[number].target].popleft()
         self._done.add(number)
         return timely[number]
 
-    def _in_the_way(self, default: SimulatedEvent, timely: dict[int, int], otherwise: int) -> int:
+    def _blocking_event(
+        self, default: SimulatedEvent, timely: dict[int, int], otherwise: int
+    ) -> int:
         """Return the number of the event in *timely* that is holding up the event *default*.
 
         The dependency may be indirect. Return *otherwise* if we find no such event.
@@ -128,20 +130,20 @@ class Reordering:
         return otherwise
 
 
-SECONDS: Final = 60
+DEFAULT_TIME_LIMIT: Final = 60
 """The time limit for shrinking a failure, if the search has no time limit of its own."""
 
-STEPS: Final = 300_000
+MAX_LIVELOCK_STEPS: Final = 300_000
 """Shrinking stops once its livelocked reruns have taken this many steps in total.
 
 Each of them takes at least 10,000 steps by default. The limit amounts to a few seconds, but unlike
 a time limit it is the same on every machine.
 """
 
-SEARCHED: Final = 300
+MAX_SEARCH_RUNS: Final = 300
 """The maximum number of runs that we spend on searching other schedules for a smaller failure."""
 
-_SEARCHED_STEPS: Final = 30_000
+_MAX_SEARCH_STEPS: Final = 30_000
 """The maximum total number of steps that we spend on searching for a smaller failure."""
 
 _MANY_DEVIATIONS: Final = 8
@@ -220,10 +222,11 @@ def shrink(
         repeat: Replays a script.
         run: Runs the scenario with a chooser that picks both the events and the faults.
         steer: Runs the scenario with a chooser for the events, and a script for the faults.
-        deadline: The `perf_counter` time at which to stop. The default is `SECONDS` from now.
+        deadline: The `perf_counter` time at which to stop. The default is `DEFAULT_TIME_LIMIT` from
+            now.
     """
     if deadline is None:
-        deadline = perf_counter() + SECONDS
+        deadline = perf_counter() + DEFAULT_TIME_LIMIT
     shrinking = _Shrinker(failing, repeat, run, steer, deadline)
     # If the default order fails in the same way, there is nothing to remove.
     if not shrinking.attempt(Script()):
@@ -279,15 +282,15 @@ class _Shrinker:
     @property
     def has_time(self) -> bool:
         """Whether the step and time budgets for shrinking allow another run."""
-        return self.steps < STEPS and perf_counter() < self.deadline
+        return self.steps < MAX_LIVELOCK_STEPS and perf_counter() < self.deadline
 
     @property
-    def _searched_runs(self) -> int:
+    def _max_search_runs(self) -> int:
         """The maximum number of runs in the search for a smaller failure.
 
         The more steps the failing run has, the lower this limit is.
         """
-        return min(SEARCHED, _SEARCHED_STEPS // max(1, self.best.steps))
+        return min(MAX_SEARCH_RUNS, _MAX_SEARCH_STEPS // max(1, self.best.steps))
 
     def attempt(self, script: Script) -> bool:
         """Run a script, and return whether it gives a smaller failing run.
@@ -327,8 +330,8 @@ class _Shrinker:
         """Remove faults and deviations until none can be removed."""
         while self.has_time and self.minimal is not self.best:
             before = self.best
-            self.take_out("faults")
-            self.take_out("deviations")
+            self.remove_chunks("faults")
+            self.remove_chunks("deviations")
             if self.best is before and self.has_time:
                 self.minimal = before
             self.reorder()
@@ -380,8 +383,8 @@ class _Shrinker:
         # We delay the default event (option 0) by taking option 1 instead. Skip the choices where
         # option 1 is just a variant of the default event, such as delivering half of the same
         # packet, because that would not hold the event back.
-        positions = [each.position for each in choices if not each.options[1].is_another_way]
-        for position in positions[: self._searched_runs]:
+        positions = [each.position for each in choices if not each.options[1].is_variant]
+        for position in positions[: self._max_search_runs]:
             if not self.has_time or perf_counter() >= until:
                 return
             if self._accept(self.steer(FollowingChoices({position: 1}, strict=False), Script())):
@@ -391,7 +394,7 @@ class _Shrinker:
     def script(self) -> Script:
         return self.best.recorded.script.without_plan()
 
-    def take_out(self, part: Literal["faults", "deviations"]) -> None:
+    def remove_chunks(self, part: Literal["faults", "deviations"]) -> None:
         """Try to remove faults or deviations, first in large chunks and then in smaller ones."""
         chunk = max(1, len(getattr(self.script, part)) // 2)
         while self.has_time:
@@ -427,7 +430,7 @@ class _Shrinker:
         We try all schedules with one deviation or fault, then all schedules with two, and so on.
         """
         tapes = Deviations(0)
-        while self.has_time and self.taken < self._searched_runs and not tapes.done:
+        while self.has_time and self.taken < self._max_search_runs and not tapes.done:
             # The remaining schedules have at least `bound + 1` deviations and faults. They can only
             # beat the best run if that run has at least `bound + 2`.
             if (tapes.bound or 0) + 2 > len(self.script.faults) + len(self.script.deviations):
@@ -469,7 +472,7 @@ class _Shrinker:
 
     def lower_indices(self) -> None:
         """Try a lower option index for each deviation, and keep it if the run still fails."""
-        last_run = self.taken + self._searched_runs
+        last_run = self.taken + self._max_search_runs
         for number, deviation in enumerate(self.script.deviations):
             for smaller in range(1, deviation.index):
                 deviations = list(self.script.deviations)

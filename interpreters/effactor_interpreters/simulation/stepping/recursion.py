@@ -11,7 +11,7 @@ if TYPE_CHECKING:
 
     from effactor_interpreters.fibers.fiber import Fiber
 
-_DEEP: Final = 1000
+_INFINITE_DEPTH: Final = 1000
 """The nesting depth at which a recursion counts as infinite. It is Python's default limit."""
 
 
@@ -34,10 +34,10 @@ def in_program(fiber: Fiber | None) -> str:
     """
     names: list[str] = []
     frames = None if fiber is None else fiber.frames
-    while frames is not None and len(names) < _DEEP:
+    while frames is not None and len(names) < _INFINITE_DEPTH:
         _, payload, frames = frames
         names.append(getattr(payload, "__qualname__", ""))
-    return _in_words(names) if len(names) == _DEEP else ""
+    return _in_words(names) if len(names) == _INFINITE_DEPTH else ""
 
 
 def _in_words(names: Sequence[str]) -> str:

@@ -27,7 +27,7 @@ still fire. A round ends once all timers that were pending at its start have fir
 cancelled.
 """
 
-_EARLY: Final = 100
+_MAX_EARLY_TIMERS: Final = 100
 """How many timers may fire ahead of pending messages while we wait for a run to finish. After that,
 messages always go first, so that none waits forever.
 """
@@ -75,7 +75,7 @@ class RoundCounter:
         """Count a timer that is about to fire. *early* means that it overtakes other events."""
         if early:
             self._early += 1
-            self.is_fair = self._ending and (self.is_fair or self._early >= _EARLY)
+            self.is_fair = self._ending and (self.is_fair or self._early >= _MAX_EARLY_TIMERS)
         else:
             self.last_idle_step = self._counters.steps
             self._count()

@@ -113,7 +113,7 @@ class SimulatedPostgres(SimulatedDatabase):
                     write.apply()
             return run_transaction(make, db)
 
-        result = self.try_out(after_earlier)
+        result = self.run_and_roll_back(after_earlier)
         waiting.writes[number] = _Write(self, make)
         return result
 

@@ -211,7 +211,7 @@ class WaitForGraph:
             pending = fiber.pending
             if fiber.outcome is not None or pending is None:
                 continue
-            own, forks = _on_stack(fiber)
+            own, forks = _held_resources_and_forks(fiber)
             held += own
             branches = branches_of(pending)
             left += [(fork, ()) for fork in reversed(forks) if fork not in branches]
@@ -239,7 +239,7 @@ class WaitForGraph:
             return self._holders.get(operation.queue, [])
         return []
 
-    def _before(self, waiter: WaitingNode) -> list[WaitingNode]:
+    def _awaited_nodes(self, waiter: WaitingNode) -> list[WaitingNode]:
         """Return the nodes that *waiter* is waiting for."""
         waited = waiter.waited
         if isinstance(waited, AsyncioWait):
@@ -247,7 +247,7 @@ class WaitForGraph:
             tasks = [self._of_path[path] for path in paths if path in self._of_path]
             return self.holders(waiter) + tasks + [self._of_call[call] for call in waited.calls]
         if isinstance(waited, ForkWait):
-            ends = _ends(waited.forked.fiber)
+            ends = _leaf_fibers(waited.forked.fiber)
             return [self._of_fiber[fiber] for fiber in ends if fiber in self._of_fiber]
         target = getattr(waited, "target", None)
         if target is None:
@@ -260,7 +260,7 @@ class WaitForGraph:
         """Return a cycle in the graph, or an empty list. Each waiter in it waits for the next."""
         graph = TopologicalSorter[WaitingNode](dict.fromkeys(self._waiters, ()))
         for waiter in self._waiters:
-            for awaited in self._before(waiter):
+            for awaited in self._awaited_nodes(waiter):
                 graph.add(awaited, waiter)
         try:
             graph.prepare()
@@ -278,14 +278,14 @@ class WaitForGraph:
         """Describe the wait of the task at *path*, and of everything it transitively waits for."""
         found = [self._of_path[path]]
         for waiter in found:
-            found += [each for each in self._before(waiter) if each not in found]
+            found += [each for each in self._awaited_nodes(waiter) if each not in found]
         return [self.describe(waiter) for waiter in found if waiter.waited is not None]
 
-    def about_threads(self) -> list[EndlessWait]:
+    def describe_thread_waits(self) -> list[EndlessWait]:
         """Describe the wait of each blocked thread call."""
         return [self.describe(waiter) for waiter in self._of_call.values()]
 
-    def about(self, who: str) -> list[EndlessWait]:
+    def describe_waits_of(self, who: str) -> list[EndlessWait]:
         """Describe what the actor or run *who* is waiting for.
 
         Include a wait only if we know who holds the awaited resource.
@@ -308,7 +308,7 @@ def _described(who: str, waited: Any) -> EndlessWait:
     return wait
 
 
-def _on_stack(fiber: Fiber) -> tuple[tuple[CoordinationHandle, ...], list[Fiber]]:
+def _held_resources_and_forks(fiber: Fiber) -> tuple[tuple[CoordinationHandle, ...], list[Fiber]]:
     """Return the permits and queue items that a fiber holds, and the forks in its scopes."""
     held: list[CoordinationHandle] = []
     frames = fiber.frames
@@ -329,7 +329,7 @@ def _on_stack(fiber: Fiber) -> tuple[tuple[CoordinationHandle, ...], list[Fiber]
     return tuple(held), [member.fiber for scope in fiber.scopes() for member in scope.members]
 
 
-def _ends(fiber: Fiber) -> Iterator[Fiber]:
+def _leaf_fibers(fiber: Fiber) -> Iterator[Fiber]:
     """Yield the innermost branches of a fiber, or the fiber itself if it has no branches."""
     left = [fiber]
     while left:
@@ -385,10 +385,10 @@ def deadlock(
     for who, waited, driver in blocked:
         if who not in told_of:
             what = waited if driver is None else _awaited(driver)
-            told += graph.about(who) or [_described(who, what)]
+            told += graph.describe_waits_of(who) or [_described(who, what)]
     if is_task:
         told += graph.chain(SCENARIO)
-    told += graph.about_threads()
+    told += graph.describe_thread_waits()
     told += _stashes(systems)
     for name in [name for system in systems for name in system.coordination.awaited_signals()]:
         told.append(f"nobody sends the signal {name!r} (write sim.signal({name!r}, value))")

@@ -72,7 +72,7 @@ class Priorities:
         best = 0
         highest = -1.0
         for index, event in enumerate(options):
-            if event.is_another_way:
+            if event.is_variant:
                 # Skip an event's variants, such as the arrival of half a packet. If each variant
                 # drew its own priority, a packet would have several chances to win, and would
                 # hardly ever be delayed.
@@ -113,7 +113,7 @@ class Priorities:
         *options* has one entry for each worker. These entries are consecutive, and start at index
         *first*.
         """
-        ways = 1 + sum(1 for _ in takewhile(attrgetter("is_another_way"), options[first + 1 :]))
+        ways = 1 + sum(1 for _ in takewhile(attrgetter("is_variant"), options[first + 1 :]))
         return first + int(self.uniform() * ways) if ways > 1 else first
 
 

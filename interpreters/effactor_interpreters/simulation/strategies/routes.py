@@ -19,10 +19,10 @@ if TYPE_CHECKING:
 
     from effactor_interpreters.simulation.workflows.tracking import Wait, Workflow, YieldPoint
 
-_RARE: Final = 0.5
+_RARE_BRANCH_SHARE: Final = 0.5
 """A branch is rare if at most this fraction of the runs that reached it have taken it."""
 
-_SELDOM: Final = 0.1
+_MIN_PAUSE_SHARE: Final = 0.1
 """The minimum fraction of runs that must reach a yield point for the search to pause there."""
 
 _CRITICAL_SECTION: Final = 4
@@ -121,7 +121,7 @@ class Routes:
         """List the yield points at which it is worth pausing a workflow."""
         visits = self._visits[workflow]
         most = max(visits.values())
-        usual = (point for point, count in visits.items() if count >= most * _SELDOM)
+        usual = (point for point, count in visits.items() if count >= most * _MIN_PAUSE_SHARE)
         return [point for point in usual if point.can_pause]
 
     def next_rare_branch(self) -> Branch | None:
@@ -129,5 +129,5 @@ class Routes:
 
         We choose the path that we have revisited least often.
         """
-        rare = (branch for branch in self._rare if self._share(branch) <= _RARE)
+        rare = (branch for branch in self._rare if self._share(branch) <= _RARE_BRANCH_SHARE)
         return min(rare, key=lambda branch: (branch.returns, branch.runs), default=None)

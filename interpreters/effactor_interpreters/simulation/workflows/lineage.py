@@ -51,7 +51,7 @@ Lineage: TypeAlias = tuple[str, ...]
 TEST: Final[Lineage] = ()
 """The lineage of the test itself, which is the root of the task tree."""
 
-_DEEPEST: Final = 6
+_MAX_DEPTH: Final = 6
 """The maximum depth of the task tree. Deeper descendants share their parent's lineage.
 
 Each tell adds a level, and actors may keep sending tells to each other forever.
@@ -210,7 +210,7 @@ class Lineages:
         return bisect_left(self._events_before, number) - 1
 
     def _new_child(self, parent: Lineage, path: str) -> Lineage:
-        if len(parent) == _DEEPEST:
+        if len(parent) == _MAX_DEPTH:
             return parent
         name = unnumbered(path).rpartition("/")[2]
         self._children[parent, name] += 1

@@ -40,7 +40,7 @@ if TYPE_CHECKING:
 _SPARE_POINTS: Final = 40
 """How many more yield points than planned a workflow may have before we assume it is polling."""
 
-_SPINNING: Final = 10
+_MAX_SPIN_STEPS: Final = 10
 """After a task or callback has run this many steps without a yield point, other events go first.
 
 For example, anyio reschedules a callback over and over until a cancelled task has ended. We need
@@ -48,7 +48,7 @@ this limit as long as any library spins like that. See `_deliver_cancellation` i
 https://github.com/agronholm/anyio/blob/4.17.0/src/anyio/_backends/_asyncio.py
 """
 
-_LOOK_BEHIND: Final = 64
+_MAX_INSPECTED_EVENTS: Final = 64
 """The maximum number of events that we inspect in a queue.
 
 Without this limit, a long queue would slow down every step.
@@ -218,7 +218,7 @@ class PlanChooser:
 
     def _has_sleep_before(self, stage: float) -> bool:
         """Return whether a workflow that is planned before *stage* is waiting for a timer."""
-        timers = self.tracker.lineages.world.timers.queue[:_LOOK_BEHIND]
+        timers = self.tracker.lineages.world.timers.queue[:_MAX_INSPECTED_EVENTS]
         pending = (self.tracker.track(Firing(timer)) for timer in timers if not timer.cancelled)
         return any(self._is_wanted(each) and self._stage_of(each) < stage for each in pending)
 
@@ -229,13 +229,13 @@ class PlanChooser:
         if not self._is_wanted(tracked):
             return _LAST
         if tracked.point is None:
-            return _FIRST if self._steps_without_point[event.source] < _SPINNING else _LAST
+            return _FIRST if self._steps_without_point[event.source] < _MAX_SPIN_STEPS else _LAST
         queue = self._queue_of(event)
         if queue is not None:
             # Priority inheritance: the first event in a queue is ranked as early in the plan as any
             # event that waits behind it. Otherwise, postponing one message would also block all
             # other senders' messages to the same actor.
-            waiting = map(self.tracker.track, islice(queue, _LOOK_BEHIND))
+            waiting = map(self.tracker.track, islice(queue, _MAX_INSPECTED_EVENTS))
             return _Rank(min(map(self._stage_of, waiting)), *_age(event))
         self._ranks[tracked] = _Rank(self._stage_of(tracked), *_age(event))
         return self._ranks[tracked]

@@ -280,7 +280,7 @@ class WorkflowTracker:
             self._have_acted.add(step.point.workflow)
 
     def _classify(self, event: SimulatedEvent) -> TrackedEvent:
-        if event.is_another_way or event.is_fault:
+        if event.is_variant or event.is_fault:
             return TrackedEvent(Origin(TEST), TEST, None, beginning_of(TEST), is_optional=True)
         origin = self.lineages.origin_of(event)
         workflow = origin.lineage[: self.depth]

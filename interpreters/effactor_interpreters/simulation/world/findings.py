@@ -83,7 +83,7 @@ def _is_fixed(cls: type[Any]) -> bool:
 
 
 @lru_cache(maxsize=1024)
-def _frozen(cls: Any) -> tuple[str, ...] | None:
+def _frozen_field_names(cls: Any) -> tuple[str, ...] | None:
     """Return the field names of a frozen dataclass, or None for any other class.
 
     We need the undocumented `__dataclass_params__` until there is a public way to ask whether a
@@ -102,7 +102,7 @@ def _can_change(value: object, depth: int = 0) -> bool:
     if cls is tuple:
         parts: Any = value
         return any(_can_change(part, depth + 1) for part in parts)
-    names = _frozen(cls)
+    names = _frozen_field_names(cls)
     if names is None:
         return True
     for name in names:  # noqa: SIM110 - each message comes here, and `any` takes twice as long
@@ -174,7 +174,7 @@ class UnreceivedErrors:
         self._max_delay = max_delay
         self._found: list[tuple[BaseException, str, str]] = []
 
-    def raised(self, cell: Cell, message: Any, error: BaseException) -> None:
+    def record_handler_error(self, cell: Cell, message: Any, error: BaseException) -> None:
         """Record an exception from a handler whose sender is not waiting for a reply."""
         by = " (supervised)" if strategy_covers_error(cell, message, error) else self._after_fault
         if cell.system.closing:
@@ -187,7 +187,7 @@ class UnreceivedErrors:
         )
         self._found.append((error, advice, by))
 
-    def unhandled(self, target: str, path: str, message: Any) -> None:
+    def record_unhandled(self, target: str, path: str, message: Any) -> None:
         """Record a message sent with `tell` for which the actor has no handler."""
         cell = self._participants.cell_at(path)
         error = Unhandled(target, message, () if cell is None else cell.behavior.names)
@@ -208,7 +208,7 @@ class UnreceivedErrors:
         )
         self._found.append((error, advice, " (in a shutdown)" if is_in_shutdown else ""))
 
-    def changed(self, event: MessageArrival) -> None:
+    def record_mutation(self, event: MessageArrival) -> None:
         """Record that a message was mutated between sending and delivery."""
         error = MessageChanged(event.target, event.subject, event.source)
         self._found.append((error, "send a copy, or a frozen message", ""))

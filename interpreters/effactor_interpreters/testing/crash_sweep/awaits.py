@@ -59,7 +59,7 @@ class AwaitWatcher:
                 self._suspension = self._suspension or waits
             elif instruction in _RETURNED:
                 self._started.discard(frame)
-                self._returned(frame)
+                self._on_return(frame)
 
     def _entered(self, frame: FrameType) -> None:
         caller = frame.f_back
@@ -67,7 +67,7 @@ class AwaitWatcher:
             callee = frame.f_code.co_name
             self._on_point(f"when {caller.f_code.co_name} awaited {callee} at {line_of(caller)}")
 
-    def _returned(self, frame: FrameType) -> None:
+    def _on_return(self, frame: FrameType) -> None:
         caller = frame.f_back
         callee = frame.f_code.co_name
         if caller is None or caller.f_code is SimulatedHandle.run.__code__:

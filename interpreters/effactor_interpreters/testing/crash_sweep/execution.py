@@ -80,10 +80,10 @@ _SETTLING_SECONDS: Final = 0.001
 # The longest random delay before a step, in seconds. It lets one run complete whole steps while
 # another run waits.
 _LONGEST_DELAY: Final = 0.01
-_LONGEST_THREAD: Final = 60  # how many seconds we wait for a step's thread before calling `check`
+_THREAD_TIMEOUT: Final = 60  # how many seconds we wait for a step's thread before calling `check`
 # How many seconds we delay a step's thread after cancelling the run. The delay exposes cleanups
 # that start before the thread has finished.
-_SLOW_THREAD: Final = 1.0
+_THREAD_DELAY: Final = 1.0
 _SHOWN_RUNS: Final = 3
 
 
@@ -165,7 +165,7 @@ class Execution:
         self._was_stored = False
         self._has_client_failed = False
 
-    def missed(self) -> str | None:
+    def unreached_fault(self) -> str | None:
         """Return the name of a planned fault that the trial ended too early to reach, or None."""
         if len(self.crashes) < len(self.trial.crashes):
             return "crash"
@@ -190,8 +190,8 @@ class Execution:
         world = self._world
         server_setup.prepare(self._subject.servers)
         run = copy_context().run(run_in, world, self._scenario, self._subject.max_steps)
-        if world.connections.trouble is not None:
-            raise world.connections.trouble.with_traceback(None)
+        if world.connections.server_error is not None:
+            raise world.connections.server_error.with_traceback(None)
         if self.error is not None:
             with suppress(AttributeError):  # `add_note` fails if the error is a frozen dataclass
                 for remark in server_setup.remarks(world):
@@ -213,7 +213,7 @@ class Execution:
         except (ProcessDied, KeyboardInterrupt):
             raise
         except BaseException as error:  # pytest's failures are not `Exception`s
-            self.error = self._explained(error)
+            self.error = self._explain_hang(error)
         # Mark the simulation as ended. The crashed processes' `finally` blocks are about to run,
         # and this flag keeps them from reaching a database.
         self._world.record.has_ended = True
@@ -291,7 +291,7 @@ class Execution:
     def _crash(self, text: str) -> NoReturn:
         world = self._world
         self.crashes.append(text)
-        self.outages.on_disturbance()
+        self.outages.on_crash_or_cancel()
         self.counter.close()
         world.observer = None
         world.record.note("crash", "/run", "/run", None)
@@ -370,7 +370,7 @@ class Execution:
         threads = self._world.threads
         process = self._latest.environment.system
         pause = _SETTLING_SECONDS
-        while pause < _LONGEST_THREAD and any(call.process is process for call in threads.calls):
+        while pause < _THREAD_TIMEOUT and any(call.process is process for call in threads.calls):
             await asyncio.sleep(pause)
             pause *= 2
 
@@ -444,13 +444,13 @@ class Execution:
             self._sender.send_withheld(point.text)
         if not self.crashes and moment == self.trial.cancel and self._is_stored():
             self._cancelled_at = point.text
-            self.outages.on_disturbance()
+            self.outages.on_crash_or_cancel()
             self._world.record.note("io", "/run", "/run", "the run is cancelled")
             self._world.disk.run_sync(self._latest.durable.cancel(RUN))
             # We have cancelled the run while one of its steps runs in a thread. Delay that thread,
             # to expose a cleanup that wrongly starts before the thread has finished.
             if point.is_in_thread:
-                self._world.threads.sleep(_SLOW_THREAD)
+                self._world.threads.sleep(_THREAD_DELAY)
         if moment == self._next_crash():
             if point.is_before_request and not self._cancelled_at:
                 # The last trace entry is a database request that was about to be sent. Remove it,
@@ -522,7 +522,7 @@ class Execution:
 
     # ------------------------------------------------------------ explaining a failure
 
-    def _explained(self, error: BaseException) -> BaseException:
+    def _explain_hang(self, error: BaseException) -> BaseException:
         """Turn a deadlock or livelock into an error that names the unfinished runs or outbox."""
         # A deadlock with a cycle already explains itself, so leave that error unchanged.
         is_waiting = isinstance(error, Deadlock) and not error.cycle
@@ -565,7 +565,7 @@ class Execution:
         if self._cancelled_at:
             yield f"the run was cancelled {self._cancelled_at}"
         yield from self._story_of_crashes()
-        if not self.crashes and trial._replace(crashes=()) == trial.undisturbed():
+        if not self.crashes and trial._replace(crashes=()) == trial.without_faults():
             yield "it fails without a crash"
         yield from self.history.repetitions()
         yield from self.outages.story()

@@ -15,7 +15,7 @@ from effactor_interpreters.durable.run_steps import EngineStep, StartRun
 from effactor_interpreters.fibers.outcomes import WorkflowRefused
 from effactor_interpreters.testing.crash_sweep.lost_answers import loss_of
 from effactor_interpreters.testing.crash_sweep.outages import has_cleanup_around
-from effactor_interpreters.testing.crash_sweep.subject import RUN, of_run
+from effactor_interpreters.testing.crash_sweep.subject import RUN, run_suffix
 from effactor_interpreters.testing.crash_sweep.world import RunRound
 
 if TYPE_CHECKING:
@@ -235,7 +235,7 @@ class TrialHistory:
             return
         if len(self.retried_answers) == self._trial.lost:
             self.lost = step
-            self._outages.begin_to_lose(machine, step, loss)
+            self._outages.start_losing_answers(machine, step, loss)
         self.retried_answers.append(RetriedAnswer(step.text, self._leads_to_cleanup(machine, step)))
 
     def should_fail(self, raised: RunRaised) -> bool:
@@ -261,7 +261,7 @@ class TrialHistory:
         assert self._world is not None
         if not self._outages.can_resume(raised):
             return False
-        text = f"the stuck program{of_run(raised.id)} is resumed"
+        text = f"the stuck program{run_suffix(raised.id)} is resumed"
         self._world.record.note("io", "/run", "/run", text)
         self._outages.on_resumed(raised)
         return True
@@ -309,7 +309,7 @@ class TrialHistory:
                 yield f"its retry was `{self._retried.text}`, with {key} step_key()"
         for step in self._repeated[:_SHOWN_REPETITIONS]:
             key = "the same" if step.has_same_key else "a new"
-            what = f"the step `{step.text}`{of_run(step.run)}"
+            what = f"the step `{step.text}`{run_suffix(step.run)}"
             yield f"{what} ran twice, the second time with {key} step_key()"
         if len(self._repeated) > _SHOWN_REPETITIONS:
             yield f"more steps that ran twice: {len(self._repeated) - _SHOWN_REPETITIONS}"

@@ -42,7 +42,7 @@ from effactor_interpreters.testing.crash_sweep.lost_answers import (
     errors_of,
     loss_of,
 )
-from effactor_interpreters.testing.crash_sweep.subject import of_run
+from effactor_interpreters.testing.crash_sweep.subject import run_suffix
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -121,7 +121,7 @@ class Outages:
         """Whether the trial has reached the cleanup step that it planned to fail."""
         return self._of_cleanup is not None
 
-    def on_disturbance(self) -> None:
+    def on_crash_or_cancel(self) -> None:
         """Clear `cleanup_steps`, because the run has just crashed or been cancelled.
 
         Later trials repeat this trial, and each makes one step in `cleanup_steps` fail. Only steps
@@ -151,7 +151,7 @@ class Outages:
             return None
         return await self._fail_attempt(machine, self._of_cleanup)
 
-    def begin_to_lose(self, machine: Machine, step: DurableStep, loss: Loss) -> None:
+    def start_losing_answers(self, machine: Machine, step: DurableStep, loss: Loss) -> None:
         """Start an outage in which *step* takes effect, but its answer is replaced by *loss*.
 
         The trial determines whether the step's retries lose their answers too.
@@ -197,7 +197,7 @@ class Outages:
         if raised.id in self._runs_with_error:
             return True
         trial = self._trial
-        has_delays = trial._replace(cancel=None) != trial.undisturbed()
+        has_delays = trial._replace(cancel=None) != trial.without_faults()
         has_timed_out = held.is_in_cleanup and _is_timeout(raised)
         return has_delays and has_timed_out and len(self._resumed) < MAX_ATTEMPTS
 
@@ -239,7 +239,7 @@ class Outages:
             yield f"in a cleanup, the step {_text_of(outage)} had no effect, and {how}"
         if self._resumed:
             last = self._resumed[-1]
-            yield f"the sweep resumed the stuck program{of_run(last.id)}: {last.held.cause}"
+            yield f"the sweep resumed the stuck program{run_suffix(last.id)}: {last.held.cause}"
         elif outage is not None:
             yield "no run got stuck because of that failure"
 
@@ -261,7 +261,7 @@ def _place_of(machine: Machine, step: DurableStep) -> str:
 
 
 def _text_of(outage: _Outage) -> str:
-    return f"`{outage.step.text}`{of_run(outage.run)}"
+    return f"`{outage.step.text}`{run_suffix(outage.run)}"
 
 
 def _is_timeout(raised: RunRaised) -> bool:

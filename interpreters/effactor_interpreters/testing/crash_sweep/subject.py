@@ -37,7 +37,7 @@ The database is really in memory, but it survives the simulated crashes of a tri
 """
 
 
-def of_run(run: str) -> str:
+def run_suffix(run: str) -> str:
     """Return the suffix " of the run 'id'" for reports, or "" for the default id, `RUN`."""
     return "" if run == RUN else f" of the run {quoted(run)}"
 

@@ -128,7 +128,7 @@ class Trial(NamedTuple):
         """The moment of the first crash, or None if the trial has no crash."""
         return self.crashes[0].moment if self.crashes else None
 
-    def undisturbed(self) -> Trial:
+    def without_faults(self) -> Trial:
         """Return a trial with the same seed and order, but without any faults."""
         return Trial(self.seed, self.order)
 

@@ -21,7 +21,7 @@ from effactor_interpreters.simulation.stepping.simulated_world import (
     SimulatedWorld,
     current_world,
 )
-from effactor_interpreters.testing.crash_sweep.subject import FILE, of_run
+from effactor_interpreters.testing.crash_sweep.subject import FILE, run_suffix
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine, Generator, Iterator
@@ -68,6 +68,12 @@ class Change(NamedTuple):
 
     text: str
     key: str = ""
+
+    @property
+    def kind(self) -> str:
+        """The description up to the arguments of a step, which groups similar crash points."""
+        # A change is read from the journal, which stores a step's name and arguments as one text.
+        return self.text.partition("(")[0]
 
 
 class RunRound(NamedTuple):
@@ -189,7 +195,7 @@ class PendingTransaction(Generic[A]):
             self._function(db)
             return [*_changes_since(before, db)]
 
-        return self._disk.try_out(changes)
+        return self._disk.run_and_roll_back(changes)
 
 
 class _DatabaseContent(NamedTuple):
@@ -219,7 +225,7 @@ def _changes_since(before: _DatabaseContent, db: Connection) -> Iterator[Change]
     for name, _version in sorted(after.actors - before.actors):
         yield Change(f"state of the actor {name}")
     for run, _work, _path, name in sorted(after.checkpoints - before.checkpoints):
-        yield Change(f"outcome of the checkpoint `{name}`{of_run(run)}")
+        yield Change(f"outcome of the checkpoint `{name}`{run_suffix(run)}")
     for ended in sorted(after.ended_rounds - before.ended_rounds):
         yield Change(f"end of {ended.describe()}")
     for run, end in after.ends.items():
@@ -241,21 +247,21 @@ def _changes_since(before: _DatabaseContent, db: Connection) -> Iterator[Change]
         # when a child run ends or a permit is returned, but we have described those changes above.
         if not is_reserved(name):
             what = "cancellation" if kind == "cancel" else signal_text(name)
-            yield Change(f"{what} in the inbox{of_run(run)}")
+            yield Change(f"{what} in the inbox{run_suffix(run)}")
 
 
 def _change_of(run: str, kind: str, key: str, what: str) -> Change:
     match kind:
         case "step":
-            return Change(f"result of the step `{what}`{of_run(run)}", key)
+            return Change(f"result of the step `{what}`{run_suffix(run)}", key)
         case "start" | "end":
-            return Change(f"{kind}{of_run(run) or ' of the run'}")
+            return Change(f"{kind}{run_suffix(run) or ' of the run'}")
         case "cancel":
-            return Change(f"cancellation{of_run(run)}")
+            return Change(f"cancellation{run_suffix(run)}")
         case "timer":
-            return Change(f"end of the {what}{of_run(run)}", key)
+            return Change(f"end of the {what}{run_suffix(run)}", key)
         case _:
-            return Change(f"{what}{of_run(run)}", key)
+            return Change(f"{what}{run_suffix(run)}", key)
 
 
 @final

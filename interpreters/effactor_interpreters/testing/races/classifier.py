@@ -84,7 +84,7 @@ class OutcomeClassifier:
     def have_equal_effects(self) -> bool:
         """Return whether the two requests leave the same rows when each runs alone."""
         alone = [runs[0].after_first for runs in self._runs_by_order]
-        return len({self._serial.generated.compared(each).state for each in alone}) == 1
+        return len({self._serial.generated.to_comparable(each).state for each in alone}) == 1
 
     def classify(
         self, outcome: Outcome, state: RunState, of_middleware: Collection[str]

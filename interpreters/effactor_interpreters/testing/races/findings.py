@@ -100,7 +100,7 @@ class Finding(NamedTuple):
         """Whether both requests were accepted, although a serial order accepts only one."""
         return any(each.what == TWO_SUCCESSES for each in self.symptoms)
 
-    def about(self, symptoms: frozenset[Symptom]) -> Finding:
+    def reporting_only(self, symptoms: frozenset[Symptom]) -> Finding:
         """Return a copy of this finding whose report will cover only *symptoms*."""
         has_right_rows = all(each.what == TWO_SUCCESSES for each in symptoms)
         return self._replace(kind="response" if has_right_rows else self.kind, reported=symptoms)

@@ -158,8 +158,8 @@ def remedy_for(evidence: Evidence) -> Remedy | None:
         if bare_name(table.name) not in written_tables(stale.write.sql):
             continue
         if shape_of(stale.write.sql).startswith("insert") and _gains_rows(evidence, table):
-            return _against_new_row(evidence, stale, table)
-        return _against_changed_row(evidence, stale, table)
+            return _remedy_for_new_row(evidence, stale, table)
+        return _remedy_for_changed_row(evidence, stale, table)
     return None
 
 
@@ -177,7 +177,7 @@ def _gains_rows(evidence: Evidence, table: Table) -> bool:
     return any(each.table == table.name and each.sign == "+" for each in changes)
 
 
-def _against_new_row(evidence: Evidence, stale: StaleRead, table: Table) -> Remedy | None:
+def _remedy_for_new_row(evidence: Evidence, stale: StaleRead, table: Table) -> Remedy | None:
     words = words_of_exact_match(stale.read.sql)
     matched = [each for each in table.columns if each.name.lower() in words]
     aggregates = aggregates_in(stale.read.sql)
@@ -188,7 +188,7 @@ def _against_new_row(evidence: Evidence, stale: StaleRead, table: Table) -> Reme
     columns = [each.name for each in matched]
     # If sequential runs also create duplicates in these columns, the duplicates are intended, and a
     # unique constraint would be the wrong fix.
-    if any(_repeats(run.after_both, table, columns) for run in evidence.serial_runs):
+    if any(_has_duplicates(run.after_both, table, columns) for run in evidence.serial_runs):
         return LOCK
     # A query that counts rows by one foreign key probably enforces a limit, such as loans per
     # member. That needs a lock and not a unique constraint, even if the limit is 1 in this test.
@@ -198,16 +198,16 @@ def _against_new_row(evidence: Evidence, stale: StaleRead, table: Table) -> Reme
     if aggregates and is_of_parent:
         return LOCK
     assert evidence.concurrent is not None
-    return UNIQUE if _repeats(evidence.concurrent, table, columns) else LOCK
+    return UNIQUE if _has_duplicates(evidence.concurrent, table, columns) else LOCK
 
 
-def _repeats(outcome: Outcome, table: Table, columns: Iterable[str]) -> bool:
+def _has_duplicates(outcome: Outcome, table: Table, columns: Iterable[str]) -> bool:
     """Return whether two rows of the table have the same values in all of *columns*."""
     rows = list(zip(*map(outcome.after[table.name].values_of, columns), strict=True))
     return len(set(rows)) < len(rows)
 
 
-def _against_changed_row(evidence: Evidence, stale: StaleRead, table: Table) -> Remedy | None:
+def _remedy_for_changed_row(evidence: Evidence, stale: StaleRead, table: Table) -> Remedy | None:
     runs = evidence.serial_runs
     # The "reader" is the request that made the stale read. Find the sequential run in which it ran
     # first, and the run in which it ran second. If the two requests are identical, there is only

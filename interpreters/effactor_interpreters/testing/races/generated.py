@@ -24,13 +24,13 @@ from typing import Final, NamedTuple, TypeAlias
 
 from effactor_interpreters.testing.races.outcomes import Leaf, Outcome, Place, Table, Tables
 
-SMALL: Final = 1000
+MIN_GENERATED_INTEGER: Final = 1000
 """The smallest integer that we may treat as a generated value, such as an id.
 
 We advance the database's id sequences by more than this number, so that new ids are large enough.
 """
 
-_REFERENCES: Final = 2
+_MAX_REFERENCE_DEPTH: Final = 2
 """The maximum depth to which foreign keys are followed. References can form a cycle."""
 
 ComparedRow: TypeAlias = frozenset[tuple[Leaf, int]]
@@ -149,7 +149,7 @@ class GeneratedValues:
 
     # ------------------------------------------------------------ comparing
 
-    def compared(self, outcome: Outcome) -> ComparedOutcome:
+    def to_comparable(self, outcome: Outcome) -> ComparedOutcome:
         """Replace generated values with placeholders, so that equivalent outcomes compare equal."""
         rows = outcome.changed_rows
         old = {leaf for row in rows if row.sign < 0 for leaf in row.leaves}
@@ -170,7 +170,7 @@ class GeneratedValues:
             row = None if older is None else older.row_with_key(leaf.value)
             if row is not None and key not in self._unstable_keys:
                 return leaf.value
-            if leaf.place == key or depth == _REFERENCES:
+            if leaf.place == key or depth == _MAX_REFERENCE_DEPTH:
                 return Generated.CHANGED if row is None else Generated.UNCHANGED
             row = row or table.row_with_key(leaf.value)
             if row is None:
@@ -196,7 +196,7 @@ class GeneratedValues:
         key = table.name, table.key
         return table if key in self.places or key in self._targets else None
 
-    def blanked(self, outcome: Outcome) -> ComparedOutcome:
+    def mask_generated(self, outcome: Outcome) -> ComparedOutcome:
         """Replace all generated values with one and the same placeholder.
 
         After that, repeated runs of the same serial order should compare equal.
@@ -224,7 +224,7 @@ def _is_key(tables: Tables, place: Place) -> bool:
 
 
 def _looks_generated(value: Hashable) -> bool:
-    return value is not None and not (isinstance(value, int) and abs(value) < SMALL)
+    return value is not None and not (isinstance(value, int) and abs(value) < MIN_GENERATED_INTEGER)
 
 
 def _counted(leaves: Iterable[Leaf]) -> ComparedRow:

@@ -55,7 +55,7 @@ class _PostgresServer:
     def _new_among(self, existing: dict[int, str]) -> list[str]:
         return [name for number, name in existing.items() if number not in self._older]
 
-    def created_beside(self) -> list[str]:
+    def unnamed_new_databases(self) -> list[str]:
         new = self._new_among(self._list()) if self._url.database else []
         return [] if self._url.database in new else new
 
@@ -95,10 +95,10 @@ class NamedDatabases:
         """Return the URLs of the Postgres and Redis databases that exist and may be rewritten."""
         return [*(url for server in self._postgres for url in server.locations()), *self._redis]
 
-    def created_beside(self) -> list[str]:
+    def unnamed_new_databases(self) -> list[str]:
         """Return the databases that were created during the session, but not named in `--races`.
 
         Such a database suggests that the user gave the wrong name. We skip a server if its database
         from `--races` was also created during the session.
         """
-        return [name for server in self._postgres for name in server.created_beside()]
+        return [name for server in self._postgres for name in server.unnamed_new_databases()]

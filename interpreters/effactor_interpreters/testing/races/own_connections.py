@@ -79,13 +79,13 @@ class _OwnObjects:
                 clone.close()
 
 
-_of_requests: Final[dict[str, _OwnObjects]] = {}
+_objects_by_request: Final[dict[str, _OwnObjects]] = {}
 """The sessions, connections and pools of each request in the current run, by request name."""
 
 
 def forget_clones() -> None:
     """Forget the previous run's per-request sessions, connections and pools."""
-    _of_requests.update({name: _OwnObjects() for name in NAMES})
+    _objects_by_request.update({name: _OwnObjects() for name in NAMES})
 
 
 def _request_name() -> str:
@@ -100,7 +100,7 @@ def current_request() -> int | None:
 
 
 def _own_objects() -> _OwnObjects:
-    own = _of_requests.get(_request_name())
+    own = _objects_by_request.get(_request_name())
     if own is None:
         advice = "start that work in the request, or give it a session of its own"
         raise escape("a Session or a Connection of the test outside of its request", advice)
@@ -152,7 +152,7 @@ def _from_own_pool(raw_connection: Foreign) -> Foreign:
     pools = sys.modules["sqlalchemy.pool"]
 
     def connect(engine: Foreign, *args: object, **options: object) -> Foreign:
-        own = _of_requests.get(_request_name())
+        own = _objects_by_request.get(_request_name())
         if own is None:
             return raw_connection(engine, *args, **options)
         pool = engine.pool

@@ -444,11 +444,13 @@ def _report_of(setup: Setup, chooser: Chooser) -> _RunReport:
     troubles = [f"it could not connect to {address}" for address in run.refused]
     logged = [class_and_place(each.error) for each in _RUN_STATE.errors]
     troubles += [f"it raised {each}" for each in logged]
-    outcomes = [each.subject for each in run.trace if isinstance(each.subject, RequestOutcome)]
+    outcomes = [
+        each.subject for each in run.recorded.trace if isinstance(each.subject, RequestOutcome)
+    ]
     return _RunReport(
         run.value,
         run.error if isinstance(run.error, RaceFound | Deadlock | None) else _reason(run.error),
-        [record for record in run.trace if isinstance(record.subject, DatabaseRequest)],
+        [record for record in run.recorded.trace if isinstance(record.subject, DatabaseRequest)],
         run.clients,
         run.token,
         chooser.turns if isinstance(chooser, FollowingSchedule) else (),
@@ -589,7 +591,7 @@ class _PairSearch:
             if verdict.finding is not None:
                 candidate = _Candidate(verdict.finding, schedule)
                 candidates.setdefault(verdict.finding.symptoms, candidate)
-        findings = self._confirmed(candidates.values())
+        findings = self._confirm_findings(candidates.values())
         if any(each.symptoms for each in findings):
             doubt = ""
         elif not findings and not plan.has_overlapped:
@@ -764,7 +766,7 @@ class _PairSearch:
         verdict: _Verdict = run.value
         return verdict
 
-    def _confirmed(self, candidates: Iterable[_Candidate]) -> list[Finding]:
+    def _confirm_findings(self, candidates: Iterable[_Candidate]) -> list[Finding]:
         """Confirm new findings with more runs, and write one report per endpoint or middleware."""
 
         def precedence(candidate: _Candidate) -> tuple[int, int]:
@@ -784,7 +786,7 @@ class _PairSearch:
             if finding is None:
                 continue
             if new := known.to_report(finding):
-                finding = finding.about(new)
+                finding = finding.reporting_only(new)
                 finding = finding._replace(report=self._report(finding, schedule, verdict))
                 known = known.with_report(finding)
             findings.append(finding)

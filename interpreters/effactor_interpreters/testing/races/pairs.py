@@ -35,7 +35,7 @@ from effactor_interpreters.testing.races.statements import names_table, shape_of
 _UUID_DIGITS: Final = 32
 
 
-_EACH_OPERATION: Final = 3
+_MAX_REQUESTS_PER_OPERATION: Final = 3
 """The maximum number of requests of the same kind that we take from one test to form pairs."""
 
 _RECENT_WRITERS: Final = 50
@@ -217,7 +217,7 @@ class RequestHistory:
         self.routes.append(new.sent.route if new.operation.changes else f"refused {new.sent.route}")
         pairs: list[Pair] = []
         count = sum(each.operation == new.operation for each in self.writers)
-        if new.operation.changes and count < _EACH_OPERATION:
+        if new.operation.changes and count < _MAX_REQUESTS_PER_OPERATION:
             # Race the request against itself first. That reveals which tables it reads, so that
             # unrelated pairs can be skipped.
             pairs.append(Pair(twice(new.operation), [Start(new, new)]))

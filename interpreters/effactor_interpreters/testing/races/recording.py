@@ -275,7 +275,7 @@ class Recorder:
         if not is_explained and any(each.has_uncommitted_rows() for each in of_postgres):
             return SkipReason(_ROLLED_BACK)
         text = f"{_NO_CHANGE}; {_NAME_IT}"
-        if unnamed := self._named.created_beside():
+        if unnamed := self._named.unnamed_new_databases():
             text += f"; the tests have created {', '.join(unnamed)}"
         return SkipReason(text, is_unchanged=True)
 

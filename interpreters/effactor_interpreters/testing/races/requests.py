@@ -235,7 +235,7 @@ def content_of_scope(scope: Message) -> Content:
     content_type = _header(scope.get("headers", ()), "content-type")
     query = _text(scope.get("query_string", b""))
     headers = [(_text(name).lower(), _text(value)) for name, value in scope.get("headers", ())]
-    credentials = Credentials.among(headers)
+    credentials = Credentials.from_headers(headers)
     return Content(scope["method"], scope["path"], query, content_type, b"", credentials)
 
 
@@ -330,7 +330,7 @@ def content_of_environ(environ: Message) -> Content:
     path = "/" + environ.get("PATH_INFO", "").removeprefix("/")
     query = environ.get("QUERY_STRING", "")
     content_type = environ.get("CONTENT_TYPE", "")
-    credentials = Credentials.among(_headers_in(environ))
+    credentials = Credentials.from_headers(_headers_in(environ))
     return Content(environ["REQUEST_METHOD"], path, query, content_type, body, credentials)
 
 
@@ -349,7 +349,7 @@ def environ_with(environ: Message, content: Content) -> Message:
     # alive after the request.
     own = {name: value for name, value in environ.items() if not name.startswith("werkzeug.")}
     if content.credentials.is_borrowed:
-        for name, _ in Credentials.among(_headers_in(environ)).headers:
+        for name, _ in Credentials.from_headers(_headers_in(environ)).headers:
             own.pop(_key_in_environ(name), None)
         own |= {_key_in_environ(name): value for name, value in content.credentials.headers}
     return own | {

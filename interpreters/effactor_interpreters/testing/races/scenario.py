@@ -125,7 +125,7 @@ class _UsedDatabases:
         except DatabaseAccessError as trouble:
             # Also report the error to the simulator. If we only raised it, the application might
             # catch it and answer 500.
-            self._connections.trouble = self._connections.trouble or trouble
+            self._connections.server_error = self._connections.server_error or trouble
             raise
         self._used[location] = database, before
         if self._variant:
@@ -156,9 +156,9 @@ class _Callable:
     async def call(self, sim: Simulation) -> object:
         target = self._target
         if isinstance(target, Program):
-            return await finished(sim, target)
+            return await resolve_result(sim, target)
         if not self._is_blocking:
-            return await finished(sim, target())
+            return await resolve_result(sim, target())
         # A sync function, such as a lambda, may just return a coroutine. We only find out by
         # calling it, so the first call always uses a thread.
         try:
@@ -169,7 +169,7 @@ class _Callable:
             self._is_blocking = False
             return await self.call(sim)
         self._is_blocking = not (isinstance(result, Program) or inspect.isawaitable(result))
-        return await finished(sim, result)
+        return await resolve_result(sim, result)
 
 
 async def in_thread(function: Callable[[], A]) -> A:
@@ -181,7 +181,7 @@ async def in_thread(function: Callable[[], A]) -> A:
         executor.shutdown(wait=False)
 
 
-async def finished(sim: Simulation, result: Any) -> object:
+async def resolve_result(sim: Simulation, result: Any) -> object:
     """Run a program, or await an awaitable; return anything else as it is."""
     if isinstance(result, Program):
         program: Program[object, Any] = result  # pyright: ignore[reportUnknownVariableType]
@@ -209,7 +209,7 @@ class _HookCaller:
             return sim.run_coroutine(self._callable.call(sim))
         result: object = self._hook(sim)
         is_finished = not (issubclass(type(result), Program) or inspect.isawaitable(result))
-        return result if is_finished else sim.run_coroutine(finished(sim, result))
+        return result if is_finished else sim.run_coroutine(resolve_result(sim, result))
 
 
 class RaceScenario:
@@ -249,18 +249,18 @@ class RaceScenario:
             self._setup(sim)
         used = _UsedDatabases(self._databases, variant)
         results: dict[int, OperationResult] = {}
-        first_seen = self._observed(sim, may_fail=True)
+        first_seen = self._call_observe(sim, may_fail=True)
         outcomes = [Outcome({}, first_seen, first_seen)]
         with used.watching():
             for group in groups:
                 results |= sim.run_coroutine(self._run_concurrently(sim, group))
                 sim.settle(within=_SETTLE_SECONDS)
-                seen = self._observed(sim, may_fail=len(results) < self.count or len(group) > 1)
+                seen = self._call_observe(sim, may_fail=len(results) < self.count or len(group) > 1)
                 before, after = used.tables()
                 outcomes.append(Outcome(dict(results), before | first_seen, after | seen))
         return outcomes
 
-    def _observed(self, sim: Simulation, *, may_fail: bool) -> dict[str, Table]:
+    def _call_observe(self, sim: Simulation, *, may_fail: bool) -> dict[str, Table]:
         """Call the user's `observe` function, and return its result as a table.
 
         If *may_fail* is true and `observe` raises, use the exception's class name as the result.

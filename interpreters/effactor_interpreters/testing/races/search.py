@@ -138,7 +138,7 @@ class RaceSearch:
         runs = [each[-1] for each in self._runs.values()]
         tables = {name for run in runs for outcome in run.value or () for name in outcome.after}
         return StatementOrders(
-            [run.trace for run in runs], tables, are_alike=self._scenario.are_alike
+            [run.recorded.trace for run in runs], tables, are_alike=self._scenario.are_alike
         )
 
     # ------------------------------------------------------------ concurrent runs
@@ -193,5 +193,5 @@ class RaceSearch:
         self.run_serial_orders(CONFIRMATIONS)
         chooser = FollowingChoices(failing.recorded.tape_deviations, strict=False)
         with without_gc():
-            again = self.trials.once(chooser, found.draw).error
+            again = self.trials.run_once(chooser, found.draw).error
         return isinstance(again, RaceFound) and again.kind == failing.error.kind

@@ -99,7 +99,7 @@ class SerialOutcomes:
                 self._check_alike(first, other)
         outcomes = [outcome for each in variants for outcome in each]
         _check_some_success(outcomes)
-        self._serial = [_Serial(each, self.generated.compared(each)) for each in outcomes]
+        self._serial = [_Serial(each, self.generated.to_comparable(each)) for each in outcomes]
 
     @property
     def has_changes(self) -> bool:
@@ -107,8 +107,8 @@ class SerialOutcomes:
         return any(serial.outcome.changed_rows for serial in self._serial)
 
     def _check_alike(self, one: Outcome, other: Outcome) -> None:
-        first = self.generated.blanked(one)
-        second = self.generated.blanked(other)
+        first = self.generated.mask_generated(one)
+        second = self.generated.mask_generated(other)
         if first.results != second.results:
             what = f"the results are {_results(one)} in one run, and {_results(other)} in another"
         elif first.state != second.state:
@@ -124,9 +124,13 @@ class SerialOutcomes:
         requests that the endpoint rejects, so writes to these tables do not count as an effect of a
         rejected request.
         """
-        compared = self.generated.compared(outcome)
+        compared = self.generated.to_comparable(outcome)
         everyone = frozenset(outcome.results)
-        refused = [index for index, each in outcome.results.items() if self._has_lost(index, each)]
+        refused = [
+            index
+            for index, each in outcome.results.items()
+            if self._was_rejected_by_conflict(index, each)
+        ]
         failed = [index for index, result in outcome.results.items() if result.is_failure]
 
         main_rows = _without_tables(compared.state, of_middleware)
@@ -166,7 +170,7 @@ class SerialOutcomes:
         is_in_middleware = any(with_same_main_rows([*refused, *failed]))
         return self._finding("data", outcome, compared, of_middleware if is_in_middleware else ())
 
-    def _has_lost(self, index: int, result: OperationResult) -> bool:
+    def _was_rejected_by_conflict(self, index: int, result: OperationResult) -> bool:
         """Return whether an operation was rejected only because another operation ran too.
 
         In that case, it is fine if the operation had no effect. By contrast, a login with a wrong
@@ -214,7 +218,7 @@ class SerialOutcomes:
         statuses 200 and 201 as equal, because a 200 after a 201 only means that the second request
         found the row already created.
         """
-        results = self.generated.compared(outcome).results
+        results = self.generated.to_comparable(outcome).results
         if not all(each.is_success for each in outcome.results.values()):
             return False
         for index, result in results.items():

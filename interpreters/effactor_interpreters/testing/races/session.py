@@ -44,7 +44,7 @@ from typing import Any, Final, NoReturn, TypeAlias
 import pytest
 
 from effactor_interpreters.simulation.choices.servers import ServerUrl
-from effactor_interpreters.testing.options import TIMEOUT_SETTINGS, configured
+from effactor_interpreters.testing.options import TIMEOUT_SETTINGS, ini_settings
 from effactor_interpreters.testing.races import django_support
 from effactor_interpreters.testing.races.blocked_sockets import remember_real_sockets
 from effactor_interpreters.testing.races.child_process import (
@@ -95,7 +95,7 @@ SCHEDULES: Final = 20
 
 _Child: TypeAlias = ChildProcess[Assignment, RaceMessage]
 
-_BAR: Final = 20  # the width of the progress bar, in characters
+_BAR_WIDTH: Final = 20  # the width of the progress bar, in characters
 _MAX_WAITING: Final = 200
 """The maximum number of recorded requests that may wait for their test's transaction to be rolled
 back. Each keeps two forked processes alive.
@@ -176,7 +176,7 @@ class RaceSession:
         # The kinds of requests that use up in-memory state, such as a mock's only result. We can
         # resend them only in a process that was forked before the original request used up that
         # state.
-        self._using_up: set[Operation] = set()
+        self._state_consuming_operations: set[Operation] = set()
         self._folder = Path(mkdtemp(prefix="effactor-"))
         self._shared.before_statement.append(self._before_statement)
         config.add_cleanup(partial(rmtree, self._folder, ignore_errors=True))
@@ -314,7 +314,7 @@ class RaceSession:
         test = f"{os.path.relpath(item.path, root)}::{item.nodeid.partition('::')[2]}"
         return RaceSettings(
             config.getoption("effactor_schedules") or SCHEDULES,
-            configured(config).get("seed", 0) if seed is None else seed,
+            ini_settings(config).get("seed", 0) if seed is None else seed,
             self._folder,
             ReportOptions(root, self._folder_of_pages, f"pytest {shlex.quote(test)} --races"),
         )
@@ -435,12 +435,14 @@ class RaceSession:
     def _race_pair(self, job: _Job, assignment: Assignment) -> PairResult:
         result = _result_from(job.after_request, assignment)
         operations = assignment.pair.name.operations
-        is_suspect = len(operations) == 1 or not self._using_up.isdisjoint(operations)
+        is_suspect = len(operations) == 1 or not self._state_consuming_operations.isdisjoint(
+            operations
+        )
         if not (result.crash and is_suspect):
             return result
         again = _result_from(job.before_request, assignment._replace(used_up=result.crash))
         if len(operations) == 1 and not again.problem:
-            self._using_up.update(operations)
+            self._state_consuming_operations.update(operations)
         return again
 
     def _add(self, test: _Test, pair: Pair, result: PairResult) -> None:
@@ -622,7 +624,7 @@ class _ProgressBar:
         self._is_live = bool(getattr(reporter, "isatty", False)) and config.get_verbosity() >= 0
 
     def begin(self, pair: str) -> None:
-        bar = ("#" * (_BAR * self._begun // self._total)).ljust(_BAR, "-")
+        bar = ("#" * (_BAR_WIDTH * self._begun // self._total)).ljust(_BAR_WIDTH, "-")
         self._write(f" races [{bar}] {self._begun}/{self._total} {pair}")
         self._begun += 1
 

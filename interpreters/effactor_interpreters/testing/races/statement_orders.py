@@ -30,9 +30,8 @@ from typing_extensions import override
 
 from effactor_interpreters.simulation.events.events import Firing
 from effactor_interpreters.simulation.servers.requests import (
-    CLOSE_CONNECTION,
-    FETCH_MORE_ROWS,
     DatabaseRequest,
+    ProtocolAction,
     RequestRole,
 )
 from effactor_interpreters.simulation.strategies.strategy import Proposal, Strategy
@@ -46,14 +45,14 @@ if TYPE_CHECKING:
 
 Schedule: TypeAlias = tuple[int, ...]
 
-_BUSY_WAITING: Final = 200
+_POLLING_THRESHOLD: Final = 200
 """The number of consecutive steps or statements after which we assume that code is polling.
 
 We delay some SQL statements to enforce an order. The running code might be polling for the effect
 of a delayed statement, so at this limit we let one run.
 """
 
-_ANYTHING: Final = "*"
+_ANY_TABLE: Final = "*"
 """A wildcard that matches every table. It is used for statements that mention no table, such as
 taking an advisory lock.
 """
@@ -65,7 +64,9 @@ tables: SQLite fails a transaction if another connection writes between its read
 
 # The keywords of statements that take locks. "share" and "update" also match SELECT ... FOR SHARE
 # and FOR UPDATE.
-_LOCKING: Final = frozenset(("insert", "update", "delete", "merge", "truncate", "lock", "share"))
+_LOCKING_KEYWORDS: Final = frozenset(
+    ("insert", "update", "delete", "merge", "truncate", "lock", "share")
+)
 _BEGIN: Final = re.compile(r"(?i)(?:begin|start transaction)\b[^;]*$")
 _END: Final = re.compile(r"(?i)commit\b|rollback\b(?! to)|end\b")
 _NO_EFFECT: Final = re.compile(r"(?i)savepoint|release|rollback to|set |pragma")
@@ -113,7 +114,7 @@ class _Effect(NamedTuple):
 
 
 def _overlap(one: frozenset[str], other: frozenset[str]) -> bool:
-    return bool(one and other) and (_ANYTHING in one | other or not one.isdisjoint(other))
+    return bool(one and other) and (_ANY_TABLE in one | other or not one.isdisjoint(other))
 
 
 def operation_of(subject: object) -> int | None:
@@ -157,10 +158,10 @@ class FollowingSchedule:
             if operation is not None:
                 statements.setdefault(operation, index)
             # Leave out timers. Otherwise a timeout could fire just because we delay a statement.
-            elif not (isinstance(event, Firing) or event.is_another_way):
+            elif not (isinstance(event, Firing) or event.is_variant):
                 others.append(index)
         self._other_steps += 1
-        if not statements or (others and self._other_steps < _BUSY_WAITING):
+        if not statements or (others and self._other_steps < _POLLING_THRESHOLD):
             return others[0] if others else 0
         self._other_steps = 0
         operation = self._next_of(statements)
@@ -175,7 +176,7 @@ class FollowingSchedule:
         latest = self.turns[-1].operation if self.turns else 0
         is_scheduled = len(self.turns) < len(self._schedule)
         wanted = self._schedule[len(self.turns)] if is_scheduled else latest
-        if wanted not in ready or self._own_turns > _BUSY_WAITING:
+        if wanted not in ready or self._own_turns > _POLLING_THRESHOLD:
             # Prefer a different operation. The one that ran last may be polling for another
             # operation's result.
             wanted = min(ready, key=lambda each: (each == latest, each))
@@ -222,7 +223,7 @@ class StatementOrders(Strategy):
             for turn in turns:
                 self.named_tables |= _tables_in(turn.request, tables)
         for turns in serial:
-            self._suggest(turns)
+            self._queue_variations(turns)
 
     @property
     @override
@@ -262,7 +263,7 @@ class StatementOrders(Strategy):
             impossible = self._known.keys() - set(turn.waiting)
             self._covered.update((*schedule[:index], each) for each in impossible)
         self._remember(turns)
-        self._suggest(turns)
+        self._queue_variations(turns)
 
     def _remember(self, turns: Sequence[Turn]) -> None:
         effects = list(zip(turns, self._effects(turns), strict=True))
@@ -274,7 +275,7 @@ class StatementOrders(Strategy):
                 # counts.
                 self._known[each] = self._known.get(each, Counter[_Effect]()) | own
 
-    def _suggest(self, turns: Sequence[Turn]) -> None:
+    def _queue_variations(self, turns: Sequence[Turn]) -> None:
         """Queue schedules that follow a prefix of *turns*, and then switch to another operation."""
         effects = self._effects(turns)
         schedule = tuple(turn.operation for turn in turns)
@@ -304,7 +305,7 @@ class StatementOrders(Strategy):
                     and any(map(effect.conflicts_with, left[other]))
                     and any(a.conflicts_with(b) for a in left[latest] for b in left[other])
                 ):
-                    is_among_reads = not _comes_to_write(turns, effects, index, left[other])
+                    is_among_reads = not _is_about_to_write(turns, effects, index, left[other])
                     self._add(
                         (*schedule[:index], other), switches + 1, is_among_reads=is_among_reads
                     )
@@ -330,13 +331,14 @@ class StatementOrders(Strategy):
         for turn in turns:
             connection = turn.operation, turn.database
             text = turn.request.text
+            action = turn.request.action
             if _BEGIN.match(text):
                 in_transaction.add(connection)
                 just_begun.add(connection)
                 effects.append(_Effect(is_begin=True))
             elif (
                 _END.match(text)
-                or text == CLOSE_CONNECTION
+                or action is ProtocolAction.CLOSE
                 or turn.request.role is RequestRole.IMPLICIT_COMMIT
             ):
                 in_transaction.discard(connection)
@@ -344,7 +346,9 @@ class StatementOrders(Strategy):
                 locked = uncommitted.pop(connection, frozenset[str]())
                 effects.append(_Effect(locked=locked, published=locked))
             # Exclude Redis: SET only changes a setting in SQL, but it writes data in Redis.
-            elif text == FETCH_MORE_ROWS or (_NO_EFFECT.match(text) and turn.database != "/redis"):
+            elif action is ProtocolAction.FETCH_MORE_ROWS or (
+                _NO_EFFECT.match(text) and turn.database != "/redis"
+            ):
                 effects.append(_Effect())
             else:
                 effect = self._effect_of(turn)
@@ -360,18 +364,18 @@ class StatementOrders(Strategy):
 
     def _effect_of(self, turn: Turn) -> _Effect:
         named = _tables_in(turn.request, self._tables)
-        is_plain_read = named and _LOCKING.isdisjoint(
+        is_plain_read = named and _LOCKING_KEYWORDS.isdisjoint(
             words_of(turn.request.sql or turn.request.text)
         )
         if turn.database == "/redis":
             named = frozenset([turn.database])
-        named = named or frozenset([_ANYTHING])
+        named = named or frozenset([_ANY_TABLE])
         return (
             _Effect(named) if is_plain_read and turn.database != "/redis" else _Effect(named, named)
         )
 
 
-def _comes_to_write(
+def _is_about_to_write(
     turns: Sequence[Turn], effects: Sequence[_Effect], start: int, of_other: Collection[_Effect]
 ) -> bool:
     """Return whether the operation that sent the statement `turns[start]` is about to write.

@@ -41,7 +41,7 @@ class Line(NamedTuple):
     markup: str = ""
 
 
-def _fitted(cells: Iterable[str], markup: str = "") -> Iterator[Line]:
+def _row_lines(cells: Iterable[str], markup: str = "") -> Iterator[Line]:
     """Join a table row's cells into a line. Cells that do not fit go on continuation lines."""
     first, *others = filter(None, cells)
     texts = [first]
@@ -110,7 +110,7 @@ class Summary:
         yield from self._by_reason("left out", self._ledger.left_out(), "")
         yield from self._unused_lines()
         yield from self._baseline()
-        yield from _fitted([self._totals()], "bold")
+        yield from _row_lines([self._totals()], "bold")
 
     def name_of(self, name: PairName) -> str:
         """Return the name under which the table lists a pair of requests.
@@ -119,11 +119,12 @@ class Summary:
         `POST /basket [sets basket.address]`.
         """
         operations = [
-            each._replace(route=each.route + self._label(each)) for each in name.operations
+            each._replace(route=" ".join(filter(None, [each.route, self._label(each)])))
+            for each in name.operations
         ]
         first, *others = name.operations
         if others and others[0].route == first.route and self._label(others[0]):
-            operations[1] = others[0]._replace(route=self._label(others[0]).strip())
+            operations[1] = others[0]._replace(route=self._label(others[0]))
         return name._replace(operations=tuple(operations)).text
 
     def _label(self, operation: Operation) -> str:
@@ -135,22 +136,22 @@ class Summary:
             return sum(change in each.changes for each in siblings), bool(change.column)
 
         change = min(operation.changes, key=commonness)
-        return f" [{_VERBS[change.sign]} {change.text.removeprefix(change.sign)}]"
+        return f"[{_VERBS[change.sign]} {change.target}]"
 
     def _row(self, kind: str, entry: Entry, detail: str, markup: str = "") -> Iterator[Line]:
         result = entry.result
         orders = plural(result.orders, "order") + ("" if result.is_complete else ", not all")
         name = self.name_of(result.name)
         cells = [f"{kind:9} {name:{self._width}}", f"{orders:9}", detail, entry.test]
-        return _fitted(cells, markup)
+        return _row_lines(cells, markup)
 
-    def _also(self, found: Sequence[PairFinding]) -> Iterator[Line]:
+    def _also_lines(self, found: Sequence[PairFinding]) -> Iterator[Line]:
         """Yield an "also" line for each additional pair of requests that shows the same bug."""
         tests: dict[str, str] = {}
         for _, (result, test) in found:
             tests.setdefault(self.name_of(result.name), test)
         for name, test in list(tests.items())[1:]:
-            yield from _fitted([f"{_MARGIN}  also {name}", test])
+            yield from _row_lines([f"{_MARGIN}  also {name}", test])
 
     def _findings(self) -> Iterator[Line]:
         def rank(reported: PairFinding) -> tuple[bool, int]:
@@ -168,7 +169,7 @@ class Summary:
             reported = found[0]
             detail = _in_words(found, owners_of(reported.finding.reported))
             yield from self._row(reported.finding.kind, reported.entry, detail, "red")
-            yield from self._also(found)
+            yield from self._also_lines(found)
 
     def _accepted(self) -> Iterator[Line]:
         by_owner: dict[str, list[PairFinding]] = {}
@@ -177,7 +178,7 @@ class Summary:
                 by_owner.setdefault(owner, []).append(each)
         for owner, found in by_owner.items():
             yield from self._row("accepted", found[0].entry, _in_words(found, frozenset([owner])))
-            yield from self._also(found)
+            yield from self._also_lines(found)
 
     def _by_reason(self, title: str, entries: Iterable[Entry], markup: str) -> Iterator[Line]:
         rows_by_reason: dict[str, list[tuple[str, str]]] = {}
@@ -186,9 +187,9 @@ class Summary:
             rows_by_reason.setdefault(result.problem, []).append(row)
         for reason, rows in rows_by_reason.items():
             for line in f"{title}: {reason}".splitlines():
-                yield from _fitted([line], markup) if line else ()
+                yield from _row_lines([line], markup) if line else ()
             for row in dict.fromkeys(rows):
-                yield from _fitted(row)
+                yield from _row_lines(row)
 
     def _unused_lines(self) -> Iterator[Line]:
         unused = self._ledger.unused_lines()
@@ -196,7 +197,7 @@ class Summary:
             title = "unused: these accepted races matched nothing; if all tests ran, remove them"
             yield Line(title, "yellow")
         for line in unused:
-            yield from _fitted([f"{_MARGIN}{line}"])
+            yield from _row_lines([f"{_MARGIN}{line}"])
 
     def _baseline(self) -> Iterator[Line]:
         wanted = self._ledger.lines_to_accept()

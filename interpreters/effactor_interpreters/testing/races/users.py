@@ -39,7 +39,7 @@ class Credentials(NamedTuple):
     is_borrowed: bool = False
 
     @staticmethod
-    def among(headers: Iterable[tuple[str, str]]) -> Credentials:
+    def from_headers(headers: Iterable[tuple[str, str]]) -> Credentials:
         """Select the credentials from all headers of a request."""
         chosen = [(name, value) for name, value in headers if value and is_credential(name)]
         return Credentials(tuple(chosen))

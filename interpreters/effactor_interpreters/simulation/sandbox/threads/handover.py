@@ -45,7 +45,7 @@ THREAD_TIMEOUT: Final = 5.0
 CHECK_INTERVAL: Final = 0.25
 """The interval, in real seconds, at which we check on a thread that has not yielded yet."""
 
-_AFTER_SIGNAL: Final = 1.0
+_SIGNAL_GRACE_PERIOD: Final = 1.0
 """After Ctrl-C or another signal, we wait this many real seconds for the running thread to yield.
 """
 
@@ -130,7 +130,7 @@ class LockstepThread:
                 # A signal handler raised an exception, as on Ctrl-C. Wait briefly for the thread to
                 # yield, so that it does not keep running outside of the simulation.
                 with suppress(Empty):
-                    _get(self._ends_of_turns, timeout=_AFTER_SIGNAL)
+                    _get(self._ends_of_turns, timeout=_SIGNAL_GRACE_PERIOD)
                     self.is_lost = False
                 raise
         self.is_lost = False

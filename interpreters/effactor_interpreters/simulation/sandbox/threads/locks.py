@@ -81,7 +81,7 @@ _REAL_GET: Final[Callable[..., object]] = vars(queue.SimpleQueue)["get"]
 
 _BUILT_ON_CONDITION: Final = frozenset({"threading", "queue", "concurrent.futures._base"})
 
-_TAKING_FOR_CALLER: Final = frozenset({"threading", "queue", "contextlib"})
+_LOCK_WRAPPER_MODULES: Final = frozenset({"threading", "queue", "contextlib"})
 """The modules that acquire locks on behalf of their caller, as in `with semaphore`."""
 
 
@@ -113,7 +113,7 @@ def _offer_switch(
     # For a blocking call, skip standard library wrappers to find the real caller. We don't do this
     # for non-blocking calls, because `Condition` makes such calls only to check that its lock is
     # held.
-    while blocking and caller.f_back and caller.f_globals.get("__name__") in _TAKING_FOR_CALLER:
+    while blocking and caller.f_back and caller.f_globals.get("__name__") in _LOCK_WRAPPER_MODULES:
         caller = caller.f_back
     # Do not switch at the locks of libraries. They are too frequent, and rarely the code under
     # test.
@@ -148,7 +148,7 @@ def _acquire(lock: AnyLock, blocking: bool = True, timeout: float = -1) -> bool:
     else:
         is_taken = _take(threads, lock, None if timeout == -1 else timeout)
     if is_taken:
-        threads.record_taker(lock)
+        threads.record_lock_holder(lock)
     return is_taken
 
 
@@ -186,7 +186,7 @@ class _Enter:
         if threads is None:
             _note_use_outside(lock)
         elif threads.running is None and _is_free(lock):
-            threads.record_taker(lock)
+            threads.record_lock_holder(lock)
         else:
             return MethodType(_acquire, lock)
         return MethodType(_REAL_ACQUIRE[kind_of(lock)], lock)

@@ -102,7 +102,7 @@ def _run(threads: SimulatedThreads, thread: AnyThread, pool: SimulatedPool) -> N
     except (SystemExit, RunEnded):
         pass
     except BaseException as error:
-        threads.record_death(error)
+        threads.record_uncaught_error(error)
     finally:
         _BY_IDENT[thread.ident] = real
     # End the real thread too, so that a thread-local connection is freed and releases its locks.
