@@ -197,9 +197,9 @@ def check_reply(owner: type[Any], name: str, function: Any, message_type: type[A
     reply = _stream_as_list(evaluated) if streams else result_type_of(evaluated)
     if reply is not Any and not fits(reply, declaration.reply):
         raise TypeError(
-            f"{owner.__qualname__}.{name} replies {format_type(reply)}, but {message_type.__name__} "
-            f"declares {format_type(declaration.reply)}; change the handler's return annotation, or "
-            f"the message to Message[{format_type(reply)}]"
+            f"{owner.__qualname__}.{name} replies {format_type(reply)}, but "
+            f"{message_type.__name__} declares {format_type(declaration.reply)}; change the "
+            f"handler's return annotation, or the message to Message[{format_type(reply)}]"
         )
 
 

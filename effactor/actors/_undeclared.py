@@ -14,8 +14,8 @@ from typing import Final
 from effactor.actors._errors import HandlerFailed
 
 _MARK: Final = "__effactor_undeclared__"
-"""The name of the attribute that marks an exception as an undeclared failure. `mark_undeclared` sets it,
-and `is_undeclared_failure` reads it.
+"""The name of the attribute that marks an exception as an undeclared failure. `mark_undeclared`
+sets it, and `is_undeclared_failure` reads it.
 """
 
 

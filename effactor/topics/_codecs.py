@@ -172,7 +172,8 @@ class Codec:
         """
         if (encode is None) is not (decode is None):
             raise TypeError(
-                f"codec.with_({format_type(type)}): set both functions, encode and decode, or neither"
+                f"codec.with_({format_type(type)}): set both functions, encode and decode, "
+                "or neither"
             )
         forms = (_Form(form.type, name or form.name, encode, decode) for form in _forms_of(type))
         return Codec(self, *forms)
@@ -420,8 +421,8 @@ def _add_form(forms: dict[str, _Form], form: _Form) -> None:
     earlier = forms.get(form.name, form)
     if earlier.type != form.type:
         raise ValueError(
-            f"Codec: {format_type(earlier.type)} and {format_type(form.type)} are both called {form.name!r}; "
-            f"set a name with codec.with_({format_type(form.type)}, name=...)"
+            f"Codec: {format_type(earlier.type)} and {format_type(form.type)} are both called "
+            f"{form.name!r}; set a name with codec.with_({format_type(form.type)}, name=...)"
         )
     # Store the new form, unless that would replace custom encode and decode functions with the
     # defaults.

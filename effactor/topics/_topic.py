@@ -123,7 +123,8 @@ class Topic(Generic[Published]):
         """
         if not isinstance(message, self.classes) and not (message is None and self.external):
             raise TypeError(
-                f"topic {self.name!r} has messages of {format_type(self.type)}, got {quoted(message)}"
+                f"topic {self.name!r} has messages of {format_type(self.type)}, "
+                f"got {quoted(message)}"
             )
         if key is None and self.key is not None:
             key = self.key(message)

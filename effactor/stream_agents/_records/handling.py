@@ -1,9 +1,9 @@
 """`EventAttempt`: one attempt at handling an event, which buffers its sends until it succeeds.
 
-Each attempt puts a new object in the context variable `CURRENT_ATTEMPT`. So a task that is started during
-an event stays tied to that event. If it were tied to later events, their failure would discard what
-the task sends. After an attempt has failed, its tasks get an error when they send, because the next
-attempt will send the same messages again.
+Each attempt puts a new object in the context variable `CURRENT_ATTEMPT`. So a task that is started
+during an event stays tied to that event. If it were tied to later events, their failure would
+discard what the task sends. After an attempt has failed, its tasks get an error when they send,
+because the next attempt will send the same messages again.
 """
 
 from __future__ import annotations

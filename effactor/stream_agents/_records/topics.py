@@ -251,8 +251,8 @@ class AppTopic(Generic[V]):
             return key_from(key, self._key_type)
         except ValueError as error:
             raise ValueError(
-                f"{self._where}: the key {quoted(key)} is not a valid {format_type(self._key_type)} "
-                f"({error}); correct key_type="
+                f"{self._where}: the key {quoted(key)} is not a valid "
+                f"{format_type(self._key_type)} ({error}); correct key_type="
             ) from None
 
     # ------------------------------------------------------------ writing records

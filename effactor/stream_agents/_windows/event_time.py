@@ -133,9 +133,8 @@ class EventTimeStore(TimedStore):
         if clock.latest == self._saved_latest:
             return {}
         self._saved_latest = clock.latest
-        return {
-            _LATEST_TIME_KEY: f"{clock.latest.isoformat()} {clock.latest_handled.isoformat()}".encode()
-        }
+        times = f"{clock.latest.isoformat()} {clock.latest_handled.isoformat()}"
+        return {_LATEST_TIME_KEY: times.encode()}
 
     def idle_time(self) -> datetime:
         """Return how far event time has advanced, assuming that no events are waiting.

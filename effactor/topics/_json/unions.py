@@ -43,7 +43,8 @@ class _Trial(NamedTuple):
 _trials: ContextVar[dict[tuple[Union, int], _Trial] | None] = ContextVar(
     "effactor_trials", default=None
 )
-"""The cached results of trying each union member on a piece of data. Only `Union._try_members` uses it.
+"""The cached results of trying each union member on a piece of data. Only `Union._try_members`
+uses it.
 """
 
 

@@ -260,4 +260,5 @@ def _runs_to_draw(runs: ComparedRuns) -> list[DrawnRun]:
 
 
 def _details(title: str, text: str) -> str:
-    return f'<details class="more"><summary>{safe_html(title)}</summary><pre>{safe_html(text)}</pre></details>'
+    summary = f"<summary>{safe_html(title)}</summary>"
+    return f'<details class="more">{summary}<pre>{safe_html(text)}</pre></details>'
