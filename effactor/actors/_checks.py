@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 
 import effactor.programs._structure as structure
-from effactor._internal.arguments import check_choice, check_type
+from effactor._internal.arguments import bad_argument, check_choice, check_type
 from effactor._internal.quoting import quoted
 
 
@@ -53,17 +53,21 @@ def check_spawn(
     # Reject an actor instance, because `spawn` needs a class or a factory. The `isinstance` test
     # lets classes skip the `hasattr` call, which costs as much as a whole spawn.
     if not isinstance(actor, type) and hasattr(type(actor), "on_receive"):
-        raise TypeError(
-            f"{where}: {argument} must be an actor class or factory, got the "
+        raise bad_argument(
+            TypeError,
+            where,
+            f"{argument} must be an actor class or factory, got the "
             f"instance {quoted(actor)}; write {type(actor).__name__}, or lambda: "
-            f"{type(actor).__name__}(...)"
+            f"{type(actor).__name__}(...)",
         )
     if not callable(actor):
         if any(_is_agent_of_pydantic_ai(base) for base in type(actor).__mro__):
-            raise TypeError(
-                f"{where}: {argument} must be an actor class or factory, got an agent of "
+            raise bad_argument(
+                TypeError,
+                where,
+                f"{argument} must be an actor class or factory, got an agent of "
                 "pydantic-ai; write partial(PydanticAgent, it), or set it as the attribute `agent` "
-                "of a subclass of effactor.agents.PydanticAgent"
+                "of a subclass of effactor.agents.PydanticAgent",
             )
         check_type(where, argument, actor, Callable, "an actor class or factory")
     if name is None or is_name(name):
@@ -72,8 +76,10 @@ def check_spawn(
     if isinstance(actor, type) and named == "name":
         hint = f"; for an argument of the actor write lambda: {actor.__name__}({quoted(name)})"
     check_type(where, named, name, str, "a string", hint)
-    raise ValueError(
-        f"{where}: {named} must not be empty nor contain '/' or '#', got {quoted(name)}{hint}"
+    raise bad_argument(
+        ValueError,
+        where,
+        f"{named} must not be empty nor contain '/' or '#', got {quoted(name)}{hint}",
     )
 
 

@@ -135,6 +135,25 @@ def test_an_exception_that_is_raised_again_has_the_notes_of_the_last_time(world:
     ]
 
 
+def test_an_awaited_call_replaces_the_note_of_a_plain_call(world: World) -> None:
+    shared = ValueError("shared")
+
+    def at_once() -> None:
+        raise shared
+
+    async def later() -> None:
+        raise shared
+
+    @program
+    def both() -> Do[None]:
+        with pytest.raises(ValueError, match="shared"):
+            yield from free_call(at_once)
+        yield from free_call(later)
+
+    [note] = notes_of(world, lambda system, _: system.run_free(both()))
+    assert note.endswith("later()")
+
+
 def test_an_exception_that_many_actors_raise_keeps_the_latest_notes(world: World) -> None:
     shared = ValueError("shared")
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from itertools import product
 from pathlib import Path
 from typing import Any, Final
 
@@ -11,7 +12,7 @@ import yaml
 from flows import F, G, f, g, is_even, onward, same
 
 from effactor import exponential, flow, recurs
-from effactor.flow import from_dict
+from effactor.flow import BadFlow, from_dict
 from effactor.flow._step_table import STEPS
 
 GUIDE: Final = Path(__file__).parents[2] / "docs" / "reference" / "agent-guarantees.md"
@@ -37,3 +38,22 @@ def test_no_step_is_missing() -> None:
     shown = {written.partition(":")[0].strip("{") for _, written in ROWS}
     # A flow with a name has a part of the guide of its own.
     assert shown >= {"agent", *STEPS}
+
+
+def problems_of(step: object) -> str:
+    try:
+        from_dict({"flow": ["Search", step]}, {**NAMES, "three": 3, "int": int, "Any": Any})
+    except BadFlow as error:
+        return str(error)
+    return ""
+
+
+@pytest.mark.parametrize("name", ["agent", *STEPS])
+def test_a_problem_names_its_step_once(name: str) -> None:
+    values: list[object] = ["Search", "three", "int", -1, None, [], ["Search"], {}]
+    values += [{"Any": "Search"}, {"three": "Search"}, {"function": "three"}]
+    fields = ["agent", "timeout"] if name == "agent" else list(STEPS[name].fields)
+    for chosen in product(values, repeat=len(fields)):
+        content = dict(zip(fields, chosen, strict=True)) if len(fields) > 1 else chosen[0]
+        step = content if name == "agent" else {name: content}
+        assert f"{name}: {name}: " not in problems_of(step)

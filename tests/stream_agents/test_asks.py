@@ -86,7 +86,9 @@ def test_no_ask_of_a_list_gets_the_reply_to_another(world: World) -> None:
 
 
 @pytest.mark.parametrize("returns", [True, False])
-def test_asks_end_with_the_last_worker_that_can_reply(world: World, *, returns: bool) -> None:
+def test_asks_end_with_the_last_worker_that_can_reply(
+    world: World, caplog: pytest.LogCaptureFixture, *, returns: bool
+) -> None:
     async def body(_: ActorSystem) -> Any:
         app, clock = App("ends"), asyncio.get_running_loop().time
 
@@ -104,6 +106,7 @@ def test_asks_end_with_the_last_worker_that_can_reply(world: World, *, returns: 
 
     error, *_ = [each for each in world.run(body) if isinstance(each, ActorStopped)]
     assert ("has returned" if returns else "NameError('undefined')") in str(error)
+    assert ("handles no more events here" in caplog.text) == returns
 
 
 def test_an_ask_that_nobody_can_hear_fails_at_once(world: World) -> None:

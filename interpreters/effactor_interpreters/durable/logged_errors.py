@@ -6,7 +6,7 @@ from traceback import TracebackException
 from typing import Final
 
 from effactor._internal.declared import declared_fields
-from effactor._internal.quoting import class_of, error_text, text_of, without_credentials
+from effactor._internal.quoting import class_of, error_message, text_of, without_credentials
 from effactor_interpreters.fibers.source_lines import OWN_FOLDERS
 from effactor_interpreters.storage.values.exceptions import repeats_frames
 
@@ -85,7 +85,7 @@ def _shows_secret(error: BaseException, depth: int) -> bool:
 def _substitute(error: BaseException, depth: int) -> BaseException:
     cls = class_of(error)
     namesake: type[Exception] = type(cls.__name__, (Exception,), {"__module__": cls.__module__})
-    substitute = namesake(error_text(error).removeprefix(f"{cls.__name__}: "))
+    substitute = namesake(error_message(error) or cls.__name__)
     parts = _parts(error)
     if depth > 0 and parts:
         substitute.__cause__ = _substitute(parts[0], depth - 1)

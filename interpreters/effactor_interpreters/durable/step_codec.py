@@ -80,10 +80,10 @@ class StepCodec:
         kind = type(operation).__name__
         content = dict(fields(operation) or ())
         try:
-            text = self._values.dumps({kind: content})
+            text = self._values.dumps(content, key=kind)
             self._check(kind, content)
         except Unencodable as error:
-            reason = error.reason.removeprefix(f"[{kind!r}]")
+            reason = error.reason
         except RefusedPart as refusal:
             reason = refusal.text()
         else:

@@ -48,6 +48,8 @@ def note_bug_after_step(defect: BaseException) -> None:
 
 def why_not_retried(defect: BaseException) -> str:
     """Return the note that explains why `retry(on=...)` skipped *defect*, or an empty string."""
+    # We must read the notes' text. If the `retry` ran inside a step, *defect* was decoded from the
+    # journal, which has the reason in no other form.
     notes: list[object] = getattr(defect, "__notes__", [])
     return next((text for text in map(str, notes) if text.startswith(_NOT_RETRIED)), "")
 

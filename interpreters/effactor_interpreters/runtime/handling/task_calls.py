@@ -39,7 +39,7 @@ class TaskCall:
     """Connects a waiting program (a fiber) to the task that runs its awaitable."""
 
     _fiber: Fiber
-    _operation: Operation[Any, Any]
+    operation: Operation[Any, Any]
     task: asyncio.Future[Any]
     _call: RunningCall | None
     _is_cancelled: bool = False
@@ -90,7 +90,7 @@ class TaskCall:
             )
 
     def describe(self) -> str:
-        return self._operation.describe()
+        return self.operation.describe()
 
 
 def await_in_task(

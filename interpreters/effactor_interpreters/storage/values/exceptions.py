@@ -235,6 +235,7 @@ def _frame_line(file: str, number: int | None, function: str) -> str:
 
 def repeats_frames(note: object, stack: traceback.StackSummary) -> bool:
     """Return whether *note* is a "Raised at" note whose frames are all in *stack* already."""
+    # We must read the note's text, because a stored exception has its frames in no other form.
     if not isinstance(note, str):
         return False
     heading, *noted = note.split("\n")

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any, TypeVar
 
-from effactor._internal.quoting import error_text, one_line, quoted
+from effactor._internal.quoting import error_message, one_line, quoted
 
 T = TypeVar("T")
 
@@ -20,7 +20,7 @@ class RefusedPart(Exception):
         super().__init__(reason)
         self._reason = reason
         self._detail = detail
-        self._path = ""
+        self._path: list[str] = []
         self._part = ""
 
     def about(self, part: object) -> RefusedPart:
@@ -31,13 +31,19 @@ class RefusedPart(Exception):
 
     def within(self, step: str) -> RefusedPart:
         """Prepend a step such as `.total` or `[1]` to the path."""
-        self._path = step + self._path
+        self._path.insert(0, step)
+        return self
+
+    def labeled(self, labels: dict[str, str]) -> RefusedPart:
+        """Replace the path's first step with its label, if it has one."""
+        if self._path:
+            self._path[0] = labels.get(self._path[0], self._path[0])
         return self
 
     def hidden(self) -> RefusedPart:
         """Remove all user data from this error, because the failure is inside a hidden field."""
         self._detail = ""
-        self._path = ""
+        self._path = []
         if self._part:
             self._part = "<hidden>"
         return self
@@ -47,7 +53,7 @@ class RefusedPart(Exception):
         text = self._reason
         if self._detail:
             text = f"{text} ({self._detail})"
-        path = one_line(self._path.removeprefix("."), 200)
+        path = one_line("".join(self._path).removeprefix("."), 200)
         if path and self._part:
             text = f"{path} is {self._part}: {text}"
         elif path:
@@ -67,8 +73,7 @@ def refusal_of(error: Exception) -> RefusedPart:
     """
     if isinstance(error, RefusedPart):
         return error
-    name = type(error).__name__
-    return RefusedPart(name, error_text(error).removeprefix(name).removeprefix(": "))
+    return RefusedPart(type(error).__name__, error_message(error))
 
 
 def expect(part: object, cls: type[T]) -> T:
