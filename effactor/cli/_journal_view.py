@@ -19,6 +19,7 @@ from effactor_interpreters.durable.events import (
     SUCCEEDED,
     JournalEvent,
     is_success,
+    message_in_description,
 )
 from effactor_interpreters.durable.run_steps import TAKE_PERMIT, signal_text, ticket_in
 from effactor_interpreters.durable.sql.inbox import InboxItem
@@ -186,7 +187,7 @@ def _diagram_rows(run: str, events: list[JournalEvent]) -> Iterator[_DiagramRow]
             yield _DiagramRow("io", run, run, line.text)
         else:
             verb, receiver = sending.groups()
-            message = event.what.removeprefix(f"{verb} {receiver} ")
+            message = message_in_description(event.what, verb, receiver)
             yield _DiagramRow("ask" if verb == "ask" else "tell", run, receiver, message)
             has_succeeded = event.detail == SUCCEEDED
             yield _DiagramRow("reply" if has_succeeded else "failure", receiver, run, line.value)

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import copy
-import re
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 
@@ -39,9 +38,13 @@ A = TypeVar("A")
 _KNOWN_PARAMETERS: Final = frozenset(
     {"database", "code", "store", "renames", "shared", "actors", "handlers", "codec"}
 )
-_HELP_FOR_REMOVED_PARAMETERS: Final = re.compile(
-    r"\s*(DATABASE is|A MODULE stands|\x08\n\s*effactor runs check)"
-)
+# Help texts for the commands whose usual help mentions one of those parameters.
+_HELP: Final = {
+    _runs.signal: _runs.signal_help("manage.py effactor runs signal"),
+    _runs.resume: _runs.resume_help("manage.py effactor runs resume"),
+    _runs.check: _runs.check_help(),
+    _ui.ui: _ui.SUMMARY,
+}
 
 
 @click.group(no_args_is_help=False, context_settings={"help_option_names": ["-h", "--help"]})
@@ -141,11 +144,7 @@ def _for_project(original: click.Command) -> click.Command:
     adapted = copy.copy(original)
     adapted.params = [each for each in original.params if each.name not in _KNOWN_PARAMETERS]
     adapted.callback = with_settings
-    paragraphs = (original.help or "").split("\n\n")
-    help_text = "\n\n".join(
-        each for each in paragraphs if not _HELP_FOR_REMOVED_PARAMETERS.match(each)
-    )
-    adapted.help = re.sub(r"effactor (runs \w+) shop\.db", r"manage.py effactor \1", help_text)
+    adapted.help = _HELP.get(original, original.help)
     return adapted
 
 

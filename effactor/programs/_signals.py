@@ -80,10 +80,14 @@ def check_signal_name(where: str, name: str) -> None:
     """Check that *name* is a string, and is not reserved for internal signals."""
     check_type(where, "name", name, str, "a string")
     if is_reserved(name):
-        raise ValueError(
-            f"{where}: name must not begin with a tab, got {quoted(name)}; such names are "
-            "reserved for child runs and limits"
-        )
+        raise ValueError(f"{where}: {reserved_name_text(name)}")
+
+
+def reserved_name_text(name: str) -> str:
+    return (
+        f"name must not begin with a tab, got {quoted(name)}; such names are reserved for child "
+        "runs and limits"
+    )
 
 
 def is_reserved(name: str) -> bool:

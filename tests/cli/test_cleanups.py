@@ -153,6 +153,7 @@ def test_a_verb_that_fits_no_run_of_a_cause_is_refused_without_a_question(shell:
     said = runs(shell, "resume", "bug-2", "--all")
     assert said.status == 2
     assert said.err.startswith("effactor: resume: the run 'bug-2' has no step to repeat")
+    assert said.err.endswith("deploy fixed code, or fail the run\n")
 
 
 def test_result_and_show_name_a_stuck_grandchild(shell: Shell) -> None:

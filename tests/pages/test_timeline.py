@@ -44,6 +44,10 @@ def test_a_duration_has_at_most_two_units(seconds: float, text: str) -> None:
     assert duration_text(seconds) == text
 
 
+def test_a_duration_with_one_unit_drops_the_smaller_unit() -> None:
+    assert duration_text(107, one_unit=True) == "1 min"
+
+
 def test_a_gap_is_as_wide_as_its_logarithm_and_shaded_from_two_seconds() -> None:
     rows = [TimelineRow("call", "", 0, 1.9), TimelineRow("timer", "", 1.9, 1.9 + DAY)]
     [gap] = place(rows, 0)

@@ -8,6 +8,7 @@ their field names. storage/records.py explains how a later release adds a field.
 from __future__ import annotations
 
 import json
+import re
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from typing import Final, Literal, NamedTuple, Self, final
@@ -58,6 +59,10 @@ LATEST_TIME: Final = 253_402_300_799.0
 ONLY_CHILDREN: Final = "only children"
 LISTED_UNREAD: Final = 20  # how many names of unread signals a status lists at most
 
+# Matches the type tag of the error in an encoded outcome. All classes with a registered codec share
+# one tag, so for them we include the name that follows it.
+_ERROR_TAG: Final = re.compile(r'\{"\$(?:failed|died)":\{"(?P<tag>\$(?:registered":\[")?[^"]*)')
+
 
 class JournalEvent(NamedTuple):
     """Something that has happened to a run.
@@ -102,6 +107,41 @@ class JournalEvent(NamedTuple):
     def is_resumed_step(self) -> bool:
         """Whether this event is a step outcome that `resume` discarded to run the step again."""
         return self.kind == "set aside" and self.detail == RESUMED
+
+
+def timeout_description(seconds: float) -> str:
+    return f"timeout of {seconds:g} s"
+
+
+# The next four functions read a stored description, such as `JournalEvent.what`, because the event
+# has the fact in no other field. Their results are only displayed, and a replay never uses them.
+
+
+def duration_in_description(what: str) -> str:
+    """Return "of 5 s" for a timeout whose `TimeoutRank` was overwritten by `resume`."""
+    return what.removeprefix("timeout ")
+
+
+def message_in_description(what: str, verb: str, receiver: str) -> str:
+    """Return the message of an ask or a tell.
+
+    `JournalEntry.arguments` has the message too, but shortened to another width.
+    """
+    return what.removeprefix(f"{verb} {receiver} ")
+
+
+def name_in_description(what: str) -> str:
+    """Return "call charge" for "call charge(5)", for a caller that lacks the step's entry.
+
+    The entry is stored with the event that began the step, which may be any earlier event.
+    """
+    return what.partition("(")[0]
+
+
+def function_in_description(what: str) -> str:
+    """Like `name_in_description`, but return only the function or message class: "charge"."""
+    name, parenthesis, _ = what.partition("(")
+    return name.rpartition(" ")[2] if parenthesis else name
 
 
 class JournalEntry(NamedTuple):
@@ -240,6 +280,12 @@ class Reaction:
             return cls({entry.position: entry for entry in entries}, **parts)
         except (AttributeError, TypeError, RecursionError) as error:
             raise ValueError(f"it is not a reaction: {error}") from None
+
+
+def error_tag(exit_body: str) -> str:
+    """Identify the error's class in an encoded outcome. Return "" for a success or plain JSON."""
+    match = _ERROR_TAG.match(exit_body)
+    return "" if match is None else match["tag"]
 
 
 def is_success(exit_body: str) -> bool:

@@ -33,9 +33,6 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
 
 _NO_REACTION: Final = Reaction()
-BEGINS_STEP: Final = "begins `"
-"""The prefix of a `Difference.found` text that names a step. The web UI strips this prefix."""
-
 _NOTHING: Final = "nothing"
 _AFTER_A_CHANGE: Final = "restore the code, and put the change behind free_patched"
 _DURING_A_CLEANUP: Final = (
@@ -67,6 +64,20 @@ class Difference(NamedTuple):
         if is_cleaning_up:
             way_out = _DURING_A_CLEANUP
         return f"{place} its journal has {self.stored}, but this code {self.found}; {way_out}"
+
+
+# A stuck run stores its `Difference` only as the two phrases, and the web UI has no code with which
+# to replay the run. So the next two functions read the phrases that this module writes.
+
+
+def entry_in_phrase(stored: str) -> str:
+    """Return the entry's description if `Difference.stored` is just an entry; otherwise ""."""
+    return stored.strip("`") if stored.startswith("`") else ""
+
+
+def words_of_phrase(phrase: str) -> list[str]:
+    """Split `Difference.stored` or `Difference.found` into words that can be compared."""
+    return phrase.removeprefix("begins `").replace("`", "").split(" ")
 
 
 class _BranchStart(NamedTuple):
@@ -296,9 +307,7 @@ class ReactionRecorder:
         for position, entry in found.begun.items():
             stored_entry = stored.begun.get(position)
             if stored_entry is None and is_settled:
-                yield Difference(
-                    position, self._instead_of(position), f"{BEGINS_STEP}{entry.text}`"
-                )
+                yield Difference(position, self._instead_of(position), f"begins `{entry.text}`")
             # An identity check is enough, because `begin` reuses the stored entry if it matches.
             elif stored_entry is not None and stored_entry is not entry:
                 yield _changed(stored_entry, entry)
@@ -344,9 +353,9 @@ class ReactionRecorder:
 
 def _changed(stored: JournalEntry, found: JournalEntry) -> Difference:
     if stored.text != found.text:
-        return Difference(stored.position, f"`{stored.text}`", f"{BEGINS_STEP}{found.text}`")
+        return Difference(stored.position, f"`{stored.text}`", f"begins `{found.text}`")
     if stored.name != found.name:
-        return Difference(stored.position, f"`{stored.name}`", f"{BEGINS_STEP}{found.name}`")
+        return Difference(stored.position, f"`{stored.name}`", f"begins `{found.name}`")
     # The texts and names are equal, so the arguments must differ. A text does not show every
     # difference, because it is shortened and omits hidden fields and message ids.
     return Difference(stored.position, f"`{stored.text}`", "begins it with other arguments")

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import inspect
-import re
 from collections.abc import Collection, Iterable
 from functools import partial
 from types import CodeType, FunctionType
@@ -151,11 +150,10 @@ class Programs:
         if is_cleanup:
             parts.append(_CLEANUP)
         try:
-            body = self.values.dumps(parts)
+            body = self.values.dumps(parts, labels={"[1]": "argument ", "[2]": "argument "})
         except Unencodable as error:
-            # The error names an index into `parts`, where [1] is the args and [2] is the kwargs.
-            reason = re.sub(r"^\[[12]\]", "argument ", error.reason)
-            raise Unencodable(text, f"{reason}; name a client or a service in shared=") from None
+            reason = f"{error.reason}; name a client or a service in shared="
+            raise Unencodable(text, reason) from None
         # Drop arguments that equal their default, so that passing a default explicitly does not
         # change the digest.
         not_default = {

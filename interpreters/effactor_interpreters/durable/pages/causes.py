@@ -10,10 +10,12 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from effactor._internal.quoting import one_line, redacted
 from effactor_interpreters.durable.damage import difference_in, readable
 from effactor_interpreters.durable.engine import State
+from effactor_interpreters.durable.events import function_in_description
 from effactor_interpreters.durable.formats import (
     needs_later_release,
 )
 from effactor_interpreters.durable.held_exceptions import HeldException
+from effactor_interpreters.durable.journal_comparison import entry_in_phrase
 from effactor_interpreters.durable.pages.queries import select
 from effactor_interpreters.durable.positions import PAUSE
 from effactor_interpreters.durable.run_steps import RETURN_PERMIT
@@ -107,9 +109,8 @@ class RunInList(NamedTuple):
         if self.state == "running":
             return "" if self.attempt is None else _cause_of_retry(self.attempt)
         difference = difference_in(self.difference)
-        stored = "" if difference is None else difference.stored
-        if stored.startswith("`"):
-            return f"The code has changed at {_step_name(stored.strip('`'))}"
+        if difference is not None and (entry := entry_in_phrase(difference.stored)):
+            return f"The code has changed at {_step_name(entry)}"
         held = HeldException.loads(self.exception) if self.state == "stuck" else None
         reason = self.reason if held is None else held.cause
         # Redact before we replace ids. The user's pattern might no longer match a secret once part
@@ -148,12 +149,7 @@ def _cause_of_retry(attempt: str) -> str:
 
 
 def _step_name(text: str) -> str:
-    """Extract the function or message name from a step's description.
-
-    For example, "call charge(5)" gives "charge".
-    """
-    name, parenthesis, _ = one_line(text, _LONGEST_CAUSE).partition("(")
-    return name.rpartition(" ")[2] if parenthesis else name
+    return function_in_description(one_line(text, _LONGEST_CAUSE))
 
 
 def _without_id(reason: str, run: str) -> str:

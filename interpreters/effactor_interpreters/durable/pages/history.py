@@ -37,10 +37,10 @@ class RunHistory:
         lines += map(_line_of, self._view.rows)
         shortened = [one_line(line, _LINE_WIDTH) for line in lines]
         reason = self._view.stuck_descendants or record.reason
+        state = f"{record.state}: {reason}" if reason else record.state
         # This line gets a higher length limit, because the advice for the operator comes at its
         # end.
-        state = one_line(f"{record.state}: {reason}".removesuffix(": "), _LONGEST_STATE)
-        return "\n".join([*shortened, state])
+        return "\n".join([*shortened, one_line(state, _LONGEST_STATE)])
 
     def _repr_html_(self) -> str | None:
         """Return HTML for a notebook. Without Jinja2, return None, so that it shows the repr."""

@@ -69,6 +69,7 @@ class TimelineRow:
         run: The id of the run that it has started or waited for.
         value: Its result or error, or the value of its signal.
         note: A remark that is shown instead of a value.
+        error_tag: The stored type tag of its error, if it has one.
         is_long: Whether its value was too long to load by default.
         due: When an open timer is due.
         x: Where its bar begins, in percent of the axis.

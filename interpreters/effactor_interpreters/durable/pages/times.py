@@ -22,13 +22,13 @@ _MINUTE: Final = _TimeUnit("min", 60)
 _SECOND: Final = _TimeUnit("s", 1)
 
 
-def duration_text(seconds: float) -> str:
-    """Format a duration with at most two units, such as "3 h 20 min"."""
+def duration_text(seconds: float, *, one_unit: bool = False) -> str:
+    """Format a duration with at most two units, such as "3 h 20 min", or with *one_unit*."""
     seconds = min(max(seconds, 0), LATEST_TIME)
     for major, minor in ((_DAY, _HOUR), (_HOUR, _MINUTE), (_MINUTE, _SECOND)):
         if seconds >= major.seconds - minor.seconds / 2:
             whole, rest = divmod(round(seconds / minor.seconds), major.seconds // minor.seconds)
-            if rest and whole < _TWO_DIGITS:
+            if rest and whole < _TWO_DIGITS and not one_unit:
                 return f"{whole} {major.name} {rest} {minor.name}"
             return f"{whole} {major.name}"
     if round(seconds, 3) >= 1:
