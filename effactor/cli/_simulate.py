@@ -15,11 +15,23 @@ from effactor.cli._console import FAILURE, INTERRUPTED, SUCCESS, WrongInput, jso
 from effactor.cli._targets import load, load_scenario
 from effactor.cli._tracebacks import users_traceback
 from effactor.errors import BadToken, NonDeterminism, Violation
-from effactor_interpreters.simulation.choices.conditions import MAX_DELAY, TASK_ORDERS, times
+from effactor_interpreters.simulation.choices.conditions import (
+    MAX_DELAY,
+    TASK_ORDERS,
+    Conditions,
+    times,
+)
+from effactor_interpreters.simulation.choices.servers import real_servers
 from effactor_interpreters.simulation.events.in_flight import DELIVERIES
-from effactor_interpreters.simulation.exploration.explore import Verdict, explore
-from effactor_interpreters.simulation.exploration.replay import replay as run_again
+from effactor_interpreters.simulation.exploration.explore import (
+    SearchRequest,
+    Verdict,
+    checked_request,
+    run_search,
+)
+from effactor_interpreters.simulation.exploration.replay import replay_checked
 from effactor_interpreters.simulation.reports.diagram import sequence
+from effactor_interpreters.simulation.scenario.arguments import as_scenario
 from effactor_interpreters.simulation.scenario.run import MAX_STEPS, Run
 from effactor_interpreters.simulation.strategies import STRATEGIES
 
@@ -117,6 +129,7 @@ def simulate(
         secrets = re.compile(redact) if redact else None
     except re.error as error:
         raise WrongInput(f"--redact: {redact!r} is not a regular expression: {error}") from None
+    request = _request_of(scenario, options)
     began = time.perf_counter()
     runs_so_far = 0
     with progress(f"{target}: schedules", schedules) as show_progress:
@@ -127,11 +140,11 @@ def simulate(
             show_progress(runs)
 
         try:
-            verdict = explore(scenario, progress=on_progress, **options)
+            verdict = run_search(request, on_progress)
         except (TypeError, ValueError, ConnectionError) as error:
             # These errors mean that an option is invalid. The scenario's own exceptions are
             # reported in the verdict, not raised.
-            raise WrongInput(f"simulate: {str(error).removeprefix('explore: ')}") from None
+            raise WrongInput(f"simulate: {error}") from None
         except KeyboardInterrupt:
             console.error(f"effactor: interrupted after {runs_so_far:,} of {schedules:,} schedules")
             return INTERRUPTED
@@ -154,6 +167,29 @@ def simulate(
         except OSError as error:
             console.error(f"effactor: cannot write to {html}: {error.strerror}")
     return SUCCESS if verdict.ok else FAILURE
+
+
+def _request_of(scenario: Any, options: dict[str, Any]) -> SearchRequest:
+    try:
+        conditions = Conditions(
+            delivery=options["delivery"],
+            faults=options["faults"],
+            order=options["order"],
+            max_delay=options["max_delay"],
+            servers=real_servers("simulate", options["servers"], options["reset"]),
+        )
+        return checked_request(
+            "simulate",
+            scenario,
+            conditions,
+            schedules=options["schedules"],
+            seed=options["seed"],
+            strategy=options["strategy"],
+            max_steps=options["max_steps"],
+            budget=options["budget"],
+        )
+    except (TypeError, ValueError) as error:
+        raise WrongInput(str(error)) from None
 
 
 def _success_report(target: str, verdict: Verdict, seconds: float) -> str:
@@ -227,25 +263,21 @@ def replay(
     """  # noqa: D301 - \b is click's mark for lines to keep
     scenario = load_scenario(target)
     try:
-        run = run_again(
-            scenario,
+        real = real_servers("replay", servers, load(reset) if reset else None)
+        run = replay_checked(
+            as_scenario("replay", scenario),
             token,
-            mode="guided" if guided else "strict",
-            servers=servers,
-            reset=load(reset) if reset else None,
+            "guided" if guided else "strict",
+            MAX_STEPS,
+            real,
+            is_warm=False,
+            is_command_line=True,
         )
-    except BadToken as error:
-        raise WrongInput(_with_options(str(error))) from None
-    except (TypeError, ValueError, ConnectionError) as error:
+    except (BadToken, TypeError, ValueError, ConnectionError) as error:
         raise WrongInput(str(error)) from None
     console.check_extras(run.error)
     console.text("\n".join(_replay_report(target, run, whole_trace=whole_trace)))
     return SUCCESS if run.ok else FAILURE
-
-
-def _with_options(advice: str) -> str:
-    """Rewrite an error for the command line: replace `mode="guided"` with `--guided`."""
-    return re.sub(r'mode="guided"( \(effactor replay --guided\))?', "--guided", advice)
 
 
 def _replay_report(target: str, run: Run[Any], *, whole_trace: bool) -> list[str]:
@@ -254,13 +286,10 @@ def _replay_report(target: str, run: Run[Any], *, whole_trace: bool) -> list[str
         ending = "no failure"
         lines = [f"{target}: no failure in this schedule"]
     else:
-        ending = _with_options(f"{type(error).__name__}: {error}".rstrip(": "))
-        if isinstance(error, Violation):
-            # Skip the traceback. The simulator raises a `Violation` between two steps, so none of
-            # the frames are in the user's code.
-            lines = [ending]
-        else:
-            lines = [_with_options(users_traceback(error))]
+        ending = f"{type(error).__name__}: {error}".rstrip(": ")
+        # A `Violation` needs no traceback. The simulator raises it between two steps, so none of
+        # the frames are in the user's code.
+        lines = [ending if isinstance(error, Violation) else users_traceback(error)]
     if run.misaligned and not isinstance(error, NonDeterminism):
         lines.append(
             f"{run.misaligned:,} of the token's deviations and faults could not be replayed; "
@@ -271,5 +300,5 @@ def _replay_report(target: str, run: Run[Any], *, whole_trace: bool) -> list[str
         lines += run.trace.to_text().splitlines()
     else:
         marks = dict.fromkeys(run.recorded.deviating_steps, "<- differs from the default order")
-        lines += [f"  {line}".rstrip() for line in sequence(run.trace, marks, ending)]
+        lines += [f"  {line}".rstrip() for line in sequence(run.recorded.trace, marks, ending)]
     return [*lines, "", f"  {run.steps:,} steps, digest {run.digest}"]

@@ -4,9 +4,12 @@ from __future__ import annotations
 
 import json
 import re
+from dataclasses import replace
 from typing import TYPE_CHECKING
 
 import pytest
+
+from effactor_interpreters.simulation.choices.token import decode
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -111,6 +114,12 @@ def test_a_changed_scenario_is_replayed_by_what_is_alike(shell: Shell) -> None:
     guided = shell.effactor("replay", "race:grown", token, "--guided")
     assert guided.status == 1
     assert guided.out.startswith("Violation: 'b is last' must always hold")
+
+
+def test_a_replay_of_changed_code_advises_the_option_of_the_command(shell: Shell) -> None:
+    recording = decode(token_in(shell.effactor("simulate", "race:race").out), "race")
+    token = replace(recording, program=recording.program ^ 1).encode()
+    assert "replay with --guided, which" in shell.effactor("replay", "race:race", token).out
 
 
 def test_a_guided_replay_says_what_it_could_not_place(shell: Shell) -> None:

@@ -302,6 +302,7 @@ def test_the_statements_of_the_racers_are_named_among_many_threads(tmp_path: Pat
 
     failure = failure_of(test, reset=reset)
     assert re.match(r"deposit#\d ran `SELECT balance FROM wallet` before deposit", failure.conflict)
+    assert type(failure.conflict) is str
     assert "browse" not in failure.explain()
 
 

@@ -869,3 +869,12 @@ def test_a_statement_waits_for_a_locked_database_as_in_sqlite(
         assert simulate(scenario).error is None
         (balance,) = connection.execute("SELECT balance FROM account").fetchone()
     assert balance == 5 * (2 - len(errors))
+
+
+def test_a_wait_without_code_of_the_user_is_reported_without_a_line() -> None:
+    async def scenario(_sim: object) -> None:
+        await asyncio.to_thread(threading.Event().wait)
+
+    report = str(simulate(scenario).error)
+    assert "waits for a threading.Event" in report
+    assert "threading.py" not in report

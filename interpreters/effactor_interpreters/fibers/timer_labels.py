@@ -1,7 +1,7 @@
 """The labels that name timers in traces and reports. The class of a label is the timer's kind.
 
 The simulator treats a timeout differently from a sleep, so it needs to know the kind of each timer.
-The labels are subclasses of `str`, because users see them as the subjects of trace records. A timer
+The labels are subclasses of `str`, because they become the subjects of trace records. A timer
 that needs no special treatment has a plain `str` as its label.
 """
 

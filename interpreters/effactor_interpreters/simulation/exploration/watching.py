@@ -36,4 +36,4 @@ def observe(
         focus = Focus(chooser.tracker, racers.workflows)
     with guarded(), StepObserver(focus) as observer:
         run = setup.run(chooser, recording.script)
-    return ObservedRun(run, observer, run.error, run.deviations)
+    return ObservedRun(run, observer, run.error, run.recorded.deviations)

@@ -22,9 +22,6 @@ DATABASES: Final = frozenset(("/postgres", "/redis", "/sqlite"))
 """The paths of databases in a trace."""
 
 # The texts that a trace shows for database requests that contain no SQL.
-CLOSE_CONNECTION: Final = "(close the connection)"
-FETCH_MORE_ROWS: Final = "(fetch more rows)"
-
 _VALUES: Final = re.compile(r"\d+")
 
 
@@ -56,6 +53,16 @@ class RequestRole(Enum):
         return cls.ROUTINE if is_routine else cls.STATEMENT
 
 
+class ProtocolAction(Enum):
+    """What a request does that is no statement or command, but can still take part in a race."""
+
+    CANCEL = auto()
+    CLOSE = auto()
+    COPY_DATA = auto()
+    FETCH_MORE_ROWS = auto()
+    PREPARE = auto()
+
+
 @dataclass(frozen=True, slots=True)
 class DatabaseRequest:
     """A statement or command that a database executes, as recorded in the trace.
@@ -66,6 +73,7 @@ class DatabaseRequest:
         text: A short description that contains no passwords.
         sender: The path of the task or actor that sent the request.
         sql: The full SQL, including values. Reports never show it.
+        action: None for a statement, a command, and most routine requests.
     """
 
     shape: str
@@ -73,14 +81,22 @@ class DatabaseRequest:
     sender: str = field(compare=False)
     role: RequestRole = field(compare=False)
     sql: str = field(default="", compare=False, repr=False)
+    action: ProtocolAction | None = field(default=None, compare=False, repr=False)
 
     @classmethod
-    def of(cls, sender: str, text: str, role: RequestRole, sql: str = "") -> DatabaseRequest:
+    def of(
+        cls,
+        sender: str,
+        text: str,
+        role: RequestRole,
+        sql: str = "",
+        action: ProtocolAction | None = None,
+    ) -> DatabaseRequest:
         """Create a request, deriving its `shape` from *text*."""
         shape = _VALUES.sub("", text)
         if role is RequestRole.IMPLICIT_COMMIT:
             shape = f"COMMIT {shape}"
-        return cls(shape, text, sender, role, sql)
+        return cls(shape, text, sender, role, sql, action)
 
     @property
     def label(self) -> str:

@@ -10,6 +10,7 @@ from effactor_interpreters.simulation.servers.requests import DatabaseRequest
 from effactor_interpreters.testing.crash_sweep.awaits import AwaitWatcher
 from effactor_interpreters.testing.crash_sweep.hooks import profiled
 from effactor_interpreters.testing.crash_sweep.trials import AFTER, BEFORE, RunMoment
+from effactor_interpreters.testing.crash_sweep.world import Change
 
 if TYPE_CHECKING:
     from collections.abc import Generator, Sequence
@@ -17,7 +18,6 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.state.system import System
     from effactor_interpreters.simulation.world.commits import Commit, Side
     from effactor_interpreters.testing.crash_sweep.world import (
-        Change,
         PendingTransaction,
         SweptWorld,
     )
@@ -175,11 +175,12 @@ class PointCounter:
             self._watching.enter_context(profiled(self._watcher.on_profile_event))
 
     def _pass_transaction(self, when: str, *, is_waiting: bool) -> None:
-        texts = [each.text for each in self._changes] or ["status of a run"]
+        changes = self._changes or [Change("status of a run")]
+        texts = [each.text for each in changes]
         text = f"{when} it stored the {' and the '.join(texts[:_SHOWN_CHANGES])}"
         if len(texts) > _SHOWN_CHANGES:
             text += f" and {len(texts) - _SHOWN_CHANGES} more"
-        kind = " ".join([when, *(each.partition("(")[0] for each in texts)])
+        kind = " ".join([when, *(each.kind for each in changes)])
         self._listener.on_point(PassedPoint(self.moment, text, kind, self._changes, is_waiting))
 
     def _pass_call(self, text: str) -> None:

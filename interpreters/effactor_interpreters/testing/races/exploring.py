@@ -82,8 +82,8 @@ def explore_races(
         reset: Puts the databases into their initial state, before each run; see `explore`.
         schedules: Largest number of schedules to try. Orders of statements come first.
         seed: An integer from 0 to 2**1024. The same seed tries the same schedules.
-        max_delay: By how many seconds in all calls may be late, see `explore`. No serial run has
-            a delay, so a timeout that it causes is a finding.
+        max_delay: The limit on the total delay of calls, in seconds; see `explore`. Serial runs
+            have no delays, so a timeout that a delay causes is a finding.
         budget: Time limit for the search, in seconds; None for no limit.
         token: `Failure.token`, to run only that schedule.
 
@@ -142,9 +142,10 @@ def _with_remarks(verdict: Verdict, race_search: RaceSearch) -> Verdict:
     left_out = list(verdict.left_out)
     if not race_search.serial.has_changes:
         left_out.append(_NO_STATE)
-    generated = dict.fromkeys(".".join(each[:2]) for each in race_search.serial.generated.places)
+    places = race_search.serial.generated.places
+    generated = dict.fromkeys(".".join(filter(None, each[:2])) for each in places)
     if generated:
-        names = ", ".join(name.rstrip(".") for name in generated)
+        names = ", ".join(generated)
         left_out.append(f"the exact values of what is generated ({names})")
     listed = {
         f"{race.kind} ({race.results} concurrently)": race_search.counts[text]

@@ -23,7 +23,11 @@ class Change(NamedTuple):
     @property
     def text(self) -> str:
         """The change as reports show it: `+table`, `-table` or `table.column`."""
-        return f"{self.table}.{self.column}" if self.column else f"{self.sign}{self.table}"
+        return f"{self.sign}{self.target}"
+
+    @property
+    def target(self) -> str:
+        return f"{self.table}.{self.column}" if self.column else self.table
 
 
 class Operation(NamedTuple):

@@ -17,7 +17,8 @@ if TYPE_CHECKING:
     from effactor.traces._record import TraceRecord
 
 _READ: Final = re.compile(r"(?i)(?:select|[hm]?get|hgetall|exists|smembers|[lz]range)\b")
-_CONTROL: Final = re.compile(r"(?i)begin|start|savepoint|release|rollback|commit|\(")
+# SQL that begins with a parenthesis is a query, such as `(SELECT ...) UNION (SELECT ...)`.
+_NO_WRITE: Final = re.compile(r"(?i)begin|start|savepoint|release|rollback|commit|\(")
 
 
 class Statement(NamedTuple):
@@ -60,7 +61,8 @@ def is_read_and_write(cause: StatementCause) -> bool:
 
 
 def _has_write(cause: StatementCause) -> bool:
-    return not all(_READ.match(each.text) or _CONTROL.match(each.text) for each in cause.statements)
+    statements = [each.text for each in cause.statements if not each.is_protocol_action]
+    return not all(_READ.match(sql) or _NO_WRITE.match(sql) for sql in statements)
 
 
 def cause_to_show(

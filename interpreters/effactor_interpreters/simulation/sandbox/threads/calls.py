@@ -8,7 +8,8 @@ from typing import TYPE_CHECKING, TypeAlias
 from typing_extensions import override
 
 from effactor_interpreters.fibers.phrases import ResumePhrase, phrase
-from effactor_interpreters.simulation.sandbox.call_sites import call_site
+from effactor_interpreters.fibers.source_lines import line_of
+from effactor_interpreters.simulation.sandbox.call_sites import calling_frame
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -61,11 +62,12 @@ class ThreadWait:
             these waits, because they are only part of sending a statement to a database.
         expectation: Creates the event that resumes the thread, or None for the default event.
         site: The file and line of the waiting call.
+        line: Like `site`, but "" if we found no useful location.
         has_expired: Whether the timeout has passed.
     """
 
-    # We write `__init__` by hand instead of using a dataclass. `call_site` searches the stack for
-    # user code, and would mistake a generated `__init__` for user code.
+    # We write `__init__` by hand instead of using a dataclass. `calling_frame` searches the stack
+    # for user code, and would mistake a generated `__init__` for user code.
     def __init__(
         self,
         what: str,
@@ -88,14 +90,11 @@ class ThreadWait:
         self.is_for_network = is_for_network
         self.is_transport = is_transport
         self.expectation: Expectation | None = expectation
-        self.site: str = call_site()
-        self.has_expired: bool = False
-
-    @property
-    def line(self) -> str:
-        """The file and line of the waiting call, or "" if we found no useful location."""
+        frame = calling_frame()
+        self.site: str = line_of(frame)
         # If the stack has no user or library code, `site` only points at the thread's startup code.
-        return "" if self.site.startswith("threading.py:") else self.site
+        self.line: str = "" if frame.f_globals.get("__name__") == "threading" else self.site
+        self.has_expired: bool = False
 
     def describe(self) -> str:
         """Describe the wait and its source line."""
