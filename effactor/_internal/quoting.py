@@ -16,7 +16,7 @@ from contextlib import contextmanager
 from contextvars import ContextVar
 from functools import lru_cache, partial
 from itertools import chain, islice
-from types import BuiltinMethodType, MethodType, NoneType
+from types import BuiltinMethodType, MethodType, NoneType, WrapperDescriptorType
 from typing import Any, Final, TypeAlias, cast
 
 from effactor._internal.declared import declared_fields, pydantic_extras
@@ -141,6 +141,7 @@ def printable(text: str) -> str:
 
 
 _MAX_ITEMS: Final = 20  # how many items of a container we show
+_MAX_NESTED_ERRORS: Final = 10  # how deep we look for exceptions in the `args` of exceptions
 _MAX_LEVELS: Final = 4  # how many levels of nested containers we show
 _MAX_REDACTED_LENGTH: Final = (
     1_000_000  # how many characters of a value we format before we redact and shorten it
@@ -197,7 +198,24 @@ def _prints_hidden_field(error: object) -> bool:
     return any(field.is_hidden for field in declared_fields(cls) or ())
 
 
+def prints_hidden_argument(error: BaseException, depth: int = _MAX_NESTED_ERRORS) -> bool:
+    """Return whether `str(error)` would show a hidden field of an exception in its `args`."""
+    if depth == 0:
+        return False
+    for argument in error.args:
+        if not issubclass(class_of(argument), BaseException):
+            continue
+        if _prints_hidden_field(argument) or prints_hidden_argument(argument, depth - 1):
+            secret = _write_safely(str, argument)
+            if secret and secret in _write_safely(str, error):
+                return True
+    return False
+
+
 def _message_of(error: object, width: int) -> str:
+    has_builtin_str = isinstance(class_of(error).__str__, WrapperDescriptorType)
+    if has_builtin_str and isinstance(error, BaseException) and prints_hidden_argument(error):
+        return quoted(_arguments_of(error), width)
     if isinstance(error, BaseException) and type(error).__str__ is BaseException.__str__:
         # Avoid the default `BaseException.__str__`, which prints every argument in full.
         return _content_text(_arguments_of(error), width)

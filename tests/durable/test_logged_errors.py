@@ -6,8 +6,10 @@ from dataclasses import dataclass, field
 from traceback import extract_tb
 
 import pytest
+from typing_extensions import override
 
 from effactor import free_sleep
+from effactor._internal.quoting import error_text
 from effactor_interpreters.durable.logged_errors import traceback_of
 from effactor_interpreters.storage.values.refusal import refusal_of
 
@@ -35,6 +37,37 @@ def test_a_substitute_does_not_show_what_from_none_has_hidden() -> None:
     with pytest.raises(Denied) as raised:
         log_in()
     assert typed not in traceback_of(raised.value)
+
+
+class Wrapped(Exception):
+    @override
+    def __str__(self) -> str:
+        return f"failed: {self.args[0]}"
+
+
+NESTED = [
+    RuntimeError(Denied("hunter2")),
+    RuntimeError(ValueError(Denied("hunter2"))),
+    RuntimeError("login", Denied("hunter2")),
+    OSError(5, Denied("hunter2")),
+]
+
+
+@pytest.mark.parametrize("error", [*NESTED, Wrapped(Denied("hunter2"))], ids=repr)
+@pytest.mark.parametrize("is_cause", [False, True])
+def test_a_traceback_hides_the_field_of_an_exception_in_args(
+    error: Exception, is_cause: bool
+) -> None:
+    effect = KeyError()
+    effect.__cause__ = error
+    text = traceback_of(effect if is_cause else error)
+    assert "hunter2" not in text
+    assert "Denied()" in text
+
+
+@pytest.mark.parametrize("error", NESTED, ids=repr)
+def test_a_log_line_hides_the_field_of_an_exception_in_args(error: Exception) -> None:
+    assert "hunter2" not in error_text(error)
 
 
 def test_a_substitute_names_its_class_once() -> None:

@@ -6,7 +6,14 @@ from traceback import TracebackException
 from typing import Final
 
 from effactor._internal.declared import declared_fields
-from effactor._internal.quoting import class_of, error_message, text_of, without_credentials
+from effactor._internal.quoting import (
+    class_of,
+    error_message,
+    prints_hidden_argument,
+    quoted,
+    text_of,
+    without_credentials,
+)
 from effactor_interpreters.fibers.source_lines import OWN_FOLDERS
 from effactor_interpreters.storage.values.exceptions import repeats_frames
 
@@ -75,7 +82,7 @@ def _shows_secret(error: BaseException, depth: int) -> bool:
     if any(field.is_hidden for field in declared_fields(class_of(error)) or ()):
         return True
     try:
-        if text_of(error) != str(error):
+        if prints_hidden_argument(error) or text_of(error) != str(error):
             return True
     except Exception:
         return True
@@ -85,7 +92,12 @@ def _shows_secret(error: BaseException, depth: int) -> bool:
 def _substitute(error: BaseException, depth: int) -> BaseException:
     cls = class_of(error)
     namesake: type[Exception] = type(cls.__name__, (Exception,), {"__module__": cls.__module__})
-    substitute = namesake(error_message(error) or cls.__name__)
+    if prints_hidden_argument(error):
+        # `error_message` would trust a hand-written `__str__`.
+        message = quoted(error)
+    else:
+        message = error_message(error) or cls.__name__
+    substitute = namesake(message)
     parts = _parts(error)
     if depth > 0 and parts:
         substitute.__cause__ = _substitute(parts[0], depth - 1)
