@@ -80,7 +80,7 @@ class StepCodec:
         kind = type(operation).__name__
         content = dict(fields(operation) or ())
         try:
-            text = self._values.dumps(content, key=kind)
+            text = self._values.dumps({kind: content}, labels={f"[{kind!r}]": ""})
             self._check(kind, content)
         except Unencodable as error:
             reason = error.reason
