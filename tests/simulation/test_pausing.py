@@ -165,6 +165,24 @@ async def durable_runs(sim: Simulation, log: list[str]) -> None:
         await asyncio.gather(*(durable.run(work(name), id=name) for name in NAMES))
 
 
+async def durable_runs_of_one_starter(sim: Simulation, log: list[str]) -> None:
+    """Each run is a workflow of its own, although a single task starts them all."""
+
+    def call(name: str) -> None:
+        log.append(name)
+
+    @program
+    def work(name: str) -> Do[None]:
+        for _ in range(STEPS):
+            yield from free_call(call, name)
+
+    async with Durable(sim.system, "runs.db", [work]) as durable:
+        for name in NAMES:
+            await durable.start(work(name), id=name)
+        for name in NAMES:
+            await durable.result(name)
+
+
 @pytest.mark.parametrize(
     ("run_all", "yield_points"),
     [
@@ -179,6 +197,7 @@ async def durable_runs(sim: Simulation, log: list[str]) -> None:
         (threads, STEPS + 2),
         (clients_of_a_server, 2 * STEPS),
         (durable_runs, STEPS),
+        (durable_runs_of_one_starter, 2 * len(NAMES)),  # the starter waits twice for each run
     ],
 )
 def test_every_workflow_gets_into_every_pause_of_every_other_one(
