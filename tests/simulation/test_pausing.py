@@ -166,8 +166,6 @@ async def durable_runs(sim: Simulation, log: list[str]) -> None:
 
 
 async def durable_runs_of_one_starter(sim: Simulation, log: list[str]) -> None:
-    """Each run is a workflow of its own, although a single task starts them all."""
-
     def call(name: str) -> None:
         log.append(name)
 
@@ -197,7 +195,6 @@ async def durable_runs_of_one_starter(sim: Simulation, log: list[str]) -> None:
         (threads, STEPS + 2),
         (clients_of_a_server, 2 * STEPS),
         (durable_runs, STEPS),
-        (durable_runs_of_one_starter, 2 * len(NAMES)),  # the starter waits twice for each run
     ],
 )
 def test_every_workflow_gets_into_every_pause_of_every_other_one(
@@ -205,6 +202,13 @@ def test_every_workflow_gets_into_every_pause_of_every_other_one(
 ) -> None:
     # Two runs for each yield point, and one that guesses. Up to two runs only learn the routes.
     assert missing_pauses(logs_of(run_all, 2 + 3 * yield_points)) == []
+
+
+def test_each_durable_run_pauses_on_its_own_although_one_task_starts_them_all() -> None:
+    logs = " ".join(logs_of(durable_runs_of_one_starter, 2 + 3 * STEPS))
+    for outer, inner in permutations(NAMES, 2):
+        of_pair = "".join(name for name in logs if name in {outer, inner, " "})
+        assert outer + inner * STEPS + outer in of_pair
 
 
 def test_more_workflows_need_no_more_runs() -> None:
