@@ -194,6 +194,12 @@ def test_the_report_and_the_page_name_the_race_and_the_page_lists_its_steps(
     assert page.count("First difference") == 2
 
 
+def test_the_page_of_a_crash_sweep_hides_the_id_that_the_sweep_gave_its_run(tmp_path: Path) -> None:
+    page = KINDS["crash"](tmp_path).html()
+    assert "<b>the run</b>" in page
+    assert "run sweep" not in page
+
+
 @pytest.mark.search
 def test_the_report_names_a_durable_step_after_its_run() -> None:
     report = failure_of_orders().explain(200)
