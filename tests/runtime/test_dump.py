@@ -32,7 +32,8 @@ from effactor import (
     zip_,
 )
 from effactor.actors import MemoryMailbox
-from effactor.interpreters import Durable, Simulation, simulate
+from effactor.interpreters import Durable, MemoryBroker, Simulation, simulate
+from effactor.topics import Subscription, free_publish, topic
 
 LINES = Path(__file__).read_text(encoding="utf-8").splitlines()
 
@@ -155,6 +156,24 @@ def test_each_branch_and_fork_of_a_program_has_its_line_and_its_time(who: str) -
     assert re.search(rf"{name}call log_in for 5.0 s {at('both')} checkout\n", text)
     assert re.search(rf"{name}the end of a sleep of 50 s for 5.0 s", text)
     assert f"a task waits for Event.wait() {at('event')} log_in\n" in text
+    assert "hunter2" not in text
+
+
+def test_a_publish_that_waits_for_room_does_not_show_its_message() -> None:
+    passwords = topic("passwords", str)
+
+    async def scenario() -> str:
+        async with ActorSystem(broker=MemoryBroker(capacity=1)) as system:
+            system.messages(Subscription(passwords, "slow"))
+            await system.publish(passwords, "first")
+            task = asyncio.ensure_future(system.run_free(free_publish(passwords, "hunter2")))
+            await asyncio.sleep(1)
+            text = dumped(system)
+            await end(system, task)
+            return text
+
+    text = str(simulate(scenario).value)
+    assert "waits for publish str to passwords" in text
     assert "hunter2" not in text
 
 
