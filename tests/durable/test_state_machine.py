@@ -9,11 +9,12 @@ import pytest
 from lives import as_main, outsider, simulated
 
 from effactor import Do, Program, free_call, free_signal, free_sleep, gather, program
-from effactor.errors import RunStuck
-from effactor.programs._exits import Died, FailedWith
-from effactor_interpreters.durable.events import JournalEvent
-from effactor_interpreters.durable.performer import error_of
-from effactor_interpreters.durable.state_machine import Machine
+from effactor.errors import RunStuck, Undecodable
+from effactor.programs import free_progress
+from effactor.programs._exits import Died, FailedWith, Succeeded
+from effactor_interpreters.durable.events import JournalEvent, Reaction
+from effactor_interpreters.durable.performer import StepOutcome, error_of
+from effactor_interpreters.durable.state_machine import Ending, Machine
 
 if TYPE_CHECKING:
     from collections.abc import AsyncGenerator
@@ -40,7 +41,17 @@ def raises() -> Do[None]:
 
 
 @pytest.mark.parametrize(
-    "damage", [{"kind": "unknown"}, {"key": None}, {"body": b""}, {"is_settled": 2}], ids=str
+    "damage",
+    [
+        {"number": 2},
+        {"at": "noon"},
+        {"kind": "unknown"},
+        {"key": None},
+        {"body": b""},
+        {"reaction": b"{}"},
+        {"is_settled": 2},
+    ],
+    ids=str,
 )
 @simulated
 async def test_a_damaged_column_makes_the_run_stuck_before_any_step(damage: dict[str, Any]) -> None:
@@ -107,3 +118,111 @@ async def test_an_exception_that_a_replay_does_not_repeat_is_blamed_on_the_body(
     async with machine_of(catches()) as machine:
         with pytest.raises(RunStuck, match="a replay of its program does not raise"):
             list(machine.replay())
+
+
+def test_the_last_event_has_the_ending_and_needs_no_reaction() -> None:
+    event = Ending("failed", "declined", "{}").as_event(7, NOW)
+    assert event == JournalEvent(7, NOW, "end", "failed", "declined", "{}", is_settled=True)
+
+
+@pytest.mark.parametrize(("events", "size", "pauses"), [(100, 0, 0), (400, 0, 2), (7, 80_000, 2)])
+@simulated
+async def test_a_replay_pauses_after_many_events_or_many_bytes(
+    events: int, size: int, pauses: int
+) -> None:
+    later = [JournalEvent(n + 1, NOW, "set aside", body="x" * size) for n in range(events)]
+    async with machine_of(free_signal("go"), *later) as machine:
+        assert len(list(machine.replay())) == pauses
+
+
+@pytest.mark.parametrize("first", ["take_events", "take_steps"])
+@simulated
+async def test_a_machine_has_output_until_both_events_and_steps_are_taken(first: str) -> None:
+    async with machine_of(free_call(int)) as machine:
+        list(machine.replay())
+        getattr(machine, first)()
+        assert machine.has_output
+        machine.take_events()
+        machine.take_steps()
+        assert not machine.has_output
+
+
+@pytest.mark.parametrize(
+    ("outcome", "state"), [(Succeeded(0), "succeeded"), (FailedWith("declined"), "failed")]
+)
+@simulated
+async def test_the_event_of_a_step_names_the_step_and_its_outcome(outcome: Any, state: str) -> None:
+    async with machine_of(free_call(int)) as machine:
+        list(machine.replay())
+        machine.complete("0", StepOutcome(machine.values.dumps_exit(outcome)), NOW)
+        _start, event = machine.take_events()
+    assert event.what == "call int()"
+    assert event.detail == state
+    assert event.is_settled
+
+
+@simulated
+async def test_only_the_event_that_ends_the_program_records_the_end() -> None:
+    async with machine_of(free_signal("go")) as machine:
+        list(machine.replay())
+        machine.signal("go", machine.values.dumps(None), NOW, "")
+        machine.signal("late", machine.values.dumps(None), NOW, "")
+        reactions = [Reaction.loads(event.reaction) for event in machine.take_events()]
+    assert [reaction.has_ended for reaction in reactions] == [False, True, False]
+
+
+@simulated
+async def test_the_progress_of_several_events_is_kept_until_they_are_taken() -> None:
+    body = free_progress(1).then(free_signal("go")).then(free_progress(2))
+    async with machine_of(body) as machine:
+        list(machine.replay())
+        machine.signal("go", machine.values.dumps(None), NOW, "")
+        assert machine.unstored_progress == ["1", "2"]
+        machine.take_events()
+        assert machine.unstored_progress == []
+
+
+@simulated
+async def test_of_two_foreign_signals_only_the_undecodable_one_is_set_aside() -> None:
+    async with machine_of(free_signal("go")) as machine:
+        list(machine.replay())
+        machine.signal("go", "not JSON", NOW, "", is_foreign=True)
+        machine.signal("go", "7", NOW, "link", is_foreign=True)
+        assert machine.outcome == Succeeded(7)
+        _start, set_aside, delivered = machine.take_events()
+    assert (set_aside.kind, set_aside.key, set_aside.body) == ("set aside", "go", "not JSON")
+    assert delivered.detail == "link"
+
+
+@pytest.mark.parametrize(
+    ("body", "kinds", "due"),
+    [
+        (free_signal("go").timeout(5), ["start", "continued"], NOW * 3 + 5),
+        (free_sleep(5), ["start"], NOW + 5),
+    ],
+)
+@simulated
+async def test_a_repair_restarts_timeouts_once_and_no_sleep(
+    body: Program[Any, Any, Any], kinds: list[str], due: float
+) -> None:
+    async with machine_of(body) as machine:
+        list(machine.replay())
+        machine.continue_after_stuck(NOW * 3)
+        machine.continue_after_stuck(NOW * 4)
+        assert [event.kind for event in machine.take_events()] == kinds
+        assert machine.timers.next_due() == due
+
+
+@simulated
+async def test_a_postponed_timeout_begins_at_the_latest_when_its_step_ends() -> None:
+    async with machine_of(free_call(int).then(free_signal("go")).timeout(5)) as machine:
+        list(machine.replay())
+        machine.postpone_timeouts("0", NOW)
+        machine.complete("0", StepOutcome(machine.values.dumps_exit(Succeeded(0))), NOW + 60)
+        assert machine.timers.next_due() == NOW + 65
+
+
+@simulated
+async def test_an_undecodable_error_is_replaced_by_the_reason() -> None:
+    async with machine_of(free_signal("go")) as machine:
+        assert isinstance(error_of(machine.loads_error("not JSON")), Undecodable)
