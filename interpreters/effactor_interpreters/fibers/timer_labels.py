@@ -33,6 +33,13 @@ class SleepLabel(AnnotatedText):
 
 
 @final
+class AsyncioTimerLabel(AnnotatedText):
+    """The label of an asyncio timer that is not a sleep, such as the timer of `asyncio.timeout`."""
+
+    __slots__ = ()
+
+
+@final
 class RunTimerLabel(AnnotatedText):
     """The label of a timer that belongs to a durable run. Reports draw it in the run's lane."""
 

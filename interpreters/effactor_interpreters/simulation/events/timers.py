@@ -19,7 +19,7 @@ from operator import attrgetter
 from typing import TYPE_CHECKING, Any, Final
 
 from effactor_interpreters.fibers.phrases import phrase
-from effactor_interpreters.fibers.timer_labels import SleepLabel, TimeoutLabel
+from effactor_interpreters.fibers.timer_labels import AsyncioTimerLabel, SleepLabel, TimeoutLabel
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Iterable, Iterator
@@ -27,8 +27,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.state.system import System
 
 
-TIMEOUT: Final = "a timer of asyncio"
-"""The label of an asyncio timer that is not a sleep, such as the timer of `asyncio.timeout`."""
+ASYNCIO_TIMER: Final = AsyncioTimerLabel("a timer of asyncio")
 
 LOOP_LAG: Final = 10_000_000
 """How late a busy event loop can be, in nanoseconds. Within this window, sleeps may end in any
@@ -43,7 +42,7 @@ _DEADLINE: Final = attrgetter("when", "seq")
 
 def is_timeout(what: str) -> bool:
     """Return whether the timer with the label *what* may be a timeout."""
-    return isinstance(what, TimeoutLabel) or what == TIMEOUT
+    return isinstance(what, TimeoutLabel | AsyncioTimerLabel)
 
 
 def verb_of(what: str, *, past: bool = False) -> str:
@@ -62,7 +61,7 @@ def describe_firing(what: str, source: str = "", *, past: bool = False) -> str:
         what: The label of the timer.
         source: The actor or task that set the timer, or empty to leave that out.
     """
-    article = "" if what == TIMEOUT or not source else "the "
+    article = "" if isinstance(what, AsyncioTimerLabel) or not source else "the "
     place = phrase(" in ", source) if source else ""
     return phrase(article, what, place, f" {verb_of(what, past=past)}")
 
@@ -111,7 +110,7 @@ class SimulatedTimer:
     @property
     def is_of_asyncio(self) -> bool:
         """Whether this is an asyncio timer or a plain sleep, and not one of effactor's timers."""
-        return self.what == TIMEOUT or self.is_work or self.is_pause
+        return isinstance(self.what, AsyncioTimerLabel) or self.is_work or self.is_pause
 
     @property
     def is_sleep(self) -> bool:
