@@ -200,7 +200,8 @@ def _prints_hidden_field(error: object) -> bool:
 
 def prints_hidden_argument(error: BaseException, depth: int = _MAX_NESTED_ERRORS) -> bool:
     """Return whether `str(error)` would show a hidden field of an exception in its `args`."""
-    if depth == 0:
+    # A subclass may have a field named `args` that holds any value.
+    if depth == 0 or class_of(error.args) is not tuple:
         return False
     for argument in error.args:
         if not issubclass(class_of(argument), BaseException):

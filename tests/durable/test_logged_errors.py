@@ -70,6 +70,17 @@ def test_a_log_line_hides_the_field_of_an_exception_in_args(error: Exception) ->
     assert "hunter2" not in error_text(error)
 
 
+def test_a_log_line_shows_an_exception_whose_args_are_no_tuple() -> None:
+    cls = type("ToolFailed", (KeyError,), {"args": None})
+    assert error_text(cls("search")) == "ToolFailed: 'search'"
+
+
+def test_a_substitute_shortens_a_long_message_as_a_log_line_does() -> None:
+    error = ValueError("long " * 200)
+    error.__cause__ = Denied("hunter2")
+    assert traceback_of(error).splitlines()[-1] == error_text(error)
+
+
 def test_a_substitute_names_its_class_once() -> None:
     error = ValueError("refused")
     error.__cause__ = Denied("hunter2")

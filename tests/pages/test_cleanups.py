@@ -9,7 +9,7 @@ import pytest
 from operator_situations import PROGRAMS, fill
 from ui_clients import OWN_ORIGIN, hidden_fields, links, text_of, viewing
 
-from effactor import ActorSystem
+from effactor import ActorSystem, Do, free_call, program
 from effactor.errors import RunStuck
 from effactor.interpreters import Durable
 
@@ -46,6 +46,35 @@ async def test_the_confirmation_of_fail_for_all_names_each_step(where: str) -> N
     assert "ConnectionError: the provider is down A cleanup is skipped in 2 runs" in shown
     assert "`call refund('cleanup-1')`" in shown
     assert "`call refund('cleanup-2')`" in shown
+
+
+def charge() -> None:
+    raise ConnectionError
+
+
+def refund() -> None:
+    raise PermissionError
+
+
+@program
+def compensated() -> Do[None]:
+    try:
+        yield from free_call(charge)
+    except ConnectionError:
+        with suppress(PermissionError):
+            yield from free_call(refund)
+        raise
+
+
+async def test_a_failed_run_names_its_failed_step_and_not_a_failed_compensation(where: str) -> None:
+    async with ActorSystem() as system, Durable(system, where, [compensated]) as durable:
+        with pytest.raises(RunStuck):
+            await durable.run(compensated(), id="a")
+        await durable.fail("a")
+        with pytest.raises(ConnectionError):
+            await durable.result("a")
+    async with viewing(where) as web:
+        assert "An unexpected error in charge" in text_of(await web.get("run?id=a"))
 
 
 async def test_a_run_and_its_cause_say_why_resume_is_missing(where: str) -> None:

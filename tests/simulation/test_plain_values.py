@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from dataclasses import replace
 
 import msgspec
 
@@ -18,15 +19,23 @@ def types_of_texts(trace: Trace) -> set[type[str]]:
     return {type(record.subject) for record in trace if isinstance(record.subject, str)}
 
 
-def test_a_failure_and_its_run_have_plain_strings() -> None:
-    async def scenario(_sim: object) -> None:
-        order: list[int] = []
-        await asyncio.gather(*(asyncio.to_thread(order.append, number) for number in (1, 2)))
-        assert order == [1, 2]
+async def two_threads(_sim: object) -> None:
+    order: list[int] = []
+    await asyncio.gather(*(asyncio.to_thread(order.append, number) for number in (1, 2)))
+    assert order == [1, 2]
 
-    failure = explore(scenario).failure
+
+def test_a_report_shows_a_field_that_the_user_has_replaced() -> None:
+    failure = explore(two_threads).failure
     assert failure is not None
-    run = replay(scenario, failure.token)
+    changed = replace(failure, deviations=("redacted",) * len(failure.deviations))
+    assert "redacted" in changed.explain()
+
+
+def test_a_failure_and_its_run_have_plain_strings() -> None:
+    failure = explore(two_threads).failure
+    assert failure is not None
+    run = replay(two_threads, failure.token)
     assert set(map(type, failure.deviations)) == {str}
     assert set(map(type, run.deviations)) == {str}
     assert set(map(type, failure.passing)) == {str}
