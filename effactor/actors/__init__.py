@@ -23,19 +23,20 @@ stop policies, and the operations of programs on them. An `ActorSystem` runs the
 #   `stream` and the timers; the runtime implements them
 # * `_handler`: `@handler` and its arguments, such as guards, priorities and topics
 # * `_annotations`: reads the types of messages from annotations; checks the type of a reply
-# * `_behavior_builder`: collects the handlers of a class or of `become`, and rejects mistakes
-#   when the class is defined: a wrong signature, a mismatch with `Actor[...]`
+# * `_behavior_builder`: collects the handlers of a class or of `become`, and rejects mistakes when
+#   the class is defined, such as a wrong signature, a mismatch with `Actor[...]`
 # * `_behavior`: which handler gets a message, by class and guard; whether an actor needs envelopes
 # * `_message`: `Message`, and which failures it declares; `Priority`; `Terminated`
 # * `_undeclared`: recognizes unexpected failures, which make a durable run stuck
 # * `_envelope`: `Envelope`, `SendOptions`, `CancellationToken`, and the base class `Middleware`
-# * `_ref`: `ActorRef`: its equality, hash and pickle; refs without a system; `Ask`, `Tell`, `Stop`
+# * `_ref`: `ActorRef` with its equality, hash and pickle; refs without a system; `Ask`, `Tell`,
+#   `Stop`
 # * `_addresses`: parses the address of an actor in another process, such as `redis://host/key`
 # * `_virtual`: the id and path of a virtual actor, `virtual`, and the interface of registry stores
 # * `_mailboxes`: the kinds of mailboxes, their options and defaults, such as capacity and overflow
 # * `_mailbox_order_and_overflow`: which message is next, and which one a full mailbox drops
-# * `_supervision`: strategies: the default directive, the options for restarts and back-off, which
-#   siblings are affected; also stop policies such as `AfterIdle`, and the modes of shutdown
+# * `_supervision`: supervision strategies, with their defaults, restart and back-off options, and
+#   effect on siblings; also stop policies such as `AfterIdle`, and the shutdown modes
 # * `_spawn_options`: the keywords of `spawn`, their validation, and how they override an actor
 #   class's defaults
 # * `_checks`: checks of refs, send options, stop modes and the target of `spawn`; valid actor names

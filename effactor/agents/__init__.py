@@ -2,9 +2,11 @@
 
 # The modules:
 #
-# * `_agent`: `AgentActor`: how one task is executed, progress and chunks, `can_retry`; `AgentCard`
-# * `_system`: `AgentSystem`: starts runs and flows, with their defaults; finds agents by card
-# * `_run`: `AgentRun`: the result and the events of one run; its timeout; `abort`
+# * `_agent`: `AgentActor`, which executes a task and reports progress and chunks; also `can_retry`
+#   and `AgentCard`
+# * `_system`: `AgentSystem`, which starts runs and flows, sets their defaults, and finds agents by
+#   card
+# * `_run`: `AgentRun`, which has the result, events and timeout of one run, and can `abort` it
 # * `_events`: how the events of a task and its subtasks reach the task's subscribers
 # * `_models`: `LanguageModel`, `ModelAgent`, and the adapter for LangChain
 # * `_pydantic_ai`: `PydanticAgent`; which pydantic-ai errors are permanent, and so not retried

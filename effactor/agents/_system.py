@@ -107,7 +107,7 @@ class AgentSystem:
         """The actor system's name."""
         return self.actor_system.name
 
-    # ------------------------------------------------------------ runs
+    # ------------------------------------------------------------ running agents and flows
 
     def run(
         self,
@@ -209,7 +209,7 @@ class AgentSystem:
         await run.abort()
         return True
 
-    # ------------------------------------------------------------ agents
+    # ------------------------------------------------------------ spawning and finding agents
 
     async def spawn(
         self,

@@ -11,10 +11,10 @@ Add `"effactor.django"` to `INSTALLED_APPS`, and list the modules of your workfl
 # The modules:
 #
 # * `_atomic`: `atomic`; the code that it shares with SQLAlchemy is in `durable/transactions/`
-# * `_client`: `durable`: starts and signals that join the open transaction; refuses to wait for a
-#   run that is not committed yet
-# * `_project`: reads the settings: which workflows there are, and where their runs are stored, also
-#   on SQLite and in tests; refuses a test that would reach the real database
+# * `_client`: `durable`, which starts and signals runs inside the open transaction, and refuses to
+#   wait for an uncommitted run
+# * `_project`: reads the settings to learn which workflows there are, and where their runs are
+#   stored, also on SQLite and in tests; refuses a test that would reach the real database
 # * `_worker`: runs the workflows, also in a test; matches its threads to Django's connection pool
 # * `_command`: the subcommands of `manage.py effactor`; `management` only delegates to them
 # * `apps`: the system check; creates the run tables at `migrate`, and empties them between tests

@@ -213,7 +213,7 @@ class _OrmAttempt(Attempt):
             self._was_broken = self._is_broken
             self._connection.close()
 
-    # ------------------------------------------------------------ errors
+    # ------------------------------------------------------------ classifying database errors
 
     @property
     def _is_broken(self) -> bool:

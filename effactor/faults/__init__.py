@@ -4,12 +4,12 @@ Pass `Faults` to `explore` or `simulate`. Each function plans a single fault: `F
 plan=(faults.crash("/payment", before_event=3),))`.
 """
 
-# The modules. The simulator carries faults out, in `simulation/faults/`.
+# These modules only describe faults. The code that injects them is in `simulation/faults/`.
 #
-# * `_fault`: one planned fault: `crash`, `partition` and the like; when it happens; the defaults
-#   for how long it lasts, and for the skew and drift of clocks
-# * `_budget`: `Faults`: which kinds a search may choose, how many, and when they heal; the
-#   predicates for `recoverable`, such as `minority_of`
+# * `_fault`: functions that plan a single fault, such as `crash` and `partition`, and the defaults
+#   for a fault's duration and for clock skew and drift
+# * `_budget`: `Faults`, which sets the kinds and number of faults that a search may inject, and
+#   when they heal; also predicates for `recoverable`, such as `minority_of`
 
 from effactor.faults._budget import (
     Faults,

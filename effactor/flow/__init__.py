@@ -4,8 +4,8 @@
 #
 # * `_flow`: `Flow`, its methods such as `branch` and `retry`, and the class of each step
 # * `_constructors`: `agent`, `loop`, `race`, `at_least` and the like, with their defaults
-# * `_to_program`: what each step does when it runs: loops, quorums, side flows in the background;
-#   which retries a durable run refuses
+# * `_to_program`: what each step does when it runs, including loops, quorums, side flows in the
+#   background; which retries a durable run refuses
 # * `_checking`: whether the output type of each step fits the next step
 # * `_serialization`: flows as dictionaries, JSON and YAML
 # * `_step_table`: the name and the fields of each step in written flows

@@ -26,7 +26,7 @@ _MAX_DEPTH: Final = 10
 Outline: TypeAlias = Literal["agent", "box", "fork", "point"]
 
 
-# ---------------------------------------------------------------- shapes
+# ---------------------------------------------------------------- the shapes in a flow's diagram
 
 
 class BoxShape(NamedTuple):

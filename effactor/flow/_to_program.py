@@ -324,7 +324,7 @@ class FlowContext(NamedTuple):
 
 _TOP_LEVEL: Final = FlowContext()
 
-# ---------------------------------------------------------------- functions
+# ---------------------------------------------------------------- steps that call functions
 
 
 def _call(function: Callable[..., object], *arguments: object) -> FlowProgram:
@@ -389,7 +389,7 @@ def _itself(answer: object) -> object:
     return answer
 
 
-# ---------------------------------------------------------------- agents
+# ---------------------------------------------------------------- steps that ask agents
 
 
 def _ask(step: nodes.AgentStep, given: object) -> Program[Any, Any]:

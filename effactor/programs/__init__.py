@@ -13,8 +13,8 @@ operations on actors in `effactor.actors`.
 # * `_do`: `@program`
 # * `_names`: the name of a program or function in traces and errors
 # * `_operation`, `_exits`, `_errors`: the base class of operations; `Exit`; the errors
-# * `_effects`: the user's own effects: `perform`, `handle`; rejects unreachable handlers
-# * `_services`: dependency injection: `service` and `provide`
+# * `_effects`: `perform` and `handle`, for user-defined effects; rejects unreachable handlers
+# * `_services`: dependency injection with `service` and `provide`
 # * `_catch`, `_resources`: `catch`; `bracket`, `acquire_release` and `scoped`
 # * `_retries`: what `retry`, `repeat`, `every` and `delayed` do, and which errors are retried
 # * `_parallel`: `gather`, `traverse`, `never`, and the nodes of all concurrent combinators
@@ -22,7 +22,7 @@ operations on actors in `effactor.actors`.
 # * `_fork_and_join`: `Fiber`, the handle that `fork` returns
 # * `_call`: `free_call` and `free_thread`; the keys under which a test may answer a call
 # * `_time_random_log`: `free_sleep`, `free_now`, `free_random`, `free_uuid` and `free_log`
-# * `_cron`: `free_cron`: the next time of an expression, in its time zone
+# * `_cron`: `free_cron`, and finding the next time that matches a cron expression in its time zone
 # * `_signals`: `free_signal`; which names of signals are allowed, and which are reserved
 # * `_runs`: `free_run`, `free_start` and `free_progress`; which ids a run may have
 # * `_again`, `_patched`: continue-as-new; `free_patched`, the choice between old and new code
@@ -30,7 +30,8 @@ operations on actors in `effactor.actors`.
 # * `_step_keys`: `step_key`, `step_attempt`, `step_cancelled`; how a repeated step recognizes its
 #   checkpoints, and when a checkpoint's exception is stored
 # * `_buggify`: rare but valid behavior in simulations
-# * `_conversions`, `_returns_interfaces`: the library `returns`: its containers; its interfaces
+# * `_conversions`, `_returns_interfaces`: support for the containers and interfaces of the
+#   `returns` library
 
 from effactor.programs._again import Again
 from effactor.programs._buggify import buggify

@@ -15,8 +15,9 @@ A schedule returns the next delay, or ends::
 
 # The modules:
 #
-# * `_kinds`: `recurs`, `spaced`, `fixed` and `exponential`: factor, cap, jitter, the longest delay
-# * `_schedule`: `Schedule`, and how schedules combine: `&`, `|`, `then`, `while_` and `up_to`
+# * `_kinds`: `recurs`, `spaced`, `fixed` and `exponential`, with their factor, jitter and delay
+#   limits
+# * `_schedule`: `Schedule`, and how schedules combine with `&`, `|`, `then`, `while_` and `up_to`
 
 from effactor.schedules._kinds import exponential, fixed, recurs, spaced
 from effactor.schedules._schedule import Schedule

@@ -106,7 +106,7 @@ class Schedule(Generic[In_contra]):
         """
         raise NotImplementedError
 
-    # ------------------------------------------------------------ composition
+    # ------------------------------------------------------------ combining schedules
 
     # The input type of `a & b` should be the narrower of the two input types. But type checkers fix
     # the type variable from `self` before they look at the argument. So each method has an extra
@@ -187,7 +187,7 @@ class Schedule(Generic[In_contra]):
         """
         return UpTo((self,), in_seconds("up_to", "seconds", seconds))
 
-    # ------------------------------------------------------------ inspection
+    # ------------------------------------------------------------ inspecting a schedule
 
     def delays(
         self: Schedule[In],

@@ -120,7 +120,7 @@ class SessionAttempt(Attempt):
         """Stop rejecting commits. The connection may belong to the user and outlive this step."""
         self._is_guarding = False
 
-    # ------------------------------------------------------------ errors
+    # ------------------------------------------------------------ classifying database errors
 
     @override
     def error_of_driver(self, error: Exception) -> BaseException | None:

@@ -11,7 +11,7 @@
 # * `_join`: pairs two streams by key and time, in memory; which items are late, and which are kept
 # * `_event_fields`: reads the key and the time of an item, for joins and windows
 # * `_sinks`: `to` and `for_each`
-# * `_running`: one run of a stream: the size of a chunk, and when messages are acknowledged
+# * `_running`: runs a stream, and decides the chunk size and when messages are acknowledged
 # * `_forks`: the pulls and timers that a step runs in the background
 # * `_iterated`: notices that an `async for` was left early
 

@@ -86,7 +86,7 @@ class Stream(FunctionValue, Generic[A_co, E_co, F_co]):
         """Start a run. Nothing happens before its first pull."""
         raise NotImplementedError
 
-    # ------------------------------------------------------------ steps
+    # ------------------------------------------------------------ transforming a stream
 
     def map(self, function: Callable[[A_co], B]) -> Stream[B, E_co, F_co]:
         """Apply a function to each item."""
@@ -203,7 +203,7 @@ class Stream(FunctionValue, Generic[A_co, E_co, F_co]):
             return NotImplemented
         return Both(self, other)
 
-    # ------------------------------------------------------------ failures
+    # ------------------------------------------------------------ timeouts and error handling
 
     def timeout(
         self, seconds: Duration | None = None, *, idle: Duration | None = None

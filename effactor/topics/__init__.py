@@ -3,13 +3,14 @@
 # The modules. Delivery to actors is in `runtime/topics/`, and the brokers are in `brokers/`.
 #
 # * `_topic`: `Topic`, its name, key and partitions; `Subscription` and `Prefix`, with the defaults
-#   for attempts, pauses, the lease, and how many messages may wait for a subscriber; `route`: which
-#   subscriptions get a message
+#   for attempts, pauses, the lease, and how many messages may wait for a subscriber; `route`, which
+#   decides which subscriptions get a message
 # * `_operations`: `free_publish`, `free_publish_gather`, `free_subscribe` and `free_unsubscribe`
 # * `_consumer_group`: which member of a group gets which partition; leases; the size of a batch
 # * `_broker`, `_changelog`: the interface that a broker implements; its records for tables
 # * `_metadata`: timestamps and headers, and which headers are reserved
-# * `_codecs`: `Codec`: which types may travel, under which names; renames and registered types
+# * `_codecs`: `Codec`, which defines the types that can be sent and their names, including renamed
+#   and registered types
 # * `_json`: the JSON of each type, and the declared types of signals
 # * `_reasons`: the text that says which part of a message cannot be encoded, or would change
 # * `_errors`: `Unencodable` and `Undecodable`

@@ -396,10 +396,10 @@ class Codec:
         return None
 
     def _should_add(self, form: _Form) -> bool:
-        """Return whether *form*, a type from another codec, should be added to this codec.
+        """Return whether to copy *form*, another codec's entry for a type, into this codec.
 
-        That is the case if this codec lacks the type or its custom conversion functions. But we
-        never add a type whose name this codec already uses for a different type.
+        Return False if its name already stands for a different type here. Otherwise return True if
+        the type is new to this codec, or if only the other codec has a custom encoder for it.
         """
         if any(other.name == form.name and other.type != form.type for other in self._forms):
             return False

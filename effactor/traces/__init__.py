@@ -6,9 +6,11 @@
 # * `_tree`: a trace as text, which is what `print` shows
 # * `_formats`: a trace as JSON and as Mermaid, with their limits and escapes
 # * `_steps`: which records become rows of the HTML diagram; an ask and its reply are one row
-# * `_sequence`: draws that diagram: who gets a lane, which rows are folded, two runs side by side
-# * `_snapshot`: the copy of a value that a diagram shows: shortened, redacted, and what has changed
-# * `_html`: the wrapper around each HTML diagram: escaping, styles, the content security policy
+# * `_sequence`: draws sequence diagrams, also two side by side; chooses the lanes and which rows to
+#   fold
+# * `_snapshot`: makes shortened, redacted copies of values for diagrams, and finds what has changed
+# * `_html`: the wrapper around each HTML diagram, with escaping, styles, the content security
+#   policy
 # * `_digest`: the fingerprint by which two runs are compared
 
 from effactor.traces._digest import digest

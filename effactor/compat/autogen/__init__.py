@@ -2,7 +2,8 @@
 
 # The modules:
 #
-# * `_engine`: `LocalAgentEngine`: send, publish, register, save states, start and stop
+# * `_engine`: `LocalAgentEngine`, which registers agents, delivers their messages and saves their
+#   state
 # * `_agents`: `RoutedAgent`, `ClosureAgent`, their decorators, and which handler gets a message
 # * `_instances`: builds each agent once, from its builder, and keeps it when the engine stops
 # * `_actors`: the actor behind each agent, and whether its handlers may overlap

@@ -94,7 +94,7 @@ class LocalAgentEngine:
         self._numbers = count(1)
         self._set_subscriptions({})
 
-    # ------------------------------------------------------------ messages
+    # ------------------------------------------------------------ sending and publishing messages
 
     async def send_message(
         self,
@@ -288,7 +288,7 @@ class LocalAgentEngine:
         serializers = serializer if isinstance(serializer, Sequence) else [serializer]
         self._observer.register(serializers)
 
-    # ------------------------------------------------------------ agents
+    # ------------------------------------------------------------ registering and finding agents
 
     @keyword_aliases(agent_builder="agent_factory")
     async def register_agent_builder(

@@ -181,7 +181,7 @@ class Observer:
                     f"register_msg_serializer: {serializer.type_name!r} already has a serializer"
                 )
 
-    # ------------------------------------------------------------ messages
+    # ------------------------------------------------------------ observing messages
 
     async def observe_send(
         self,
@@ -274,7 +274,7 @@ class Observer:
             f"effactor {operation} {destination_name}".rstrip(), parent, kind, attributes
         )
 
-    # ------------------------------------------------------------ errors
+    # ------------------------------------------------------------ recording and raising errors
 
     def record_error(self, agent: AgentId, delivery: Delivery, error: BaseException) -> bool:
         """Log a handler's exception, and save it if `raise_errors` should raise it later.

@@ -131,7 +131,7 @@ class FlowReader:
         for name in names:
             self._parts[name] = self._flow(parts[name], ("flows", name))
 
-    # ------------------------------------------------------------ flows
+    # ------------------------------------------------------------ reading flows and their steps
 
     def _flow(self, data: object, path: DocumentPath) -> AnyFlow:
         """Read a flow: one step, or a list of them."""

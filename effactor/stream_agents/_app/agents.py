@@ -130,7 +130,7 @@ class StreamAgent(Generic[V, R]):
         check_type(f"agent {self.name}", "a sink", sink, Callable, what)
         return to  # type: ignore[no-any-return]
 
-    # ------------------------------------------------------------ one event
+    # ------------------------------------------------------------ sending one event to the agent
 
     def cast(
         self,

@@ -136,7 +136,7 @@ class App:
         self._tasks: list[tuple[str, Call]] = []
         self._system: AppSystem | None = None
 
-    # ------------------------------------------------------------ definitions
+    # ----------------------------------------------------------- defining topics, tables and agents
 
     @overload
     def topic(
@@ -439,7 +439,7 @@ class App:
         module = self.id if function.__module__ == "__main__" else function.__module__
         return f"{module}.{function.__qualname__}".replace("<locals>.", "")
 
-    # ------------------------------------------------------------ running
+    # ------------------------------------------------------------ starting and stopping the app
 
     async def start(self) -> None:
         """Start the agents, tasks and timers, and return when the agents can receive events.

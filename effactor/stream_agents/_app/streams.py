@@ -249,7 +249,7 @@ class StreamT(_Refusing, Generic[V_co]):
             seconds = in_seconds(where, "within", within, above=True, others=" or None")
         return _LastStep(self._loop, Units(self._consumer, self._steps, size, seconds))
 
-    # ------------------------------------------------------------ joins
+    # ------------------------------------------------------------ joining two streams
 
     def __and__(self, other: Stream[B]) -> JoinSides[V_co, B]:
         """Choose the sides of a join: `(stream & topic.stream()).join(...)`.

@@ -256,7 +256,8 @@ class DurableJoin:
         self.tables.definitions.append(self.definition)
         self.tables.unpaired = self._unpaired
 
-        self._sides: dict[str, _Side] = {}  # by topic name; the left side comes first
+        # The join's two inputs, by topic name. The left input comes first.
+        self._sides: dict[str, _Side] = {}
         for stream, key_of in zip(streams, rules.on, strict=True):
             source = stream.consumer
             if source is None:

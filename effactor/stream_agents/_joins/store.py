@@ -153,7 +153,7 @@ class JoinStore(EventTimeStore):
         # Keys of the expired events that can be deleted without being passed to the agent.
         self._removable: OrderedDict[str, None] = OrderedDict()
 
-    # ------------------------------------------------------------ the changelog
+    # ------------------------------------------------------------ restoring from the changelog
 
     @override
     def on_restored(self) -> None:
@@ -201,7 +201,7 @@ class JoinStore(EventTimeStore):
         event_key = table_key(name.key_text, None) if name.key_text else None
         return KeptEvent(event, event_key, MessageMetadata(timestamp, headers))
 
-    # ------------------------------------------------------------ events
+    # ------------------------------------------------------------ storing events for the join
 
     def is_late(self, time: datetime) -> bool:
         """Return whether an event at *time* is late: its partners may have expired already."""

@@ -466,7 +466,7 @@ class EventConsumer:
             # handled.)
             self.commit()
 
-    # ------------------------------------------------------------ lists
+    # --------------------------------------------------------- collecting events for `stream.batch`
 
     def collect_lists(self, size: int, within: float) -> None:
         """Deliver events in lists of up to *size* from now on, or singly if *size* is 0."""
@@ -556,7 +556,7 @@ class EventConsumer:
         else:
             self._open.popleft()
 
-    # ------------------------------------------------------------ failures
+    # ------------------------------------------------------------ handling failed events
 
     def raise_failure(self) -> None:
         """Raise the fatal error of the agent's tables, if there is one."""

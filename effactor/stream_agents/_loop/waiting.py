@@ -53,7 +53,7 @@ class WaitingBatches:
         """Count the waiting events, excluding paused partitions."""
         return sum(batch.size for batch in self._batches if not self.is_paused(batch))
 
-    # ------------------------------------------------------------ pauses
+    # ------------------------------------------------------------ pausing and resuming
 
     @property
     def has_pauses(self) -> bool:

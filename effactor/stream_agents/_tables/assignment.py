@@ -134,7 +134,7 @@ class AssignedTables:
         if self.failure is not None:
             raise self.failure
 
-    # ------------------------------------------------------------ stores
+    # ------------------------------------------------------------ access to the table stores
 
     def store(self, table: TableDefinition, batch: Batch) -> TableStore | None:
         """Return the store that holds *table*'s entries for the partition of *batch*.
@@ -196,7 +196,7 @@ class AssignedTables:
         batch = self._ticks.batch(consumer.topic.name, store.partition, store.epoch, unpaired)
         consumer.add_own_batch(TakenBatch(self._ticks, batch))
 
-    # ------------------------------------------------------------ events
+    # ------------------------------------------------------------ checking incoming events
 
     def new_unit(self, consumer: EventConsumer, value: Any, position: Position) -> Changes:
         """Start an attempt at handling an event, during which the agent can use its tables."""
@@ -361,7 +361,7 @@ class AssignedTables:
         if not (registry.is_filled(store) or self._here.is_stopping):
             self._here.run(f"record of {store.table.where}", partial(registry.record_filled, store))
 
-    # ------------------------------------------------------------ restoring
+    # ------------------------------------------------------------ restoring tables from changelogs
 
     def are_ready(self) -> bool:
         """Return whether the consumer may start on its next batch.

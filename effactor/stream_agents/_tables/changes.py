@@ -120,7 +120,7 @@ class Changes(EventAttempt):
         """The timestamp of the event's record."""
         return self.position.batch.timestamp_of(self.position.in_batch)
 
-    # ------------------------------------------------------------ drafts
+    # ------------------------------------------------------------ uncommitted table changes
 
     def owns(self, table: TableDefinition) -> bool:
         """Return whether this event is allowed to change *table*."""
@@ -154,7 +154,7 @@ class Changes(EventAttempt):
             self.draft(store.table)
             store.tick(self)
 
-    # ------------------------------------------------------------ keys
+    # ------------------------------------------------------------ which keys the event may use
 
     def may_use(self, table: TableDefinition, key: Any) -> bool:
         """Return whether the current event may access *key* in *table*.

@@ -73,7 +73,7 @@ class TableRegistry:
         if stored is not None:
             await stored
 
-    # ------------------------------------------------------------ owners
+    # ------------------------------------------------------------ which agent owns a table
 
     def check_owner(self, table: TableDefinition, agent: str) -> None:
         """Raise `ValueError` if the recorded owner of *table* is not *agent*."""
@@ -90,7 +90,7 @@ class TableRegistry:
         if table.changelog not in self._records:
             await self._write(table.changelog, agent)
 
-    # ------------------------------------------------------------ changelogs
+    # ------------------------------------------------------------ opening and checking changelogs
 
     def _writers(self, table: TableDefinition) -> list[str]:
         prefix = f"{table.changelog}/"
@@ -170,7 +170,7 @@ class TableRegistry:
             what = f"partition {store.partition} of {table.changelog!r} is empty, but once had data"
             raise table.lost_changelog_error(what)
 
-    # ------------------------------------------------------------ writers
+    # ------------------------------------------------------------ ensuring a single writer
 
     def is_writer(self, table: TableDefinition, consumer: EventConsumer) -> bool:
         """Return whether *consumer*'s topic is registered as a topic that updates *table*."""

@@ -244,7 +244,7 @@ class TableStore:
         """
         return self.position is not None and not self.unconfirmed and not self.is_lost
 
-    # ------------------------------------------------------------ values
+    # ------------------------------------------------------------ reading keys and values
 
     def visible(self) -> dict[str, bytes]:
         """Return the entries that user code can read. A subclass may hide expired entries."""
@@ -274,7 +274,7 @@ class TableStore:
         """Turn a value's JSON into the entry to store. A subclass may add a timestamp."""
         return json
 
-    # ------------------------------------------------------------ events
+    # ------------------------------------------------------------ committing an event's changes
 
     def entries_of(self, draft: Draft, changes: Changes) -> Entries:
         """Return the changelog entries for the current event, without applying them."""

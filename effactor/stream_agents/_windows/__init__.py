@@ -1,6 +1,6 @@
 """Tables whose entries are removed over time: keys that expire, and windows that close.
 
-* `kinds`: `tumbling` and `hopping`: their options, the windows of an event, and which are open
+* `kinds`: `tumbling` and `hopping`, with their options, the windows of an event, and which are open
 * `table`: `WindowedTable` as users see it; an event without an open window is late
 * `store`: keeps the windows of a partition, closes them, and calls `on_window_close`
 * `event_time`: the watermark of a partition; refuses an event that is too far in the future

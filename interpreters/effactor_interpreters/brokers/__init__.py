@@ -2,7 +2,8 @@
 
 Each broker implements the interface `effactor.topics.Broker`.
 
-* `memory`: `MemoryBroker`, the default: what it keeps for groups, and what a full topic does
+* `memory`: `MemoryBroker`, the default broker; stores messages for consumer groups and handles full
+  topics
 * `memory_changelog`: the changelog of a table in that broker
 * `kafka`: `KafkaBroker`
 

@@ -1,6 +1,6 @@
 """The dry run: record what a program would do, without doing any of it.
 
-* `interpreter`: `dry_run`: records the trace; ends a looping program after `limit` operations
+* `interpreter`: `dry_run`, which records the trace; ends a looping program after `limit` operations
 * `operations`: what each operation records and returns
 * `answers`: finds the stub of an operation in `answers=`; refuses keys that can never match
 * `zero_values`: what an operation returns without a stub, by its type

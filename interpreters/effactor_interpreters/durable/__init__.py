@@ -8,7 +8,7 @@ The API and the engines:
 * `programs`: which programs may run; how a call is stored, as a name and arguments
 * `engine`: the engine interface and `RunStatus`; logs failed runs and unread signals
 * `sql`, `temporal`: the engines. They store events, and connect `Machine` with `Performer`.
-* `checking`: `Durable.check`: replays the unfinished runs before a deployment
+* `checking`: `Durable.check`, which replays the unfinished runs before a deployment
 
 One run, without I/O:
 
@@ -18,7 +18,7 @@ One run, without I/O:
 * `requests`: what each operation does in a run, and which operations are refused; how a step's key
   is built; time, random numbers, UUIDs and `free_patched`
 * `positions`: how steps and branches are numbered, and which operations get no number
-* `steps`: which operations are steps, and what makes two steps the same: name and arguments
+* `steps`: defines which operations are steps, and compares steps by name and arguments
 * `journal_comparison`: whether changed code still matches the journal, or the run is stuck
 * `timers`: when sleeps and timeouts are due, even after a code change or a repair
 * `signal_values`: whether a signal of the wrong type is set aside, or makes the run stuck
@@ -43,7 +43,7 @@ Child runs and limits:
 * `run_programs`: what `free_run`, `free_start` and `Limit` do in a run, and on an interrupt
 * `run_steps`: the four steps that an engine performs for them, and their reserved signals
 * `child_ids`: the default id of a child run
-* `permits`: limits in a database: who gets the next permit, rate limits, resizing
+* `permits`: stores and resizes limits, including rate limits, and decides who gets the next permit
 
 What operators see:
 

@@ -257,7 +257,7 @@ class DurableClient:
             caller,
         )
 
-    # ------------------------------------------------------------ reading
+    # ------------------------------------------------------------ inspecting runs
 
     def status(self, id: str) -> RunStatus:  # noqa: A002
         """Return the state of a run, and what it waits for; `LookupError` for an unknown id."""
@@ -316,7 +316,7 @@ class DurableClient:
             ),
         )
 
-    # ------------------------------------------------------------ repairing
+    # ------------------------------------------------------------ resuming and ending runs
 
     def resume(self, id: str) -> None:  # noqa: A002
         """Let a stuck run try again, as `Durable.resume` does.

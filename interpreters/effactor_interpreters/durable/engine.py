@@ -265,9 +265,10 @@ class Engine(Protocol):
         """Stop starting steps, and cancel the running steps immediately."""
 
     async def close(self, *, is_orderly: bool) -> None:
-        """Release the runs to other processes.
+        """Give up this process's runs, so that other processes can take them over.
 
-        Call `suspend` first. If *is_orderly* is false, the shutdown counts as a crash.
+        The caller must call `suspend` before this method. If *is_orderly* is false, the shutdown
+        counts as a crash.
         """
 
     def machines(self) -> list[Machine]:

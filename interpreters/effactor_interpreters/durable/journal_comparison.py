@@ -173,7 +173,7 @@ class ReactionRecorder:
         self.found = Reaction()
         self._changed_branches = _ChangedBranches()
 
-    # ------------------------------------------------------------ what the program does
+    # ------------------------------------------------------------ recording the program's actions
 
     def begin(
         self, entry: JournalEntry, described: Callable[[JournalEntry], JournalEntry] | None = None
@@ -247,7 +247,7 @@ class ReactionRecorder:
             Reaction.loads(event.reaction) for event in self._journal if marker in event.reaction
         )
 
-    # ------------------------------------------------------------ the comparison
+    # ------------------------------------------------------------ comparing with the stored journal
 
     def difference(
         self, texts: Callable[[str], str], behavior: Callable[[], str]

@@ -93,7 +93,7 @@ class RunMetrics(Part):
         if instruments is not None:
             instruments.count(name, amount, attributes)
 
-    # ------------------------------------------------------------ runs
+    # ------------------------------------------------------------ metrics for runs
 
     def add_programs(self, programs: Iterable[str]) -> None:
         """Register program names, so that their counters are exported as 0 before the first run."""
@@ -127,7 +127,7 @@ class RunMetrics(Part):
         """
         self._count(_TAKEOVERS, 1, {})
 
-    # ------------------------------------------------------------ steps
+    # ------------------------------------------------------------ metrics for steps
 
     @contextmanager
     def measuring(self, operation: object) -> Generator[MeasuredStep]:

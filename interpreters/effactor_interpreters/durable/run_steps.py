@@ -83,7 +83,7 @@ RETURN_PERMIT: Final = f"{PERMIT_STEP}return "
 
 _SEED_BYTES: Final = 16
 
-# ------------------------------------------------------------ the steps
+# ------------------------------------------------------------ steps that the engine performs
 
 
 class EngineStep(InternalOperation[Any]):
@@ -224,7 +224,7 @@ def id_taken_error(child: str) -> ValueError:
     )
 
 
-# ------------------------------------------------------------ outcomes
+# ------------------------------------------------------------ the outcomes of these steps
 
 
 class Ticket(NamedTuple):

@@ -51,7 +51,9 @@ class SignalValues:
         self._run = run
         self._recorder = recorder
         self._values = values
-        self._refusals: dict[str, _Refusals] = {}  # by signal name
+        # For each signal name, how many signals were set aside because their value did not fit the
+        # expected type, and the latest reason.
+        self._refusals: dict[str, _Refusals] = {}
 
     def value_for(
         self, wait: Operation[Any, Any], position: str, signal: JournalEvent, *, is_quiet: bool

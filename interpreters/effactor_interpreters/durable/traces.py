@@ -112,7 +112,8 @@ def span_of_signal(carrier: Carrier, name: str, run: str) -> Generator[str]:
 
 @dataclass(slots=True, eq=False)
 class _ReceivedSignal:
-    position: str  # the position of the wait that received the signal
+    # Identifies the place in the run's program that waited for this signal.
+    position: str
     link: str
     has_step: bool = False
 

@@ -6,7 +6,8 @@ The engine:
 * `frames`: how a result or an error passes `catch`, `ensure`, `bracket` and `retry`; masking
 * `cleanups`: which forks end before a cleanup, and which it waits for; what happens if it fails
 * `outcomes`: the kinds of outcomes; after how many nodes a fiber lets others run
-* `parallel`: `gather`, `race`, `zip` and the like: which branch decides, and when the others end
+* `parallel`: `gather`, `race`, `zip` and the like; determines which branch decides, and when the
+  others end
 * `fork_and_join`, `scopes`: forks; the order in which a scope ends its forks and finalizers
 * `timeouts`: `timeout`, `deadline` and `sleep`
 * `effects`: finds the nearest handler of an effect or an operation

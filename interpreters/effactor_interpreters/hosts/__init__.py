@@ -8,12 +8,12 @@ In the home process:
 
 * `placed_actors`: the proxy of each placed actor, and which host an actor goes to
 * `host_lifecycle`: starts and stops one host; what happens to its actors if it is lost
-* `watchdog`: kills a host whose work hangs: `handler_timeout`, and `grace_period` after a stop
+* `watchdog`: kills a host whose work exceeds `handler_timeout`, or `grace_period` after a stop
 
 On the host:
 
 * `host`: the actor system that runs the actor objects
-* `host_main`: the main function of a child process: it ignores signals, and dies with its home
+* `host_main`: the main function of a child process, which ignores signals and exits with its parent
 
 Between them:
 

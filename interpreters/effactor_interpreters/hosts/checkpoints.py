@@ -33,7 +33,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.state.hosts import LinkPacket
 
 
-# ---------------------------------------------------------------- keys
+# ---------------------------------------------------------------- idempotency keys
 
 
 class ForwardedScope(NamedTuple):
@@ -126,7 +126,7 @@ class HomeEncoding(Encoding):
         return Values(renames, conversions=conversions)
 
 
-# ---------------------------------------------------------------- records
+# ---------------------------------------------------------------- refusing to store checkpoints
 
 
 @final

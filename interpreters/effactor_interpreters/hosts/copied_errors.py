@@ -86,7 +86,8 @@ class _PartWriter:
     def __init__(self, error: BaseException, copier: Copier) -> None:
         self._error = error
         self._copier = copier
-        self._parts: dict[int, _ErrorPart] = {}  # keyed by `id(value)`
+        # The exception's arguments, attributes and causes pickled so far, by `id(value)`.
+        self._parts: dict[int, _ErrorPart] = {}
 
     def content(self, parts: ExceptionParts) -> _ErrorState | LinkPacket:
         """Pickle the class, the arguments and the attributes, or raise a TypeError."""
@@ -144,7 +145,8 @@ def rebuild_error(copied: CopiedError, copier: Copier) -> BaseException:
 class _PartReader:
     def __init__(self, copier: Copier) -> None:
         self._copier = copier
-        self._values: dict[int, object] = {}  # keyed by `id(part)`
+        # The values unpickled so far, by the `id` of their `_ErrorPart`.
+        self._values: dict[int, object] = {}
 
     def error(self, content: _ErrorState | LinkPacket | None) -> BaseException | None:
         if content is None:

@@ -85,7 +85,8 @@ class ToHost(MessageLink):
 
     def __init__(self, system: System, hosts: Hosts) -> None:
         super().__init__(system)
-        self.proxies: dict[str, PlacedActor] = {}  # keyed by actor path
+        # The local proxies for the actors that run in this host, by actor path.
+        self.proxies: dict[str, PlacedActor] = {}
         self.host: RunningHost | None = None  # None until the host has started
         self.watchdog: Watchdog = Watchdog(system, hosts, self.kill)
         self.is_usable: bool = True  # False once the pipe has closed
@@ -101,7 +102,7 @@ class ToHost(MessageLink):
             self._run(), name="host", context=Context()
         )
 
-    # ------------------------------------------------------------ start and end
+    # ------------------------------------------------------------ starting and stopping the host
 
     async def _run(self) -> None:
         try:

@@ -29,14 +29,15 @@ The modules:
 
 * `mailbox`: `RedisMailbox` and its defaults; how many messages one actor takes at a time;
   the warning about a server that may evict keys
-* `clients`: the sender's side: the timeouts of sends and asks, retries, the limit on unsent
-  messages
-* `consumer`: the actor's side: delivers each entry, renews the claim; attempts and dead letters
+* `clients`: the sender's side, including the timeouts of sends and asks, retries, the limit on
+  unsent messages
+* `consumer`: the actor's side, which delivers each entry, renews the claim; attempts and dead
+  letters
 * `quarantine`: messages that may have killed a process are handled one at a time
 * `server`: the interface that senders and consumers use; `memory` implements it for simulations
-* `real_server`: a sender's commands: store a message within `maxlen`, read replies
-* `claims_and_redelivery`: a consumer's commands: claim, take over, acknowledge; how long
-  replies are kept
+* `real_server`: the commands with which a sender stores a message within `maxlen` and reads replies
+* `claims_and_redelivery`: a consumer's commands to claim, take over, acknowledge; how long replies
+  are kept
 * `keys_and_entries`: the names of the keys, and the format of an entry
 * `connection`: turns URLs, clients and pools into settings; a single connection
 * `inactivity`: distinguishes a dead connection from a slow one

@@ -120,7 +120,7 @@ class Client:
         self._ask_count = 0
         self._receiving: asyncio.Task[None] | None = None
 
-    # ------------------------------------------------------------ messages
+    # ------------------------------------------------------------ sending messages
 
     def send(self, key: str, codec: Codec, envelope: MessageEnvelope, outcome: Reply) -> None:
         """Queue a message for sending.
@@ -213,7 +213,7 @@ class Client:
             return True
         return added.number > 0
 
-    # ------------------------------------------------------------ replies
+    # ------------------------------------------------------------ receiving replies
 
     def _expect_reply(self, reply_to: str, ask: _Ask) -> None:
         system = self._system
@@ -327,7 +327,8 @@ class RedisClients(Part):
         # The most recently configured client for each server name. It is used for plain addresses,
         # which carry no credentials.
         self._latest: dict[str, Client] = {}
-        self._proxies: dict[str, RemoteCell] = {}  # keyed by mailbox address
+        # The local proxies for remote actors, by mailbox address.
+        self._proxies: dict[str, RemoteCell] = {}
 
     def client(self, url: str, settings: Settings | None = None) -> Client:
         """Return the client for a server. Without *settings*, reuse its most recent client."""

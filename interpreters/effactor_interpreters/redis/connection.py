@@ -26,8 +26,9 @@ Command: TypeAlias = tuple[bytes | str | int, ...]
 
 _DEFAULT_PORT: Final = 6379
 _REPLY_TIMEOUT: Final = 5.0
-"""The timeout, in seconds, after which we treat a server as unreachable if no bytes were sent or
-received. None of our commands block for that long.
+"""How many seconds without traffic we wait for a reply before we consider Redis unreachable.
+
+A healthy server replies sooner, even to our blocking commands.
 """
 _SENTINEL_INTERVAL: Final = 0.5
 """How often we ask Redis Sentinel for the current primary, in seconds.

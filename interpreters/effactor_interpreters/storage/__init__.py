@@ -8,10 +8,10 @@ Persistent actors (in the runtime) and durable workflows both use it.
 * `schema`: reads the migrations, and says how to write one; the format of a store, and its check
 * `transactions`: how SQL is written once for all databases; ids that are too long for an index
 * `urls`: distinguishes a server URL from a file path, and reads SQLAlchemy URLs
-* `django_databases`: all that the stores know about Django: its connections, their URLs, its
+* `django_databases`: all that the stores know about Django, namely its connections, their URLs, its
   models, and whether its tests are running
-* `user_connections`: `connection=`: runs our statements in a transaction of the user; which drivers
-  are accepted
+* `user_connections`: runs our statements in the user's transaction (`connection=`), and defines the
+  accepted drivers
 * `forks`: keeps a forked child away from its parent's connections
 * `errors`: `StoreFailed` and `NotStored`
 

@@ -276,7 +276,7 @@ class PostgresDatabase:
             self._urgent_pool.close()
             self._hint_pool.close()
 
-    # ------------------------------------------------------------ the tables
+    # ------------------------------------------------------------ checking and migrating the schema
 
     async def has_tables(self) -> bool:
         """Return whether effactor's tables exist, without creating them."""

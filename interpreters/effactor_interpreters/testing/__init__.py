@@ -3,7 +3,7 @@
 The plugin's modules, from the highest level to the lowest:
 
 * `plugin`: the hooks and fixtures; decides which tests are explored
-* `explore_marker`: the stages of one test: set up shared fixtures, lock the servers, search
+* `explore_marker`: sets up a test's shared fixtures, locks the servers, and runs the search
 * `scenario_runs`: replays a test's saved tokens, searches, and writes the report and the HTML page
 * `scenarios`: turns a pytest or unittest test into a scenario; recreates fixtures for each schedule
 * `pytest_internals`: checks that pytest has the private names that the plugin uses

@@ -18,9 +18,10 @@ The connection:
 Topics:
 
 * `catalog`: when a missing topic is created, and when not; which names Kafka refuses
-* `creation`: the settings of a new topic: replication, compaction, retention
+* `creation`: the settings of a new topic, such as replication, compaction, retention
 * `admin`, `committed_offsets`: requests about topics and groups; what a group has committed
-* `records`: the format of records: headers, tombstones, Faust's asks, dead letters and their topic
+* `records`: the format of records, including headers, tombstones, Faust's asks, dead letters and
+  their topic
 * `changelogs`: restores tables; when only the tail is read, and when a changelog is refused
 * `dead_letters`: lists them, sends them again, and drops them
 
@@ -34,7 +35,8 @@ Reading:
 
 * `consumer_group`: shares the partitions of this process among its members; where a new group
   begins; how many records may wait
-* `poll_and_commit`: a group's thread: how often it commits; rebalances; rejoining after a failure
+* `poll_and_commit`: a consumer group's thread, which commits offsets, handles rebalances, and
+  rejoins after a failure
 * `partitions`: counts attempts with the offset; finds the record that blocks the event loop
 * `subscribers`, `reader`: subscribers without a group; the thread that follows their topics
 * `scan`: reads partitions once, up to their end

@@ -173,7 +173,7 @@ class KafkaAdmin:
         wanted = topic_partitions(name, offsets)
         await self._request(what, "delete_records", wanted, [Permission("Delete", "topic", name)])
 
-    # ------------------------------------------------------------ groups
+    # ------------------------------------------------------------ consumer groups
 
     async def list_groups(self) -> list[str]:
         """Return the names of the consumer groups that this process may see."""
@@ -203,7 +203,7 @@ class KafkaAdmin:
         needs = [Permission("Delete", "group", group)]
         await self._request(what, "delete_consumer_groups", [group], needs)
 
-    # ------------------------------------------------------------ requests
+    # ------------------------------------------------------------ sending admin requests
 
     def _new_client(self) -> Client:
         return self._clients.make(kafka_admin.AdminClient, {}, {})

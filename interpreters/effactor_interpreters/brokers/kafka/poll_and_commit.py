@@ -235,7 +235,7 @@ class ConsumerSession:
         self._generation = None
         self._on_loop(self._group.release_partitions())
 
-    # ------------------------------------------------------------ commits
+    # ------------------------------------------------------------ committing offsets
 
     def _commit(self) -> None:
         group = self._group

@@ -117,7 +117,7 @@ class _FaustEnvelope(msgspec.Struct):
     dropped: str = ""
 
 
-# ---------------------------------------------------------------- writing
+# ---------------------------------------------------------------- encoding Kafka records
 
 
 def write(
@@ -178,7 +178,7 @@ def _reply_value(topic: Topic[Any], reply: TopicEnvelope) -> bytes:
     return msgspec.json.encode(response)
 
 
-# ---------------------------------------------------------------- reading
+# ---------------------------------------------------------------- decoding Kafka records
 
 
 def has_envelopes(topic: Topic[Any]) -> bool:

@@ -90,7 +90,7 @@ class ConnectionTasks:
                     report(error)
             await asyncio.sleep(1)
 
-    # ------------------------------------------------------------ threads
+    # ----------------------------------------------------------- calls between threads and the loop
 
     async def in_thread(self, function: Callable[[], T]) -> T:
         """Run *function* in a new thread. Cancelling the caller does not stop that thread."""

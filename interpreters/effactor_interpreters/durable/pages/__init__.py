@@ -5,7 +5,8 @@ Requests:
 * `mounting`: the public `ui` function, and its argument checks
 * `app`: the routes; calls `allow`; refuses cross-origin forms; the security headers
 * `loopback`: the token and the host name that `effactor ui` requires
-* `actions`: signal, resume, fail, cancel, terminate: which are possible; a resent form acts once
+* `actions`: decides whether a run can be signaled, resumed, failed, cancelled or terminated; a
+  resubmitted form acts only once
 
 What each view reads:
 
@@ -22,7 +23,7 @@ Presentation:
 * `timeline`: a run's rows and time axis; collapses repeated rows
 * `value_trees`, `times`: stored values as expandable trees; durations and dates
 * `rendering`: renders the `templates`; escapes and redacts each text
-* `history`: `Durable.history`: a run as text, and for a notebook
+* `history`: `Durable.history`, which shows a run as text, and for a notebook
 
 Invariants:
 

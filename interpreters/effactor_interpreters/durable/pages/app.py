@@ -158,7 +158,7 @@ class RunsApp:
         )
         return HTMLResponse(text, status, HEADERS)
 
-    # ------------------------------------------------------------ views
+    # ------------------------------------------------------------ read-only pages
 
     async def _runs(self, request: Request) -> Response:
         selection = _selection_of(request)
@@ -266,7 +266,7 @@ class RunsApp:
             without_worker=await self._database.read(routing.runs_without_worker),
         )
 
-    # ------------------------------------------------------------ actions
+    # ------------------------------------------------------------ requests that change runs
 
     async def _act_once(
         self, request: Request, user: str, act: Callable[[_Form], Awaitable[Response]]

@@ -10,8 +10,8 @@ These modules define SQL transactions, and do no I/O:
 * `run_ownership`: replicas join and leave; how and in which order they claim, release and take over
   runs; a run is stuck once every replica has refused it
 * `journal`: a run's owner reads and stores its events, its end, and an `Again`
-* `inbox`: signals and cancellations: deduplication by key; whether a signal beats a timeout; how
-  many unread signals a run holds
+* `inbox`: signals and cancellations, and their deduplication by key; whether a signal beats a
+  timeout; how many unread signals a run holds
 * `commands`: any process creates, repairs, terminates and prunes runs; a start with a used id
 * `rounds`: a signal with `start=` begins a run under a used id; when the next round begins
 * `routing`: which replica takes which workflow, with `only=`; workflows that have no worker
@@ -24,11 +24,11 @@ These modules define SQL transactions, and do no I/O:
 
 These modules execute the transactions:
 
-* `engine`: the `Engine`: implements the methods of `Durable`; opening, suspending and closing
+* `engine`: the `Engine`, which implements the methods of `Durable`; opening, suspending and closing
 * `replica_leases`: a process's lease, which is a file lock or a row; its renewal and its end
 * `replica`: claims runs while the lease lasts; how many runs are in memory, the capacity that is
   reserved for started runs, and how long an idle run stays in memory
-* `driver`: one run in memory: stores events, then starts steps; the order of outcomes and timers;
+* `driver`: executes one run, storing events before it starts steps; orders outcomes and timers;
   retries while the store fails
 * `checkpoints`: the checkpoints of a run, which only its owner may use
 * `engine_steps`: performs the steps of child runs and limits, several in one commit

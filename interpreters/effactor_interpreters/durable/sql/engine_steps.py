@@ -153,7 +153,7 @@ class EngineSteps:
         if elsewhere:
             self._host.database.hints.send(DUE)
 
-    # ------------------------------------------------------------ the queues
+    # ------------------------------------------------------------ queuing steps for a transaction
 
     async def _wait_in_queue(self, name: str, queued: _QueuedStep) -> None:
         queue = self._queues.setdefault(name, _StepQueue())
@@ -194,7 +194,7 @@ class EngineSteps:
             # might have ended.
             database.hints.send(ENDED)
 
-    # ------------------------------------------------------------ the transactions
+    # ------------------------------------------------------------ performing steps in the database
 
     def _resize(self, limit: Limit, ownership: Ownership) -> Transaction[list[StoredItem]]:
         rows = yield from execute(_CHECK_OWNER, ownership.run)

@@ -197,7 +197,7 @@ def start_event(call: ProgramCall, now: float) -> JournalEvent:
     return JournalEvent(0, now, "start", call.name, call.text, call.body)
 
 
-# ---------------------------------------------------------------- reading
+# ---------------------------------------------------------------- reading the journal
 
 
 def read_page(run: str, after: int = -1, limit: int = _FIRST_PAGE_EVENTS) -> Transaction[Page]:

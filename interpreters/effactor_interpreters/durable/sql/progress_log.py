@@ -70,7 +70,7 @@ _READ_PAGE: Final = f"""
 """  # noqa: S608 - of constants
 
 
-# ---------------------------------------------------------------- writing
+# ---------------------------------------------------------------- writing progress entries
 
 
 class Batch(NamedTuple):
@@ -112,7 +112,7 @@ def append(ownership: Ownership, batches: Sequence[Batch]) -> Transaction[None]:
             yield from execute(_TRIM, ownership.run, excess)
 
 
-# ---------------------------------------------------------------- reading
+# ---------------------------------------------------------------- reading progress entries
 
 
 class LogPosition(NamedTuple):

@@ -146,7 +146,7 @@ def no_rounds_error(run: str, call_text: str) -> ValueError:
     )
 
 
-# ---------------------------------------------------------------- senders
+# ---------------------------------------------------------------- delivering signals
 
 
 def deliver(

@@ -345,7 +345,7 @@ class Refusal(NamedTuple):
     is_new_exception: bool
 
 
-# ---------------------------------------------------------------- replicas
+# ------------------------------------------------------------ registering replicas and their leases
 
 
 def join(
@@ -462,7 +462,7 @@ def is_living(name: str) -> Transaction[bool]:
     return bool((yield from execute(sql, name)))
 
 
-# ---------------------------------------------------------------- claims
+# ---------------------------------------------------------------- finding and claiming runs
 
 
 def poll(name: str, *, by_program: bool = False) -> Transaction[PollResult]:

@@ -16,12 +16,12 @@ results. It then asks for a *decision* about them, and carries that out:
 The activity timeouts and the warning about a long history are in `workflow`. The run cache and the
 maximum number of activities are in `worker`, and the heartbeats in `step_activity`. The rest:
 
-* `engine`: the client side: implements the methods of `Durable`
+* `engine`: the client side, which implements the methods of `Durable`
 * `connection`: the client for a task queue, its timeouts and its errors
-* `history`: reads a workflow's state from outside: for `check`, `status` and other workers
+* `history`: reads a workflow's state from outside, for `check`, `status` and other workers
 * `memo`, `listing`: facts about a run that need no history; finds runs by a filter
 * `run_format`: where a run's format is stored; how a later release's run is left to other workers
-* `payloads`: texts as payloads: their size limit, and when they are compressed
+* `payloads`: converts text to payloads, and handles their size limit and compression
 * `children`: child workflows, and how their ends become outcomes
 * `limits`, `checkpoints`: permits and checkpoints, which are kept in the `store=`
 * `same_store`: detects a worker on the same queue that has a different `store=`

@@ -206,7 +206,7 @@ class Decider:
         self._decided_at = now
         return decision
 
-    # ------------------------------------------------------------ the inbox
+    # ------------------------------------------------------------ feeding events to the program
 
     async def feed(self, state: WorkflowState, now: float) -> Machine:
         """Bring the machine up to date with the journal and the inbox, or raise `RunStuck`."""
@@ -331,7 +331,7 @@ class Decider:
                 return True
         return False
 
-    # ------------------------------------------------------------ the decision
+    # --------------------------------------------------------- deciding the workflow's next actions
 
     def _conclude(
         self, machine: Machine, state: WorkflowState, now: float, *, is_held: bool

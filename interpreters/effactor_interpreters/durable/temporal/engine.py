@@ -132,7 +132,7 @@ class TemporalEngine:
         self._background: list[asyncio.Task[None]] = []
         self._awaited = Counter[str]()
 
-    # ------------------------------------------------------------ the worker
+    # ------------------------------------------------------------ starting and stopping the worker
 
     async def open(self, actors: Store | None) -> None:
         """Check that the namespace exists, and start a worker."""
@@ -250,7 +250,7 @@ class TemporalEngine:
         async with self._connection.workflow(run) as handle:
             await handle.signal("effactor: new code", payload_of("null", only_wakes=True))
 
-    # ------------------------------------------------------------ starts and ends
+    # ----------------------------------------------------------- starting runs and awaiting results
 
     async def journal_name(self) -> JournalName:
         """Identify our runs by namespace and task queue.
@@ -512,7 +512,7 @@ class TemporalEngine:
                 return True
         return False
 
-    # ------------------------------------------------------------ reading
+    # ------------------------------------------------------------ inspecting runs
 
     async def _list(self, condition: str) -> list[WorkflowExecution]:
         return await listing.list_workflows(self._connection, condition)

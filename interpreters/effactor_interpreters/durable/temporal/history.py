@@ -199,7 +199,7 @@ class WorkflowReader:
         """Raise `RunTooNew` or `RunStuck` unless this release can read the run."""
         check_format(self.description.id, await self.run_format())
 
-    # ------------------------------------------------------------ the history
+    # ------------------------------------------------------------ reading the workflow's history
 
     async def workflow_state(self) -> WorkflowState:
         """Rebuild the state from the history, including items that no worker has seen yet."""

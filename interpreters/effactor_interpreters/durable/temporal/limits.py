@@ -98,9 +98,10 @@ class StoredLimits:
         self._values = values
         # The tab is a safe separator, because limit names and run ids never contain one.
         self._scope = f"temporal://{connection.namespace}\t"
-        self._watched: dict[int, _WatchedHolder] = {}  # by the ticket's row number
+        # When to check that each permit's holder is still alive, by its ticket's row number.
+        self._watched: dict[int, _WatchedHolder] = {}
 
-    # ------------------------------------------------------------ steps
+    # ------------------------------------------------------------ taking and returning permits
 
     async def perform(self, step: PermitStep, key: str) -> StepOutcome:
         """Acquire or release a permit.
@@ -154,7 +155,7 @@ class StoredLimits:
         mark = partial(permits.mark_announced, ticket)
         await self._database.write(mark, is_one_statement=True, is_repeatable=True)
 
-    # ------------------------------------------------------------ repairs
+    # ------------------------------------------------------------ recovering abandoned permits
 
     async def keep_repairing(self) -> None:
         """Periodically resend lost signals and revoke leaked permits, until cancelled."""

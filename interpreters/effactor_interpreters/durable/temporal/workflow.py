@@ -186,7 +186,7 @@ class RunWorkflow:
     async def _wait_for_task(self, task: asyncio.Task[RawValue] | asyncio.Task[None]) -> None:
         await self._wait(task.done)
 
-    # ------------------------------------------------------------ decisions
+    # ------------------------------------------------------------ getting and applying decisions
 
     async def _decision(self, handle: int) -> WorkflowDecision:
         self._warn_if_long()
@@ -329,7 +329,7 @@ class RunWorkflow:
         self._alarm_due = None
         self._is_woken = True
 
-    # ------------------------------------------------------------ children
+    # ------------------------------------------------------------ child runs
 
     def _spawn(self, work: Coroutine[Any, Any, None]) -> None:
         task = asyncio.create_task(work)
@@ -369,7 +369,7 @@ class RunWorkflow:
         # running children, so a step may have been waiting for this child's slot.
         self._is_woken = True
 
-    # ------------------------------------------------------------ the end
+    # ------------------------------------------------------------ ending the workflow
 
     def _continue_as_new_if_possible(self) -> None:
         """Continue as a new workflow, unless the inbox cannot be carried over.

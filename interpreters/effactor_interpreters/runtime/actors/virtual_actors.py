@@ -89,7 +89,7 @@ class Activation:
     _stopped_cleanly: bool = False  # true once `on_stopped` has finished; false after a crash
     _handlers_timer: TimerHandle | None = None
 
-    # ------------------------------------------------------------ incarnations
+    # ------------------------------------------------------------ starting and restarting the actor
 
     def running(self) -> ConfiguredCell:
         """Return the actor's current cell, and start the actor if it is not active.
@@ -277,7 +277,7 @@ class Activation:
         text = "the registry store failed to %s the id of %s; %s"
         self.cell.system.log.error(text, action, self.cell.full_path, consequence, exc_info=error)
 
-    # ------------------------------------------------------------ failures
+    # ------------------------------------------------------------ failures and undelivered messages
 
     def _fail(self, envelope: MessageEnvelope) -> None:
         """Fail a message because the actor did not start."""

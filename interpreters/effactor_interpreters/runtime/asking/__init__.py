@@ -2,11 +2,12 @@
 
 * `ask`: sends an ask, on the sender's stack or by the mailbox; its timer and cancellation token
 * `subtasks`: gives a `Task` from a step or its agent an id that is stable across retries
-* `asker`: which timeout an ask gets: its own, the system's default, or the sender's deadline
+* `asker`: chooses between an ask's own timeout, the system's default, and the sender's deadline
 * `deadlocks`: finds asks and tells that wait in a cycle, and fails one with `Deadlock`
 * `from_threads`: `tell_threadsafe` and `ask_threadsafe`
-* `streamed_reply`: the handler's end of a streamed reply: credits, which make it wait; the timeout
-* `reply_consumers`: the consumer's end: `ask_stream`, and leaving the loop early
+* `streamed_reply`: the handler's end of a streamed reply, with its flow control (credits) and
+  timeout
+* `reply_consumers`: the consumer's end, including `ask_stream`, and leaving the loop early
 * `channel`: `Channel`, the bounded buffer that feeds a stream
 * `stream_sources`: how a stream takes the items of an iterable or an async iterable
 

@@ -58,7 +58,7 @@ class Channel(Pulled[A]):
         self._producer_waits: deque[Future[None]] = deque()  # one for each `offer` that waits
         self.dropped: int = 0
 
-    # ------------------------------------------------------------ offering
+    # ------------------------------------------------------------ called by the producer
 
     async def offer(self, item: A) -> None:
         """Add an item. If the channel is full and `overflow="block"`, wait for room.
@@ -127,7 +127,7 @@ class Channel(Pulled[A]):
                 room.set_result(None)
                 return
 
-    # ------------------------------------------------------------ taking
+    # ------------------------------------------------------------ called by the consumer
 
     @override
     def pull(self) -> Iterator[A] | Future[Iterator[A]] | None:

@@ -204,13 +204,14 @@ class StreamedReply:
             self.at_end.append(call_when_stopped(sender.front, lambda _: self.close(), self.done))
         self.cell.system.world.deliver(self.cell, item_of(envelope, self))
         start_expiry_timer(envelope, self)
-        # Call the handler directly, so that its first items are available immediately. Skip this if
-        # asks are deeply nested, because each stream uses 15 stack frames. Each nested ask takes an
-        # item from `pool`, so a short `pool` means deep nesting.
+        # Call the handler directly, so that its first items are available immediately. This costs
+        # 15 stack frames, so skip it if asks are already deeply nested. `pool` holds the idle
+        # coroutines that run handlers. Each nested ask occupies one, so few are left when the
+        # nesting is deep.
         if len(self.cell.system.pool) >= _IDLE_DRIVERS_FOR_INLINE:
             run_inline(self.cell)
 
-    # ------------------------------------------------------------ the reply
+    # ------------------------------------------------------------ the future-like interface
 
     @property
     def has_sent(self) -> bool:
@@ -347,7 +348,7 @@ class StreamedReply:
                 wake_ups -= 1
                 reply.set_result(self)
 
-    # ------------------------------------------------------------ the consumer's end
+    # ------------------------------------------------------------ called by the consumer
 
     @property
     def is_over(self) -> bool:

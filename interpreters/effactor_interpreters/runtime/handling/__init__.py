@@ -3,9 +3,9 @@
 Handlers:
 
 * `driver`: takes batches of messages from a mailbox; passes on replies and errors
-* `receiving`: a message in an envelope: context variables, its span, cancellation, time to live
+* `receiving`: handles a message's context variables, span, cancellation and time to live
 * `middleware`: the chain of middleware; refuses a `next_fn` that is not awaited, or overlaps
-* `handler_calls`: the call of the handler itself: on the loop, in a thread, or as a stream
+* `handler_calls`: the call of the handler itself, on the loop, in a thread, or as a stream
 * `message_keys`: the idempotency key that a handler gets from the id of its message
 * `shared_commits`: which waiting messages of a persistent actor share a commit, and for how long
 * `slow_handlers`: the warning that a handler blocks the event loop (`slow=`)

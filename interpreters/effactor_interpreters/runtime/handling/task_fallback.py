@@ -29,7 +29,7 @@ if TYPE_CHECKING:
 
 
 class TaskDriver(Driver):
-    """Runs one batch of handlers in a real task, which counts its own cancellations."""
+    """Runs one batch of an actor's handlers in a real `asyncio.Task`."""
 
     __slots__ = ("has_started", "task")
 

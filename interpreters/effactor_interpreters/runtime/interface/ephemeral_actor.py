@@ -87,7 +87,7 @@ class EphemeralActor:
             return False
         return bool(cell.children) or hasattr(cell.actor, "__effactor_placed__")
 
-    # ------------------------------------------------------------ the start
+    # ------------------------------------------------------------ starting the actor
 
     async def start(
         self, factory: Callable[[], Actor[Any]], request: object, *, ahead: int, with_events: bool
@@ -151,7 +151,7 @@ class EphemeralActor:
         future: Future[None] = self._system.loop.create_future()
         return future
 
-    # ------------------------------------------------------------ the end
+    # ------------------------------------------------------------ stopping the actor
 
     def stop(self, mode: HowToStop) -> None:
         """Ask the actor to stop, if it exists."""

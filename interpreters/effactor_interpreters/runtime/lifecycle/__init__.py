@@ -2,12 +2,13 @@
 
 * `start_and_stop`: runs `on_started` and `on_stopped`; the modes of a stop, the stop of children,
   and what becomes of the messages that wait
-* `supervision`: decides after a handler has raised: resume, restart, stop or escalate; which
-  strategy applies, which siblings are affected, and when a failure ends `serve`
-* `restart`: carries out a restart: its hooks, the wait for the back-off, the new instance; further
-  attempts if that instance fails to start
-* `crashes`: only for simulations: an actor ends as in a power cut, without hooks or supervision
-* `idle_and_self_stop`: stop policies: an actor stops after a message, or after an idle time
+* `supervision`: decides after a handler has raised whether to resume, restart, stop or escalate;
+  which strategy applies, which siblings are affected, and when a failure ends `serve`
+* `restart`: carries out a restart, including its hooks, the wait for the back-off, the new
+  instance; further attempts if that instance fails to start
+* `crashes`: simulates a crash, which ends an actor without hooks or supervision
+* `idle_and_self_stop`: stop policies, under which an actor stops after a message, or after an idle
+  time
 * `cancelled_handlers`: the grace period of a handler that ignores its cancellation, and its end
 * `join`: waiting until an actor has stopped; refuses a handler that joins its own actor
 * `shutdown`: the phases of a shutdown, the order in which actors stop, the deadline; `serve`

@@ -155,7 +155,7 @@ class Shutdown(Part):
         # While `serve` is running, this is a function that ends it by starting the shutdown.
         self._end_serving: Callable[[], None] | None = None
 
-    # ------------------------------------------------------------ callers
+    # ------------------------------------------------------------ requesting a shutdown
 
     async def run(
         self, mode: ShutdownMode | When, timeout: float | None, *, together: bool
@@ -252,7 +252,7 @@ class Shutdown(Part):
                 await asyncio.wait_for(self._begun.wait(), pause)
         return None if deadline is None else max(0.0, deadline - loop.time())
 
-    # ------------------------------------------------------------ the phases
+    # ------------------------------------------------------------ the phases of the shutdown
 
     def _begin(self, mode: ShutdownMode, timeout: float | None) -> None:
         """Start the shutdown, or make a running shutdown more urgent.

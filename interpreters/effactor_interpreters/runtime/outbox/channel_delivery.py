@@ -122,7 +122,7 @@ class ChannelDelivery:
         channel = self.channel
         self._system.log.warning(text, channel.sender, _SLOW_AFTER, channel.receiver, entry.id)
 
-    # ------------------------------------------------------------ sending
+    # ------------------------------------------------------------ sending outbox entries
 
     def _may_send(self) -> bool:
         if self._pause and self._system.closing:
@@ -189,7 +189,7 @@ class ChannelDelivery:
         self._relay.receivers.dead_letter(self._need, entry.body, reason)
         return FailedAttempt(entry, attempts, reason, is_last=True)
 
-    # ------------------------------------------------------------ recording
+    # ------------------------------------------------------------ storing the delivery progress
 
     async def _advance(self, progress: ChannelProgress) -> list[OutboxEntry]:
         """Save *progress*, and return the next entries. Retry while the store is unavailable."""

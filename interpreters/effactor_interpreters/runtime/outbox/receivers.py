@@ -140,7 +140,8 @@ class Receivers:
     def __init__(self, system: System) -> None:
         self.starters: list[RunStarter] = []
         self._system = system
-        self._encoders: dict[str, StartEncoder] = {}  # by program name
+        # For each program name, the encoder for requests to start a run of that program.
+        self._encoders: dict[str, StartEncoder] = {}
         # The most recently added encoder. We pass it any program that no encoder knows, so that it
         # raises the usual `ValueError` for an unregistered program.
         self._latest_encoder: StartEncoder | None = None

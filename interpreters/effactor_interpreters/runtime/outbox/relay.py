@@ -134,7 +134,7 @@ class OutboxRelay:
         self._background[task] = None
         task.add_done_callback(self._background.pop)
 
-    # ------------------------------------------------------------ commits
+    # ------------------------------------------------------------ entries from new commits
 
     def collect(self, sender: Cell) -> HeldSends:
         """Return a new collector for the messages that one call of a handler sends."""
@@ -281,7 +281,7 @@ class OutboxRelay:
             self._begin(channel)
         return bool(channels)
 
-    # ------------------------------------------------------------ deliveries
+    # ------------------------------------------------------------ managing each channel's delivery
 
     def _begin(self, channel: HeldChannel) -> None:
         delivery = ChannelDelivery(channel, self)

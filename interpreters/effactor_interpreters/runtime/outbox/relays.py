@@ -69,7 +69,10 @@ class OutboxRelays(Part):
             self.relay_of(store).poll_soon()
 
     def remove_starter(self, starter: RunStarter) -> None:
-        """Unregister a `Durable` that has closed or failed to open."""
+        """Stop using *starter* to start durable runs from the outbox.
+
+        This is called when the starter's `Durable` has closed or has failed to open.
+        """
         if starter in self._receivers.starters:
             self._receivers.starters.remove(starter)
 

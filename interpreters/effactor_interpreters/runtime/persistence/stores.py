@@ -38,7 +38,8 @@ class Stores(Part):
         self.has_given_store: bool = path is not None
         self.of_durables: list[Store | None] = []
         self._world = world
-        self._open: dict[str, Store] = {}  # by path or URL
+        # The open stores, by database path or URL.
+        self._open: dict[str, Store] = {}
         self._own = None if path is None else self.at("ActorSystem", path)
 
     @property

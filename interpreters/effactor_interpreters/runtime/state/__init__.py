@@ -26,7 +26,7 @@ A system:
 * `system`: what its cells share; the default strategy; how deep asks nest on one stack
 * `parts`, `world`: the interfaces for stateful features, and for time, randomness and delivery
 * `step_hooks`: lets a web framework clean up after steps; the default size of the thread pool
-* `runs`: who owns the fibers of a program: an actor, or a `run_free`
+* `runs`: the owner of a program's fibers, which is an actor or a `run_free` call
 * `timers`: the timers that are set, so that they end with their actor
 * `system_names`, `owning_systems`: default names; the systems to which the running code belongs
 * `loop_checks`: the errors for a call from another thread or event loop

@@ -120,7 +120,7 @@ class Cell(FiberOwner, TurnTaker["System"]):
         self.behavior = type(actor).__effactor_behavior__
         actor._cell = self  # noqa: SLF001  # pyright: ignore[reportPrivateUsage]
 
-    # ------------------------------------------------------------ identity
+    # ------------------------------------------------------------ the actor's properties
 
     @property
     @override
@@ -260,7 +260,7 @@ class Cell(FiberOwner, TurnTaker["System"]):
         link = None if self.has_timeout else driver.waiting.link()
         return None if link is None or self.system.world.is_reply_in_transit(link) else link
 
-    # ------------------------------------------------------------ what `ActorCell` implements
+    # ------------------------------------------------------------ implemented by `ActorCell`
 
     def tell_nowait(self, message: object, options: SendOptions | None = None) -> None:
         raise NotImplementedError
@@ -334,7 +334,7 @@ class Cell(FiberOwner, TurnTaker["System"]):
         error = Unhandled(self.full_path, message, self.behavior.names)
         refuse(self, message, reply, Refusal(error))
 
-    # ------------------------------------------------------------ turns
+    # ------------------------------------------------------------ handling queued messages
 
     @override
     def handle_mailbox(self) -> None:

@@ -189,7 +189,8 @@ class LostMessages:
     """Counts lost messages per actor and cause, and logs only the first of each group."""
 
     def __init__(self) -> None:
-        self._counts = Counter[tuple[str, str]]()  # by target and cause
+        # The number of recent dead letters for each `(target, cause)` pair.
+        self._counts = Counter[tuple[str, str]]()
 
     def add(self, log: logging.Logger, dead_letter: DeadLetter, cause: str) -> None:
         """Count a dead letter; *cause* is one of the constants of this module."""

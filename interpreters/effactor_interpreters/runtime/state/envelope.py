@@ -284,7 +284,7 @@ class MessageEnvelope:
         if Sent in system.events.wanted:
             system.events.emit(Sent(self, self.message, self.sent))
 
-    # ------------------------------------------------------------ what handlers read
+    # ------------------------------------------------------------ properties for handlers
 
     @property
     def actor_ref(self) -> ActorRef[Any]:

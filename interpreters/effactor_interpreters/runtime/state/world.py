@@ -242,7 +242,7 @@ class World(Protocol):
         """
         ...
 
-    # ------------------------------------------------------------ what only the simulator records
+    # ------------------------------------------------------------ hooks for the simulator's records
 
     def record_dead_letter(self, message: object, target: str, lost: str) -> None:
         """Record a dead letter. The arguments are the same as for `System.dead_letter`."""

@@ -3,12 +3,13 @@
 Systems:
 
 * `actor_system`: `ActorSystem`, the checks of its arguments, and their defaults
-* `assembly`: puts a system together: a live or simulated world, and the parts that each has
+* `assembly`: builds a system from a live or simulated world and the matching parts
 * `current_system`: finds the system for code that does not name one, such as a virtual ref
 * `private_system`: the system behind `actor.start()`, which ends with its actor
 * `snapshots`: `save_state` and `load_state` of all actors
-* `event_stream`: `system.events`: listeners, and iterators that miss events when they are full
-* `dump`: `system.dump`: who waits for whom at which line, and the longest mailboxes
+* `event_stream`: `system.events`, with its listeners, and iterators that miss events when they are
+  full
+* `dump`: `system.dump`, which shows who waits for whom at which line, and the longest mailboxes
 * `tracing`, `metrics`: `trace_messages`, which switches OpenTelemetry on; its metrics
 
 In a handler:

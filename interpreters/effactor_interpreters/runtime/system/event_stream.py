@@ -37,7 +37,7 @@ def _nothing() -> None:
 
 @dataclass(eq=False, repr=False, slots=True)
 class EventListener:
-    """A listener for events. As a context manager, it ends the subscription.
+    """A subscription to a system's events. If used in a `with` block, it is cancelled on exit.
 
     Attributes:
         listener: The function that is called.

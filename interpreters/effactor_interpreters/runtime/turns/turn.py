@@ -267,7 +267,7 @@ class TurnTaker(Generic[S]):
         """Stop the actor immediately after a fatal error, such as KeyboardInterrupt."""
         raise NotImplementedError
 
-    # ------------------------------------------------------------ begin and end
+    # --------------------------------------------------------- beginning and ending an actor's turn
 
     def enqueue(self) -> None:
         """Put the actor into the run queue."""

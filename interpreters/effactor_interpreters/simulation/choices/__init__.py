@@ -1,7 +1,7 @@
 """The choices of a run: how they are recorded, written as a token, and followed again.
 
-* `conditions`: what may vary in a run: order, delivery, faults; the defaults of `max_delay` and
-  `jitter`
+* `conditions`: what may vary in a run, such as order, delivery, faults; the defaults of `max_delay`
+  and `jitter`
 * `script`: records all choices, extracts the deviations and faults, and replays them
 * `token`: the text of a token, its version and checksum; refuses invalid tokens
 * `servers`: checks the arguments `servers` and `reset`

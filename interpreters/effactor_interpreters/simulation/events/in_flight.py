@@ -105,7 +105,7 @@ class EventsInFlight:
         for event in sent:
             self.send(event)
 
-    # ------------------------------------------------------------ what is sent
+    # ------------------------------------------------------------ adding pending events
 
     def send(self, event: MessageArrival, *, first: bool = False) -> None:
         """Add a message to its channel's queue.
@@ -135,7 +135,7 @@ class EventsInFlight:
         """Record that an actor's configured inbox has messages waiting."""
         self._inboxes[cell] = None
 
-    # ------------------------------------------------------------ what may happen
+    # ------------------------------------------------------------ listing the possible next events
 
     def ready(self, held: Callable[[Any], bool] | None) -> list[SimulatedEvent]:
         """Return the events that may happen next, in the default order.
@@ -287,7 +287,7 @@ class EventsInFlight:
         lines: list[Iterable[MessageArrival]] = [*self._unstashed.values(), *self._queues.values()]
         return (event for line in lines for event in line if not event.is_cancelled())
 
-    # ------------------------------------------------------------ what happens, or is lost
+    # ------------------------------------------------------------ removing and redirecting events
 
     def remove(self, event: SimulatedEvent) -> None:
         """Remove an event that has been delivered or lost."""

@@ -1,6 +1,6 @@
 """Carry out faults in a simulated run: crashes, partitions, lost messages, full mailboxes.
 
-* `injection`: when a fault happens: by a token, by a plan, or as a choice of the search; healing
+* `injection`: injects faults as a token, a plan or the search dictates, and heals them
 * `budget`: whether the limits of `Faults` and its `recoverable` allow another fault
 * `offers`: which faults would make a difference now, and so are offered to the search
 * `events`: how likely each kind is in a run (swarm testing); the ways to split actors into a

@@ -224,7 +224,7 @@ class Replicas:
         }
         return all(replica.address in served for replica in process.states)
 
-    # ------------------------------------------------------------ the faults
+    # ------------------------------------------------------------ pausing and killing processes
 
     def pause(self, process: ReplicaProcess, nanoseconds: int | None = None) -> None:
         """Stop a process for some time, or until `resume`, as SIGSTOP does."""

@@ -58,7 +58,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.simulation.internals.patches import Patches
 
 
-# ---------------------------------------------------------------- the check
+# ---------------------------------------------------------------- checking asyncio's private API
 
 
 _LOOP: Final = "asyncio.base_events:BaseEventLoop"
@@ -222,7 +222,7 @@ def switch_loop(loop: asyncio.AbstractEventLoop | None, task: object = None) -> 
     return RunningLoop(outer, running)
 
 
-# ---------------------------------------------------------------- handles
+# ---------------------------------------------------------------- callback handles
 
 
 def _slot(name: str) -> Any:

@@ -264,7 +264,9 @@ class _Holders:
         # https://github.com/python-cffi/cffi/blob/b1c271dc061d994676baf6ae042376ff84f9a078/src/c/lib_obj.c
         kind: type[Any] = type(module)
         if module is None or not issubclass(kind, ModuleType):
-            self._found.pop(name, None)  # `sys.modules` can contain arbitrary objects
+            # This `sys.modules` entry is missing or is not a module, so there is nothing to scan.
+            # Forget the result of any earlier scan.
+            self._found.pop(name, None)
             return
         # Normal attribute access would load a lazy module.
         space = object.__getattribute__(module, "__dict__")

@@ -3,7 +3,7 @@
 Writing the reports:
 
 * `facts`: the record of a failure, from which all reports are made
-* `explain`: the text report: its parts, what fits on one screen, the command that replays it
+* `explain`: writes the text report with its replay command, and decides what fits on one screen
 * `diagram`: the sequence diagram in plain text; folds repeated rounds
 * `readable_names`: writes a sentence with the readable names of the tasks that it mentions
 * `failure_page`: the HTML page, with the failing run beside a passing one
@@ -12,7 +12,7 @@ Writing the reports:
 
 Collecting details from a rerun:
 
-* `observer`: traces the run: the source line of each step, and what it changes
+* `observer`: traces the run to learn the source line of each step, and what it changes
 * `accesses`: which variable, field or item an instruction uses
 * `statement_lines`: which line of user code sent a statement to a database
 * `observed_steps`: turns all this into the steps of a diagram; which variables count as shared

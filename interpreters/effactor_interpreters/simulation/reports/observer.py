@@ -137,7 +137,10 @@ class ObservedEntry:
 
 
 class Focus(NamedTuple):
-    """The workflows that a report focuses on, and the observed run's `WorkflowTracker`."""
+    """Selects the workflows (programs, tasks or threads) that a failure report is about.
+
+    `tracker` records which workflow is running at each step.
+    """
 
     tracker: WorkflowTracker
     workflows: frozenset[Workflow]
@@ -248,7 +251,7 @@ class StepObserver:
         sites = reversed(self._sites.get(path, ()))
         return next((site for site in sites if site.events < events), None)
 
-    # ------------------------------------------------------------ calls
+    # ------------------------------------------------------------ tracing function calls
 
     def _on_call(self, frame: FrameType, _event: str, _arg: object) -> Any:
         code = frame.f_code
@@ -417,7 +420,7 @@ class StepObserver:
         self._work += state.size
         return state
 
-    # ------------------------------------------------------------ variables
+    # ------------------------------------------------------------ tracing variable accesses
 
     def _note_access(self, frame: FrameType, node: ast.expr, operation: str) -> None:
         self._end_write()
@@ -474,7 +477,7 @@ class StepObserver:
             value = _value_at(use.place, frame)
             use.new = value if isinstance(value, ValueSnapshot) else self._copy(value)
 
-    # ------------------------------------------------------------ locks
+    # ------------------------------------------------------------ tracing the use of locks
 
     def _name_lock(self, lock: asyncio.Lock, line: SourceLine | None) -> None:
         assigned = _ASSIGNED.match(line.text) if line else None

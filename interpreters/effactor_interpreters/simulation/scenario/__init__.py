@@ -2,13 +2,13 @@
 
 * `run`: `simulate`, `Run`, and the default of `max_steps`; the warning of a forgotten `yield from`
 * `simulation`: the methods of `sim`, such as `spawn`, `settle`, `advance`, `answer` and `crash`
-* `oracles`: the checks of `sim`: `always`, `eventually`, `sometimes`, `no_leaks`, `allow` and
-  others
+* `oracles`: the checks of `sim`, namely `always`, `eventually`, `sometimes`, `no_leaks`, `allow`
+  and others
 * `answered_keys`: which keys `sim.answer` refuses
 * `arguments`: checks scenarios, counts and seeds; the name of a scenario in its tokens
 * `recording`: records the operations of programs in the trace; lists and describes a run's
   deviations
-* `server_setup`: before a run on real servers: calls `reset`, sets the clock, and keeps other
+* `server_setup`: before a run on real servers, calls `reset`, sets the clock, and keeps other
   searches out of the database
 * `plain_tests`: the thread in which a `def` test without `sim` runs
 

@@ -291,7 +291,7 @@ class PostgresLink(ServerLink):
         ]
         return self.is_busy and any(each.serve_now() for each in committing)
 
-    # ------------------------------------------------------------ requests
+    # ------------------------------------------------------------ the client's requests
 
     @override
     def take_request(self) -> OutgoingRequest | None:
@@ -458,7 +458,7 @@ class PostgresLink(ServerLink):
             self._hidden.append(wire.READY)
             self._send(wire.SYNC_MESSAGE, [wire.SYNC])
 
-    # ------------------------------------------------------------ replies
+    # ------------------------------------------------------------ the server's replies
 
     @override
     def parse(self) -> None:

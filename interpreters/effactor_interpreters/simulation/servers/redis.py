@@ -119,10 +119,10 @@ class RedisWatcher:
         return reply
 
     def close(self) -> None:
-        """Release the database and disconnect.
+        """Give up our exclusive use of the Redis database, and disconnect.
 
-        We release it explicitly, because the next search may start before the server notices the
-        disconnect.
+        Our connection's client name marks the database as in use. We clear the name first, because
+        the next test may start before Redis notices the disconnect.
         """
         if self._real is not None:
             with self._real, suppress(OSError):
@@ -169,7 +169,7 @@ class RedisLink(ServerLink):
     def awaits_reply(self) -> bool:
         return bool(self._due)
 
-    # ------------------------------------------------------------ requests
+    # ------------------------------------------------------------ the client's requests
 
     @override
     def take_request(self) -> OutgoingRequest | None:
@@ -267,7 +267,7 @@ class RedisLink(ServerLink):
         unblock = partial(self._redis.watcher.call, b"CLIENT", b"UNBLOCK", self.client_id)
         self._redis.step(self, unblock)
 
-    # ------------------------------------------------------------ replies
+    # ------------------------------------------------------------ the server's replies
 
     @override
     def parse(self) -> None:

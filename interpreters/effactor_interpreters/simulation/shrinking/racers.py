@@ -305,7 +305,7 @@ class _Experiments:
         found = next(causes, point)
         return found if found in self._places else None
 
-    # ------------------------------------------------------------ the result
+    # ------------------------------------------------------------ building the explanation
 
     def _explanation(self, racers: set[Workflow], swaps: Sequence[_Swap]) -> Explanation:
         # Each swap is a pair of steps whose order decides the failure. Choose the pair that the

@@ -5,10 +5,11 @@
 * `stepper`: lets the chosen event happen; ends a program that loops within a step
 * `production_order`: the fair order in which a run continues before it counts as a livelock
 * `rounds`: when a run has settled although its timers never end
-* `wait_graph`: the deadlock when nothing can happen any more: who waits for whom, who holds what
+* `wait_graph`: explains a deadlock by finding who waits for whom and who holds what
 * `recursion`: names the functions or programs of an infinite recursion
 * `cancel_anywhere`: the choice of the `await` at which a task is cancelled
-* `outside`: the simulated outside world: `free_call` and its answers, `buggify`, the store, hosts
+* `outside`: the simulated outside world, including `free_call` and its answers, `buggify`, the
+  store, hosts
 * `shared_transactions`: a `start` or `signal` with `connection=` waits for the user's real commit
 
 Does not belong here: which of the offered events happens (that is in `strategies`); virtual time,

@@ -138,7 +138,7 @@ class ProductionOrder:
     def _is_old(self, event: SimulatedEvent) -> bool:
         return self._counters.events - self._position(event) >= _OLD_AGE
 
-    # ------------------------------------------------------------ the order
+    # ------------------------------------------------------------ choosing the next event
 
     def next_event(self, options: list[SimulatedEvent]) -> SimulatedEvent:
         """Choose the event that production would run next, normally the one that is oldest.

@@ -13,7 +13,8 @@ object with one key, which begins with `$`:
 
 The modules:
 
-* `values`: `Values`, the entry point: `dumps`, `loads`, `digest`; refuses a value that is too large
+* `values`: `Values`, the entry point, with `dumps`, `loads`, `digest`; refuses a value that is too
+  large
 * `vocabulary`: the limits of size and depth; registered types and shared objects
 * `writing`: chooses how a value is written; refuses cycles, ORM objects and unsupported types
 * `reading`: turns data, which may be forged, into a value
@@ -21,7 +22,7 @@ The modules:
 * `forms`: the builtin types that JSON lacks, such as tuples, sets, bytes and dates
 * `objects`: fields and enums as JSON; what happens when a class has gained or lost a field
 * `layouts`: which classes can be stored, their defaults; makes an instance without its constructor
-* `models`: what pydantic adds: secrets, URLs, private state, its own serializers
+* `models`: supports pydantic's secrets, URLs, private state and serializers
 * `class_names`: the stored name of a class, and how it is found again, also after a rename
 * `exceptions`: the arguments, cause, notes and frames of an exception
 * `exception_classes`: exceptions whose class cannot be found by name, such as a local class

@@ -2,9 +2,9 @@
 
 * `sweep`: the public function, its defaults and its verdict; whether cancellation is tried
 * `subject`: the programs under test, their releases, and the calls of `setup` and `check`
-* `search`: which trials are run: crashes, downtimes, late signals, cancellations, outages
+* `search`: chooses the crashes, downtimes, late signals, cancellations and outages to try
 * `trials`: the description of one trial, and its token
-* `execution`: runs one trial: the crash, the next process, the check; describes a failure
+* `execution`: runs one trial (the crash, the next process and the check), and describes a failure
 * `world`: the simulation and the database of a trial; what each transaction has stored
 * `points`: the places at which a process may crash, limited in number for a step that polls
 * `awaits`: notices the awaits inside of a step, even those that never suspend

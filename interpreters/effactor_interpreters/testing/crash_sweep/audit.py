@@ -130,7 +130,7 @@ class Audit:
         finally:
             patches.undo()
 
-    # ------------------------------------------------------------ hooks
+    # ------------------------------------------------------------ hooks that detect forbidden calls
 
     def _on_profile_event(self, frame: FrameType, event: str, argument: Any) -> None:
         if event == "c_call":

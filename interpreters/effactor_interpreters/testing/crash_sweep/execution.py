@@ -177,7 +177,7 @@ class Execution:
             return "outage"
         return None
 
-    # ------------------------------------------------------------ processes
+    # ------------------------------------------------------------ running the simulated processes
 
     def run(self) -> Run[Any]:
         """Run the trial. Call this within `guarded()`.

@@ -130,7 +130,7 @@ class Outages:
         """
         self.cleanup_steps.clear()
 
-    # ------------------------------------------------------------ steps
+    # ------------------------------------------------------------ making steps fail
 
     async def before_effect(
         self, machine: Machine, step: DurableStep, generation: Generation

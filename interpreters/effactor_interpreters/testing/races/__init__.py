@@ -10,7 +10,8 @@ concurrently in the simulator, with many orders of their SQL statements.
 * `session`: the hooks; when child processes are forked and run; the default number of schedules
 * `requests`, `routes`: record and resend ASGI and WSGI requests; find the route for a path
 * `recording`: which of a test's requests can be raced, and the database state before each request
-* `users`: identifies who sent a request; `mock_answers`: rewinds mocks that have a list of results
+* `users`: identifies who sent a request
+* `mock_answers`: rewinds mocks that have a list of results
 * `blocked_sockets`: lets effactor connect in a test suite that blocks sockets
 * `operations`: distinguishes the operations of one route by the changes that they make
 * `shared_connections`: the connections and open transactions that a test shares with its requests
@@ -20,13 +21,16 @@ concurrently in the simulator, with many orders of their SQL statements.
 * `pairs`: which requests are raced with each other, also across tests, and from which state
 * `pair_race`: races one pair; the time limit; the reasons why a pair is not raced
 * `child_process`: the forked child process, which is cut off from the parent's sockets
-* `run_state`: the child's patches; `owners`: which endpoint or middleware made a write
+* `run_state`: the child's patches
+* `owners`: which endpoint or middleware made a write
 * `classifier`: turns a concurrent run into a finding, even if a crash was only logged
 * `findings`: when two findings are the same; parses `effactor_accepted_races`
 * `ledger`: the pairs that the session has tried and reported; how often a pair is retried
 * `report`, `fixes`, `summary`: a finding's report; the suggested fix; the summary table
-* `stale_reads`: finds the query whose result became outdated; `statements`: inspects SQL text
-* `django_support`: all that is specific to Django: test clients, users, transactions, example code
+* `stale_reads`: finds the query whose result became outdated
+* `statements`: inspects SQL text
+* `django_support`: all that is specific to Django, including test clients, users, transactions,
+  example code
 * `private_names`: checks the private names that we use from other libraries
 
 The comparison itself, which does not need pytest:

@@ -128,7 +128,7 @@ def _is_atomic(connection: Foreign) -> bool:
     return bool(connection.in_atomic_block)
 
 
-# ---------------------------------------------------------------- users
+# ---------------------------------------------------------------- identifying a request's user
 
 
 def username_of(user: Foreign) -> str:
@@ -170,7 +170,7 @@ def intercept_users(patches: Patches, replace: Callable[[Foreign], Foreign]) -> 
         patches.put(auth, "aget_user", aget_user)
 
 
-# ---------------------------------------------------------------- routes
+# ---------------------------------------------------------------- matching URLs to routes
 
 
 def _resolve(path: str) -> Match | None:

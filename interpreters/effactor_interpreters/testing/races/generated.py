@@ -147,7 +147,7 @@ class GeneratedValues:
     def _is_reference(self, place: Place) -> bool:
         return self._targets.get(place, place[0]) != place[0]
 
-    # ------------------------------------------------------------ comparing
+    # ------------------------------------------------------------ making values comparable
 
     def to_comparable(self, outcome: Outcome) -> ComparedOutcome:
         """Replace generated values with placeholders, so that equivalent outcomes compare equal."""

@@ -164,7 +164,7 @@ class Ledger:
             known = _with_report(known, reported, name)
         return known
 
-    # ------------------------------------------------------------ results
+    # ------------------------------------------------------------ recording the results of races
 
     def on_skipped(self, pair: Pair, test: str) -> None:
         """Record that a pair of requests was not raced.

@@ -275,7 +275,7 @@ class _Returned(NamedTuple):
     value: Any
 
 
-# ---------------------------------------------------------------- one run
+# ---------------------------------------------------------------- running a pair of requests once
 
 _RUN_STATE: Final = RunState()
 
@@ -493,7 +493,7 @@ def _ending(result: OperationResult, run: _RunReport) -> str:
     return "; ".join([result.text, *run.troubles[:1]])
 
 
-# ---------------------------------------------------------------- one pair
+# --------------------------------------------------------------- searching a request pair for races
 
 
 class _Verdict(NamedTuple):
@@ -650,9 +650,9 @@ class _PairSearch:
         alone: Outcome = run.value.after_first
         result = alone.results[index]
         if self._was_refused(index):
-            # The service rejected this request in the original test. Now the request runs first, so
-            # it should be accepted. To confirm that, check that the request makes a database change
-            # that it did not make in the test.
+            # The service rejected this request in the original test. This time we sent it before
+            # the other request of the pair, so we expect the service to accept it. As evidence, we
+            # require a database change that the rejected request did not make.
             made = set(changes_between(alone.before, alone.after))
             does_more = not made <= set(self._start.other.operation.changes)
             # Also count the request as accepted if it gets the same status as the other request of

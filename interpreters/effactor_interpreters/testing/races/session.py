@@ -197,7 +197,7 @@ class RaceSession:
         self._has_begun = not self._config.option.collectonly
         self._shared.watch()
 
-    # ------------------------------------------------------------ one test
+    # ------------------------------------------------------------ hooks around each test
 
     @pytest.hookimpl(wrapper=True, tryfirst=True)
     def pytest_runtest_call(self, item: pytest.Item) -> Generator[None, object, object]:
@@ -401,7 +401,7 @@ class RaceSession:
             self._fail(item, reports)
         return result
 
-    # ------------------------------------------------------------ racing
+    # ------------------------------------------------------------ racing pairs of requests
 
     def _race(self, test: _Test) -> None:
         """Race a test's pending pairs in its child processes, and then restore the databases."""
