@@ -34,8 +34,8 @@ async def test_only_cancel_is_offered_and_the_rest_names_the_format(where: str, 
         database = engine_of(durable).database
         [group] = await read_causes(database, "")
         for verb in VERBS:
-            [forecast] = await read_previews(database, verb, group.runs)
+            [preview] = await read_previews(database, verb, group.runs)
             if verb == "cancel":
-                assert forecast.waits_for_worker
+                assert preview.waits_for_worker
             else:
-                assert "has format 99" in forecast.refusal
+                assert "has format 99" in preview.refusal

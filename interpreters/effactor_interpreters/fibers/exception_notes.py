@@ -67,15 +67,15 @@ def note_activity(defect: BaseException, actor: str, doing: str, *, kind: str) -
     """
     text = f"in {actor}: {doing}"
     notes: list[str] = getattr(defect, "__notes__", [])
+    activities: dict[str, tuple[str, str]] = vars(defect).get(_ACTIVITIES, {})
     if text not in notes:
-        activity = (actor, kind)
-        activities: dict[str, tuple[str, str]] = vars(defect).get(_ACTIVITIES, {})
-        others = [earlier for earlier in notes if activities.get(earlier) != activity]
+        others = [earlier for earlier in notes if activities.get(earlier) != (actor, kind)]
         # Modify the exception's `__notes__` in place, leaving room for the new note.
         notes[:] = others[-(_MAX_NOTES - 1) :]
-        kept = {earlier: activities[earlier] for earlier in notes if earlier in activities}
-        vars(defect)[_ACTIVITIES] = {**kept, text: activity}
     note(defect, text)
+    if hasattr(defect, "__notes__"):  # a frozen exception has refused the note
+        kept = {earlier: activities[earlier] for earlier in notes if earlier in activities}
+        vars(defect)[_ACTIVITIES] = {**kept, text: (actor, kind)}
 
 
 class _Reported:

@@ -150,33 +150,33 @@ def _version_token(verb: Verb, run: RunRow | RunInList) -> Transaction[str]:
 
 
 def _previews(verb: Verb, runs: Iterable[RunRow | RunInList]) -> Transaction[list[ActionPreview]]:
-    forecasts: list[ActionPreview] = []
+    previews: list[ActionPreview] = []
     for run in runs:
         position = yield from _version_token(verb, run)
         try:
             found = yield from stored_state(run.id)
         except UnknownRun:  # the run was pruned just now
-            forecasts.append(ActionPreview(run.id, position, str(no_such_run(run.id))))
+            previews.append(ActionPreview(run.id, position, str(no_such_run(run.id))))
             continue
         refusal = refusal_of(verb, found.state)
         if refusal:
-            forecasts.append(ActionPreview(run.id, position, refusal))
+            previews.append(ActionPreview(run.id, position, refusal))
             continue
         skipped = yield from _skipped_cleanups(verb, found.state)
         has_to_wait = verb == "cancel" and _cancellation_has_to_wait(found.state)
-        forecast = ActionPreview(run.id, position, skipped=skipped, has_to_wait=has_to_wait)
-        forecasts.append((yield from _with_rounds_and_workers(verb, forecast)))
-    return forecasts
+        preview = ActionPreview(run.id, position, skipped=skipped, has_to_wait=has_to_wait)
+        previews.append((yield from _with_rounds_and_workers(verb, preview)))
+    return previews
 
 
-def _with_rounds_and_workers(verb: Verb, forecast: ActionPreview) -> Transaction[ActionPreview]:
-    rows = yield from execute(_READ_CIRCUMSTANCES, forecast.run)
+def _with_rounds_and_workers(verb: Verb, preview: ActionPreview) -> Transaction[ActionPreview]:
+    rows = yield from execute(_READ_CIRCUMSTANCES, preview.run)
     if not rows:  # the run was pruned just now
-        return forecast
+        return preview
     [[is_round, has_no_worker, is_cancelled_at_once]] = rows
     ends_at_once = verb == "terminate" or (verb == "cancel" and is_cancelled_at_once)
     waits_for_worker = bool(has_no_worker) and not ends_at_once
-    return forecast._replace(is_round=bool(is_round), waits_for_worker=waits_for_worker)
+    return preview._replace(is_round=bool(is_round), waits_for_worker=waits_for_worker)
 
 
 async def read_previews(

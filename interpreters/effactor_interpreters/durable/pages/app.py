@@ -321,15 +321,15 @@ class RunsApp:
         view = await read_run(self._database, run, self._engine.now(), _LARGEST_NUMBER)
         if action == "signal":
             refusal = "" if view.record.is_unfinished else "the run has ended"
-            forecast = ActionPreview(run, actions.version_token_for_signals(view.record), refusal)
+            preview = ActionPreview(run, actions.version_token_for_signals(view.record), refusal)
         else:
-            [forecast] = await actions.read_previews(self._database, action, [view.record])
+            [preview] = await actions.read_previews(self._database, action, [view.record])
         return await self._page(
             "confirm",
             409 if problem else 200,
             action=action,
             view=view,
-            forecast=forecast,
+            preview=preview,
             signals=actions.awaited_signals(view),
             form=form,
             problem=problem,
@@ -339,10 +339,10 @@ class RunsApp:
         user = await self._require(request, verb)
         if request.method != "POST":
             group = await self._group_of(request)
-            forecasts = await actions.read_previews(self._database, verb, group.runs)
-            if all(each.refusal for each in forecasts):
-                raise HTTPException(409, f"{verb} fits none of these runs: {forecasts[0].refusal}")
-            return await self._page("confirm_all", verb=verb, group=group, forecasts=forecasts)
+            previews = await actions.read_previews(self._database, verb, group.runs)
+            if all(each.refusal for each in previews):
+                raise HTTPException(409, f"{verb} fits none of these runs: {previews[0].refusal}")
+            return await self._page("confirm_all", verb=verb, group=group, previews=previews)
 
         async def act(form: _Form) -> Response:
             # Act only on the runs that the confirmation page listed, not on runs that got stuck

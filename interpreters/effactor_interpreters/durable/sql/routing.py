@@ -17,7 +17,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from effactor_interpreters.durable.damage import is_time
-from effactor_interpreters.durable.sql.run_formats import IS_READABLE, is_readable_by
+from effactor_interpreters.durable.sql.run_formats import is_readable_by
 from effactor_interpreters.storage.transactions import execute
 
 if TYPE_CHECKING:
@@ -155,17 +155,6 @@ def runs_without_worker() -> Transaction[dict[str, int]]:
     """
     rows = (yield from execute(sql, programs)) if programs else ()
     return {program: int(runs) for program, runs in rows}
-
-
-def readable_runs_of(programs: list[str], among: list[str]) -> Transaction[set[str]]:
-    """Return the ids in *among* whose runs belong to *programs* and have a format that we know."""
-    if not programs or not among:
-        return set()
-    sql = f"""
-        SELECT id, program FROM effactor_runs WHERE id {{IN $1}} AND ({IS_READABLE})
-    """  # noqa: S608 - of constants
-    rows = yield from execute(sql, among)
-    return {run for run, program in rows if str(program) in programs}
 
 
 def program_without_worker(run: str) -> Transaction[str | None]:
