@@ -90,8 +90,8 @@ def cancel_anywhere(task: asyncio.Task[Any]) -> None:
     event.ways.append(event)
     # For the first cancellable task, wrap the chooser in `_draw` if it is a random chooser. We
     # recognize random choosers by their `uniform` attribute.
-    if not world.options.cancellable and hasattr(world.tape.chooser, "uniform"):
-        world.tape.chooser = partial(_draw, world, world.tape.chooser)
+    if not world.options.cancellable and hasattr(world.choice_log.chooser, "uniform"):
+        world.choice_log.chooser = partial(_draw, world, world.choice_log.chooser)
     world.options.cancellable[event] = task
 
 
