@@ -191,7 +191,7 @@ class RaceSearch:
         assert failing is not None
         assert isinstance(failing.error, RaceFound)
         self.run_serial_orders(CONFIRMATIONS)
-        chooser = FollowingChoices(failing.recorded.tape_deviations, strict=False)
+        chooser = FollowingChoices(failing.recorded.logged_deviations, strict=False)
         with without_gc():
             again = self.trials.run_once(chooser, found.draw).error
         return isinstance(again, RaceFound) and again.kind == failing.error.kind
