@@ -8,11 +8,11 @@ from typing import TYPE_CHECKING, Any
 import pytest
 from lives import as_main, outsider, simulated
 
-from effactor import Do, Program, free_call, free_signal, free_sleep, gather, program
+from effactor import Do, Program, fail, free_call, free_signal, free_sleep, gather, program, pure
 from effactor.errors import RunStuck, Undecodable
 from effactor.programs import free_progress
 from effactor.programs._exits import Died, FailedWith, Succeeded
-from effactor_interpreters.durable.events import JournalEvent, Reaction
+from effactor_interpreters.durable.events import PERMIT_SIGNAL, RESUMED, JournalEvent, Reaction
 from effactor_interpreters.durable.performer import StepOutcome, error_of
 from effactor_interpreters.durable.state_machine import Ending, Machine
 
@@ -226,3 +226,90 @@ async def test_a_postponed_timeout_begins_at_the_latest_when_its_step_ends() -> 
 async def test_an_undecodable_error_is_replaced_by_the_reason() -> None:
     async with machine_of(free_signal("go")) as machine:
         assert isinstance(error_of(machine.loads_error("not JSON")), Undecodable)
+
+
+@pytest.mark.parametrize(("outcome", "is_held"), [(Succeeded(0), True), (Died(KeyError()), False)])
+@simulated
+async def test_the_event_of_a_stuck_run_is_marked_as_held_unless_its_step_has_raised(
+    outcome: Any, *, is_held: bool
+) -> None:
+    async with machine_of(free_call(int).map(lambda zero: 1 / zero)) as machine:
+        list(machine.replay())
+        with pytest.raises(RunStuck):
+            machine.complete("0", StepOutcome(machine.values.dumps_exit(outcome)), NOW)
+        _start, event = machine.take_events()
+    assert Reaction.loads(event.reaction).was_held == is_held
+
+
+@pytest.mark.parametrize(
+    ("kind", "detail"), [("step", ""), ("stopped", ""), ("timer", ""), ("set aside", RESUMED)]
+)
+@simulated
+async def test_an_event_for_which_the_program_does_not_wait_is_recorded_as_ignored(
+    kind: Any, detail: str
+) -> None:
+    stray = JournalEvent(1, NOW, kind, "7", detail=detail)
+    async with machine_of(free_signal("go"), stray) as machine:
+        list(machine.replay())
+        _start, event = machine.take_events()
+    assert Reaction.loads(event.reaction).was_ignored
+
+
+@pytest.mark.parametrize(
+    ("changed", "found"),
+    [(pure(7), "returns 7"), (fail(KeyError("gone")), "fails with KeyError.*gone")],
+)
+@simulated
+async def test_a_mismatch_says_how_the_new_code_ends(
+    changed: Program[Any, Any, Any], found: str
+) -> None:
+    async with machine_of(free_signal("go").then(free_call(int))) as machine:
+        list(machine.replay())
+        machine.signal("go", "null", NOW, "")
+        _start, signal = machine.take_events()
+    async with machine_of(free_signal("go").then(changed), signal) as machine:
+        with pytest.raises(RunStuck, match=f"'r'.*{found}"):
+            list(machine.replay())
+
+
+@simulated
+async def test_a_cancelled_run_hands_on_the_signals_of_users_and_its_cancellation() -> None:
+    async with machine_of(free_signal("go")) as machine:
+        list(machine.replay())
+        for name in ("other", f"{PERMIT_SIGNAL}mail", "other"):
+            machine.signal(name, "null", NOW, "")
+        machine.cancel(NOW)
+        assert machine.count_unread("other") == 2
+        assert [event.number for event in machine.unread()] == [1, 3, 4]
+    assert machine.ending is not None
+    assert machine.ending.state == "cancelled"
+
+
+@simulated
+async def test_a_signal_behind_the_event_of_a_stuck_run_counts_as_unread() -> None:
+    later = [
+        JournalEvent(1, NOW, "signal", "go", body="null"),
+        JournalEvent(2, NOW, "continued"),
+        JournalEvent(3, NOW, "signal", "go", body="null"),
+    ]
+    async with machine_of(raises(), *later) as machine:
+        with pytest.raises(RunStuck, match="KeyError"):
+            list(machine.replay())
+        assert machine.numbers_of_unread() == [3]
+
+
+@simulated
+async def test_a_replay_keeps_the_stored_time_of_a_repair() -> None:
+    reaction = Reaction(was_held=True, continued_at=NOW + 60).dumps()
+    repair = JournalEvent(1, NOW, "continued", reaction=reaction, is_settled=True)
+    async with machine_of(free_signal("go").timeout(5), repair) as machine:
+        list(machine.replay())
+        assert machine.timers.next_due() == NOW + 65
+
+
+@simulated
+async def test_a_replay_leaves_no_trace_in_the_context_that_steps_inherit() -> None:
+    async with machine_of(free_call(int)) as machine:
+        before = dict(machine.context)
+        list(machine.replay())
+        assert dict(machine.context) == before
