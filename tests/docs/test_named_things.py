@@ -64,6 +64,11 @@ EXCEPTIONS: Final = {
         runtime_env session.begin sqlite_sequence stale_possible_simple_keys start_blocking_portal
         stop_reason try_issubclass
     """,
+    "in the upstream source to which a comment links": """
+        HasAnyType SET_LOCKTAG_INT64 Struct_vectorcall _isOverlappingOverload exit_actor py_new
+        pysqlite_connection_init_impl setup_profile sqlite3BeginTransaction transformUnionSubtype
+        visit_callable_type
+    """,
     "of Python or `returns`, outside the scopes above": """
         Condition._waiters Condition.acquire ContainerN ContainerN.left_identity_law Fold.collect
         RLock._acquire_restore RLock.acquire RLock.locked _Framer.write_large_bytes
