@@ -90,7 +90,11 @@ async def _slowest_view(
             await database.write(partial(sample.add_copies, RUNS))
         after_filling()
         async with clients.mounted(durable) as web:
-            cause = clients.links(await web.get("./?state=stuck"), "cause?")[0]
+            causes = clients.links(await web.get("./?state=stuck"), "cause?")
+            # `resume` refuses runs whose code does not fit, so take a cause that it accepts.
+            for cause in causes:
+                if (await web.get(cause.replace("cause", "resume-all"))).is_success:
+                    break
             names = {"cause": cause, "resume_all": cause.replace("cause", "resume-all")}
             milliseconds: dict[str, float] = {}
             for view, path in VIEWS.items():
