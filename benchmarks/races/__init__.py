@@ -29,12 +29,12 @@ SEEDS: Final = 3
 MAX_SHARE: Final = 0.5
 
 BUGS: Final = {
-    "a label is lost": r"data +PATCH \S+/labels with .* flow_run\.labels",
-    "two queues get one priority": r"data +POST \S+/queues with .* work_queue\.priority",
-    "a slot is counted as denied": r"data .* concurrency_limit_v2\.denied_slots",
+    "a label is lost": r"data +PATCH \S+/labels with .*\s+flow_run\.labels",
+    "two queues get one priority": r"data +POST \S+/queues with .*\s+work_queue\.priority",
+    "a slot is counted as denied": r"data .*\s+concurrency_limit_v2\.denied_slots",
     "a 500": r"error +POST /concurrency_limits/ twice",
 }
-"""The line of each in the table of `--races`."""
+"""A pattern for the row of each bug in the table of `--races`. A long row has two lines."""
 
 
 class Measurement(NamedTuple):
