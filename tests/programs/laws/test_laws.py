@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from itertools import count
 from typing import TYPE_CHECKING, Any
 
 import pytest
@@ -9,13 +10,26 @@ from by_hand import stepping, virtual
 from effort import scaled
 from hypothesis import assume
 from hypothesis import strategies as st
+from law_suite.effects import Add, Take, is_replay
 from law_suite.interpreter import Interpreter
 from law_suite.law import Law
+from law_suite.observing import observe as behavior_of
 from law_suite.suite import program_laws
 from lives import as_main, process
 from worlds import ONE_OF_EACH
 
-from effactor import Program, free_call, free_log, free_now, free_random, free_self
+from effactor import (
+    Do,
+    Program,
+    free_call,
+    free_log,
+    free_now,
+    free_random,
+    free_self,
+    perform,
+    program,
+    pure,
+)
 from effactor.interpreters import simulate
 from effactor.programs import Exit
 from effactor_interpreters.durable.interpreter import observe
@@ -60,11 +74,16 @@ class AnswersFail:
 
 
 def durable(program: Program[Any, Any]) -> Exit[Any, Any]:
-    """Run it durably. No restart: the handlers of the laws have state, which a replay changes."""
+    """Run it durably. No restart: the ledger of a law sees only the first run of its program."""
     exits: list[Exit[Any, Any]] = []
+    executions = count()
+
+    def begin(_: None) -> Program[Any, Any]:
+        is_replay.set(next(executions) > 0)
+        return program
 
     async def scenario() -> None:
-        main = as_main(program.exit().map(exits.append))
+        main = as_main(pure(None).bind(begin).exit().map(exits.append))
         async with process(main) as engine:
             observe(engine, AnswersFail())
             await engine.run(main(), id="r")
@@ -72,7 +91,8 @@ def durable(program: Program[Any, Any]) -> Exit[Any, Any]:
     error = simulate(scenario, jitter=0).error
     # A durable run refuses such a program, so no law speaks of it there.
     # If it refuses the finalizer too, the error is a group of refusals.
-    assume(error is None or BaseExceptionGroup("", [error]).split(WorkflowRefused)[1] is not None)
+    if error is not None:
+        assume(BaseExceptionGroup("", [error]).split(WorkflowRefused)[1] is not None)
     assert error is None
     return exits[0]
 
@@ -129,3 +149,12 @@ INTERPRETERS: dict[str, tuple[tuple[Law, ...], int]] = {
 def test_every_law_holds(interpreter: str, law: Law) -> None:
     _, quick = INTERPRETERS[interpreter]
     law(scaled(quick))
+
+
+def test_the_replay_that_looks_for_a_catch_does_not_change_the_ledger() -> None:
+    @program
+    def overdraws() -> Do[int, Any, Any]:
+        return (yield from perform(Add(1)).then(perform(Take(2))).ensure(pure(0)))
+
+    cleans_up = pure(0).ensure(overdraws().exit())
+    assert behavior_of(cleans_up, durable) == behavior_of(cleans_up, virtual)

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
+from collections import defaultdict
 from dataclasses import dataclass
 from random import Random
 from typing import TYPE_CHECKING, Any, Final, Literal
@@ -25,9 +26,11 @@ from effactor_interpreters.simulation.scenario.run import MAX_STEPS, Setup
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
+    from effactor_interpreters.simulation.events.events import SimulatedEvent
+
 Request = Literal["start", "start as child", "signal", "look"]
 
-_MOST_RUNS: Final = 3000
+_MOST_RUNS: Final = 6000
 
 _opened: list[Durable] = []
 
@@ -104,10 +107,15 @@ def scenario_of(seed: str) -> Scenario:
 
 
 def simulated_answers(scenario: Scenario, conditions: Conditions, seed: int) -> object:
-    random = Random(seed)
+    random = Random(seed // 2)
     deviation_rate = random.choice((0.05, 0.2, 0.5, 1))
+    priorities: defaultdict[object, float] = defaultdict(random.random)
 
-    def choose(position: int, options: Sequence[object]) -> int:
+    def choose(position: int, options: Sequence[SimulatedEvent]) -> int:
+        # A busy server can delay one statement for many steps. Independent choices almost never do
+        # that, so in every second run each event keeps a random priority until it happens.
+        if seed % 2:
+            return max(range(len(options)), key=lambda index: priorities[options[index].key])
         return random.randrange(len(options)) if random.random() < deviation_rate else 0
 
     async def play(_sim: object) -> object:

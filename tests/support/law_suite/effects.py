@@ -7,6 +7,7 @@ the result of the program.
 
 from __future__ import annotations
 
+from contextvars import ContextVar
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any
 
@@ -71,6 +72,14 @@ class Broken(_Value):
     """The defect of generated programs."""
 
 
+is_replay: ContextVar[bool] = ContextVar("is_replay", default=False)
+"""Set by the durable interpreter of the laws, and read by `Ledger`.
+
+A durable run replays its program to learn whether an error is caught. That replay must find the
+same balances as the run did, and must add no entries.
+"""
+
+
 class Ledger:
     """The effects of one run, and the balances.
 
@@ -90,8 +99,20 @@ class Ledger:
             program: A program without other effects.
 
         Returns:
-            The program with the handlers. Each run changes this ledger.
+            The program with the handlers. Each run changes this ledger, unless `is_replay` is set.
         """
+        balances = dict(self.balances)
+
+        def begin(_: None) -> Program[A, Any]:
+            if not is_replay.get():
+                return self._with_handlers(program)
+            scratch = Ledger()
+            scratch.balances.update(balances)
+            return scratch._with_handlers(program)
+
+        return pure(None).bind(begin)
+
+    def _with_handlers(self, program: Program[A, E, Any]) -> Program[A, Any]:
         around: Callable[[Any], Program[A, Any]] = handle(on(Add)(self._add), on(Take)(self._take))
         return around(program)
 
