@@ -64,7 +64,9 @@ def drawn(random: Random, name: str, depth: int) -> AnyProgram:
             [asking, asking, free_tell(counter, add), free_sleep(1), pure(1), fail("planted")]
         )
     first, second = (drawn(random, name, depth - 1) for _ in range(2))
-    left, right = (drawn(random, name + side, random.randrange(depth)).attempt() for side in "lr")
+    # Without the depth in its name, `right` could share a counter with a branch inside `first`.
+    names = (f"{name}{side}{depth}" for side in "lr")
+    left, right = (drawn(random, each, random.randrange(depth)).attempt() for each in names)
     return random.choice(
         [
             first.bind(lambda one: second.map(lambda other: (one, other))),
