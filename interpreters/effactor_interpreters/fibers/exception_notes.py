@@ -73,7 +73,7 @@ def note_activity(defect: BaseException, actor: str, doing: str, *, kind: str) -
         # Modify the exception's `__notes__` in place, leaving room for the new note.
         notes[:] = others[-(_MAX_NOTES - 1) :]
     note(defect, text)
-    if hasattr(defect, "__notes__"):  # a frozen exception has refused the note
+    if hasattr(defect, "__notes__"):  # false for a frozen exception, which refuses notes
         kept = {earlier: activities[earlier] for earlier in notes if earlier in activities}
         vars(defect)[_ACTIVITIES] = {**kept, text: (actor, kind)}
 
