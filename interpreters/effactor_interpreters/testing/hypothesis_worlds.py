@@ -27,6 +27,7 @@ from effactor._internal.arguments import Duration, to_seconds
 from effactor._internal.typevars import A
 from effactor.faults._budget import Faults
 from effactor.programs._program import Program
+from effactor_interpreters.current_test import report_warnings
 from effactor_interpreters.simulation.choices.conditions import (
     DEFAULT_CONDITIONS,
     JITTER,
@@ -184,6 +185,7 @@ class World:
         with _outside_the_deadline():
             run = self._search(scenario, Numbers(source)) if source else self._replay(scenario)
         record_hits(run.hits)
+        report_warnings(run.recorded.warnings)
         final = getattr(_build_context(), "is_final", False)
         if run.error is None:
             self._ran.append(run.token)
@@ -246,6 +248,7 @@ class World:
             plan = trials.plan("portfolio")
             found = search(plan, trials, self._settings.schedules - 1)
         record_hits(found.hits)
+        report_warnings(found.warnings)
         return found.failing or first
 
     def _failure_report(self, scenario: Any, run: Run[Any]) -> str:

@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
+from effactor_interpreters.current_test import Remarks, collect_remarks
 from effactor_interpreters.testing import session_summary
 from effactor_interpreters.testing.options import TIMEOUT_SETTINGS, add_options, ini_settings
 from effactor_interpreters.testing.regressions import change
@@ -38,6 +39,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.testing.options import TimeoutSettings
 
 _FINDING = pytest.StashKey[Finding]()
+_REMARKS = pytest.StashKey[Remarks]()
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -149,6 +151,14 @@ def pytest_collection_finish(session: pytest.Session) -> None:
         for item in session.items
     ):
         import_module("effactor_interpreters.testing.explore_marker")
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_protocol(item: pytest.Item) -> Generator[None, object, object]:
+    """Collect the warnings of all runs, searches and sweeps of a test and of its fixtures."""
+    with collect_remarks() as remarks:
+        item.stash[_REMARKS] = remarks
+        return (yield)
 
 
 @pytest.hookimpl(tryfirst=True)
@@ -266,6 +276,10 @@ def pytest_runtest_makereport(
     """Attach the simulator's results to the test report, and hide the passwords in URLs."""
     report = yield
     is_outcome = call.when == "call" or (call.when == "setup" and not report.passed)
+    remarks = item.stash.get(_REMARKS, None)
+    if is_outcome and remarks is not None and remarks.warnings:
+        notes = item.stash.setdefault(_FINDING, Finding()).notes
+        notes += [f"{item.nodeid}: {warning}" for warning in remarks.warnings]
     finding = item.stash.get(_FINDING, None) if is_outcome else None
     if finding is not None and finding.story:
         report.sections.append(("effactor", finding.story))

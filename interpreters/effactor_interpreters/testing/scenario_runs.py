@@ -262,11 +262,9 @@ class ItemSearch:
         return self._failure_in(verdict)
 
     def _failure_in(self, verdict: Verdict) -> Failure | None:
-        """Return the verdict's failure, if any. Record its warnings for the session summary."""
+        """Return the verdict's failure, if any. Note untested faults for the session summary."""
         item = self._item
         finding = self._finding
-        if verdict.ok:
-            finding.notes += [f"{item.nodeid}: {warning}" for warning in verdict.warnings]
         never = [kind for kind, count in verdict.injected.items() if not count]
         if verdict.ok and never:
             finding.notes.append(

@@ -18,6 +18,7 @@ from effactor._internal.typevars import A
 from effactor.programs._errors import Livelock
 from effactor.programs._names import format_value
 from effactor.programs._program import Program
+from effactor_interpreters.current_test import report_warnings
 from effactor_interpreters.simulation.choices.script import (
     ScriptChooser,
 )
@@ -120,7 +121,9 @@ def replay(
     check_count("replay", "max_steps", max_steps)
     check_choice("replay", "mode", mode, ("strict", "guided"))
     real = real_servers("replay", servers, reset)
-    return replay_checked(scenario, token, mode, max_steps, real, is_warm=False)
+    run = replay_checked(scenario, token, mode, max_steps, real, is_warm=False)
+    report_warnings(run.recorded.warnings)
+    return run
 
 
 def replay_checked(
