@@ -355,25 +355,6 @@ class Program(structure.ProgramNode, ResultLikeProgram[A_co, E_co, F_co]):
         """
         return TimedOut(self, checked_delay("timeout", "seconds", seconds))
 
-    def deadline(self, seconds: Duration) -> Program[A_co, E_co | Timeout, F_co]:
-        """Interrupt this program after a time limit, which also applies to all its asks.
-
-        It works like `timeout`, and also passes the time limit on: asks in forks, and asks of the
-        actors that handle this program's asks, fail with `AskTimeout` after the limit. The limit
-        does not apply to this program's acquisitions, finalizers and uninterruptible parts. It does
-        apply to all asks of those actors' handlers. For nested deadlines, the earliest applies.
-
-        Args:
-            seconds: The time limit. A negative value counts as 0, so you can pass `due - now`.
-
-        Returns:
-            A program with the same result, or one that fails with `Timeout`.
-
-        Raises:
-            ValueError: If it is not finite.
-        """
-        return Deadline(self, checked_delay("deadline", "seconds", seconds))
-
     def fork(self) -> Program[programs.Fiber[A_co, E_co], Never, F_co]:
         """Start this program in the background.
 
@@ -722,17 +703,6 @@ class Delayed(Program[A_co, E_co, F_co]):
 @structure.slotted
 class TimedOut(Program[A_co, E_co, F_co]):
     """Run *source*; after *seconds* interrupt it and fail with `Timeout`."""
-
-    source: AnyProgram
-    seconds: float
-
-
-@structure.slotted
-class Deadline(Program[A_co, E_co, F_co]):
-    """Run *source* with a time limit of *seconds*.
-
-    Unlike with `TimedOut`, the limit also applies to the asks made by programs that *source* forks.
-    """
 
     source: AnyProgram
     seconds: float

@@ -230,14 +230,14 @@ async def test_times_are_of_the_worlds_clock(system: ActorSystem) -> None:
     assert seen["sent"].tzinfo is not None
 
 
-async def test_a_deadline_reaches_what_the_handler_asks(system: ActorSystem) -> None:
+@pytest.mark.parametrize("how", ["ask", "program", "branches", "nowait"])
+async def test_a_deadline_does_not_reach_what_the_handler_asks(
+    system: ActorSystem, how: str
+) -> None:
     looks = await system.spawn(Looks)
     passes = await system.spawn(Passes)
-    for how in ("ask", "program", "branches", "nowait"):
-        direct = await looks.ask(Look(), timeout=5)
-        seen = await passes.ask(Pass(looks, how), timeout=5)
-        assert seen["deadline"] is not None, how
-        assert seen["deadline"] - direct["deadline"] < timedelta(seconds=5)
+    seen = await passes.ask(Pass(looks, how), timeout=5)
+    assert seen["deadline"] is None
 
 
 class Sleeper(Actor[Any]):
@@ -524,18 +524,14 @@ timed_out: list[Any] = []
 
 
 @pytest.mark.parametrize("timeout", [None, 50])
-def test_the_asks_of_a_handler_wait_no_longer_than_its_asker(
-    world: World, timeout: float | None
-) -> None:
+def test_the_asks_of_a_handler_keep_their_own_timeouts(world: World, timeout: float | None) -> None:
     timed_out.clear()
 
     async def body(system: ActorSystem) -> Any:
         a, b, c = [await system.spawn(Hop, name) for name in "abc"]
         with pytest.raises(AskTimeout):
             await a.ask(PassOn((b, c), timeout), timeout=5)
-        # Nothing of it is left for who asks without a deadline.
         return await c.ask(PassOn(()))
 
     assert world.run(body) == "late"
-    # In the tick in which the time is over, which of them are first to say so is open.
-    assert ("/sim/c", 5) in timed_out
+    assert {seconds for _, seconds in timed_out} == (set() if timeout is None else {timeout})

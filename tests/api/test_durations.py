@@ -102,7 +102,6 @@ def test_no_public_parameter_takes_seconds_but_no_timedelta() -> None:
 VALUES: dict[str, Callable[[float | timedelta], object]] = {
     "free_sleep": free_sleep,
     "timeout": pure(1).timeout,
-    "deadline": pure(1).deadline,
     "delayed": pure(1).delayed,
     "every": lambda length: every(length, pure(1)),
     "free_ask": lambda length: free_ask(NOBODY, "x", timeout=length),
@@ -170,7 +169,6 @@ OVERDUE: dict[str, Program[Any, Timeout]] = {
     "free_sleep": free_sleep(-MINUTE),
     "delayed": pure(1).delayed(-1),
     "timeout": free_signal("never").timeout(-MINUTE),
-    "deadline": free_signal("never").deadline(-1),
 }
 
 

@@ -77,7 +77,7 @@ CASES: list[tuple[Any, Exit[Any, Any]]] = [
     (after(0.3, "a").timeout(0.1 + 0.2).lash(lambda _: pure("late")), Succeeded("late")),
     (pure("a").timeout(0), Succeeded("a")),
     (
-        race(after(3, "a").deadline(2).lash(lambda _: pure("late")), after(5, "b")),
+        race(after(3, "a").timeout(2).lash(lambda _: pure("late")), after(5, "b")),
         Succeeded("late"),
     ),
 ]

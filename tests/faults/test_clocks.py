@@ -197,7 +197,7 @@ class Silent(Actor[Watch]):
 
 
 class Front(Actor[Pass]):
-    """Its timeout is that of whoever asks it."""
+    """Gives up when whoever asks it gives up."""
 
     def __init__(self, behind: ActorRef[Watch]) -> None:
         super().__init__()
@@ -206,8 +206,10 @@ class Front(Actor[Pass]):
     @handler
     async def pass_on(self, message: Pass) -> float:
         begun = time.monotonic()
+        envelope = self.context.message
+        assert envelope.deadline is not None
         try:
-            await self.behind.ask(Watch())
+            await self.behind.ask(Watch(), timeout=envelope.deadline - envelope.sent_at)
         except AskTimeout:
             self.waited = time.monotonic() - begun
         return self.waited

@@ -189,11 +189,11 @@ async def test_the_handler_sees_the_envelope(system: ActorSystem) -> None:
 
 @pytest.mark.search
 @on_hosts
-async def test_the_asks_of_the_handler_inherit_deadline_and_sender(system: ActorSystem) -> None:
+async def test_the_asks_of_the_handler_have_its_sender_and_no_deadline(system: ActorSystem) -> None:
     ref, _ = await placed(system)
     near = await system.spawn(Counter)
     look = Do(lambda actor: (actor.context.message.sender, bool(actor.context.message.deadline)))
-    assert await ref.ask(Do(lambda _: near.ask(look)), timeout=100) == (ref, True)
+    assert await ref.ask(Do(lambda _: near.ask(look)), timeout=100) == (ref, False)
     assert await ref.ask(Do(lambda _: near.ask(look))) == (ref, False)
 
 

@@ -171,9 +171,9 @@ WRONG: list[tuple[Any, type[Exception], str]] = [
         "timeout: seconds must be a number of seconds or a timedelta, got None",
     ),
     (
-        lambda: p.deadline(float("inf")),
+        lambda: p.timeout(float("inf")),
         ValueError,
-        "deadline: seconds must be a finite number of seconds, got inf",
+        "timeout: seconds must be a finite number of seconds, got inf",
     ),
 ]
 

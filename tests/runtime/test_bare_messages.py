@@ -39,16 +39,12 @@ class Asking(Actor[int | str]):
     @handler
     async def ask_slow(self, message: str) -> None:
         await asyncio.sleep(1)
-        try:
-            await self.slow.ask(message)
-        except AskTimeout:
-            self.ends.append(f"{message} timed out")
-            raise
+        await self.slow.ask(message)
         self.ends.append(f"{message} ended")
 
 
 @with_each
-def test_a_deadline_is_that_of_one_message(world: World, settings: dict[str, Any]) -> None:
+def test_a_deadline_limits_no_handler(world: World, settings: dict[str, Any]) -> None:
     ends: list[str] = []
 
     async def body(system: ActorSystem) -> None:
@@ -65,7 +61,7 @@ def test_a_deadline_is_that_of_one_message(world: World, settings: dict[str, Any
         await asyncio.sleep(100)
 
     world.run(body)
-    assert sorted(ends) == ["asked timed out", "told ended"]
+    assert sorted(ends) == ["asked ended", "told ended"]
 
 
 def test_an_ask_without_a_limit_waits_for_a_pool_as_long_as_it_takes() -> None:
@@ -147,33 +143,6 @@ async def test_long_chains_of_busy_pools_are_searched_for_deadlocks_once(
     assert last is not None
     answer: str = await last.ask("through")
     assert answer == "through"
-
-
-class Forwarding(Actor[str]):
-    def __init__(self, slow: ActorRef[str], ends: list[str]) -> None:
-        self.slow = slow
-        self.ends = ends
-
-    async def on_receive(self, message: str) -> None:
-        try:
-            await self.slow.ask_nowait(message)
-        except AskTimeout:
-            self.ends.append("no time is left")
-
-
-@with_each
-def test_ask_nowait_keeps_to_the_time_of_its_asker(world: World, settings: dict[str, Any]) -> None:
-    ends: list[str] = []
-
-    async def body(system: ActorSystem) -> None:
-        slow = await system.spawn(partial(Slow, 30), **settings)
-        ref = await system.spawn(lambda: Forwarding(slow, ends))
-        with pytest.raises(AskTimeout):
-            await ref.ask("asked", timeout=10)
-        await asyncio.sleep(1)
-
-    world.run(body)
-    assert ends == ["no time is left"]
 
 
 class Changing(Actor[int | str]):

@@ -166,21 +166,20 @@ class Delegator(Actor[str]):
     async def on_receive(self, message: str) -> None:
         loop = asyncio.get_running_loop()
         began = loop.time()
-        try:
-            await self.ask(Sleeper, message)
-        except AskTimeout:
-            self.waits.append(round(loop.time() - began))
-        await asyncio.sleep(1)  # so that its own sender times out, too
+        await self.ask(Sleeper, message)
+        self.waits.append(round(loop.time() - began))
 
 
-async def test_a_handlers_time_limit_passes_to_its_ephemeral_actor(system: ActorSystem) -> None:
+async def test_a_callers_timeout_does_not_reach_an_ephemeral_actor_of_the_handler(
+    system: ActorSystem,
+) -> None:
     waits: list[int] = []
     delegator = await system.spawn(lambda: Delegator(waits))
     await delegator.ask("warm up")  # from now on, an ephemeral ask may take a shortcut
     with pytest.raises(AskTimeout):
         await delegator.ask("work", timeout=5)
     await asyncio.sleep(100)
-    assert waits == [5]
+    assert waits == [50, 50]
 
 
 async def test_an_ask_does_not_overtake_what_another_thread_has_told() -> None:

@@ -749,37 +749,6 @@ async def test_the_systems_default_timeout_counts_for_streams(system: ActorSyste
     assert [item async for item in forever] == list(range(5))
 
 
-async def test_whoever_asked_the_asker_limits_the_wait_for_items(system: ActorSystem) -> None:
-    class Passes(Actor[Ping]):
-        def __init__(self, ref: ActorRef[Count | Ping]) -> None:
-            self.ref = ref
-            self.ended: list[str] = []
-
-        @handler
-        async def ping(self, message: Ping) -> int:
-            try:
-                async for item in self.ref.ask_stream(Count(9, 50)):
-                    return item
-            except AskTimeout:
-                self.ended.append("timeout")
-                await asyncio.sleep(1)
-            return -1
-
-    ref, actor = await counter(system)
-    instances: list[Passes] = []
-
-    def make() -> Passes:
-        instances.append(Passes(ref))
-        return instances[-1]
-
-    passes = await system.spawn(make)
-    with pytest.raises(AskTimeout):
-        await passes.ask(Ping(), timeout=5)
-    await asyncio.sleep(10)
-    assert instances[0].ended == ["timeout"]
-    await _is_left(ref, actor)
-
-
 @pytest.mark.parametrize("begun", [True, False])
 async def test_a_token_cancels_a_stream_at_once(system: ActorSystem, begun: bool) -> None:
     ref, actor = await counter(system)

@@ -143,7 +143,7 @@ def test_virtual_time_passes_exactly() -> None:
     def timed() -> Do[Any, Any]:
         before = yield from free_now()
         yield from gather([free_sleep(0.1), free_sleep(0.7).timeout(0.3).exit(), free_sleep(0.2)])
-        yield from race(free_sleep(0.1), never()).deadline(5)
+        yield from race(free_sleep(0.1), never()).timeout(5)
         after = yield from free_now()
         return (after - before).total_seconds()
 
@@ -156,20 +156,6 @@ def test_a_timeout_and_what_it_limits_at_the_same_time_come_in_any_order() -> No
         return "Timeout" if isinstance(outcome, FailedWith) else "Succeeded"
 
     assert outcomes(scenario) == {"Timeout", "Succeeded"}
-
-
-def test_where_the_interrupt_of_a_deadline_reaches_an_ask_has_no_timer_of_its_own() -> None:
-    class Silent(Actor[str]):
-        @handler
-        def take(self, message: str) -> Program[Any, Any]:
-            return free_sleep(50)
-
-    def scenario(sim: Simulation) -> str:
-        asking = free_ask(sim.spawn(Silent), "x").lash(lambda error: pure(type(error).__name__))
-        outcome = sim.run(asking.deadline(20).deadline(5).exit())
-        return type(outcome).__name__
-
-    assert outcomes(scenario, max_delay=0) == {"FailedWith"}
 
 
 # ------------------------------------------------------------ who waits for what

@@ -174,11 +174,11 @@ several: Program[int | str | list[str], AskFailed | NoStock | Declined, Sql] = r
 
 assert_type(one.timeout(1), Program[int, Timeout])
 assert_type(get.timeout(1), Program[int, AskFailed | Timeout])
-assert_type(reserve.deadline(1), Program[int, AskFailed | NoStock | Timeout])
+assert_type(reserve.timeout(1), Program[int, AskFailed | NoStock | Timeout])
 assert_type(rows.timeout(1), Program[list[str], Timeout, Sql])
 assert_type(get.timeout(1).timeout(2), Program[int, AskFailed | Timeout])
-assert_type(race(get, two).deadline(0.5), Program[int | str, AskFailed | Timeout])
-assert_type(get.deadline(1).fork(), Program[Fiber[int, AskFailed | Timeout]])
+assert_type(race(get, two).timeout(0.5), Program[int | str, AskFailed | Timeout])
+assert_type(get.timeout(1).fork(), Program[Fiber[int, AskFailed | Timeout]])
 
 # ------------------------------------------------------------ within each other, in blocks
 
@@ -240,7 +240,7 @@ traverse([1], str)  # type: ignore[arg-type]  # pyright: ignore[reportArgumentTy
 at_least(one, two)  # type: ignore[call-overload]  # pyright: ignore[reportArgumentType]
 first_success(one, 2)  # type: ignore[call-overload]  # pyright: ignore[reportCallIssue, reportArgumentType]
 one.timeout("1")  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
-one.deadline()  # type: ignore[call-arg]  # pyright: ignore[reportCallIssue]
+one.timeout()  # type: ignore[call-arg]  # pyright: ignore[reportCallIssue]
 
 # The type variables of the programs that are left out do not show in a variable's type.
 raced = race(one, get)

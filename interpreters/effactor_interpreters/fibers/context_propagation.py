@@ -304,8 +304,8 @@ class CarryingFiber(Fiber):
     span: CurrentSpan | None = None  # the span of the operation that the fiber is waiting for
 
     @override
-    def child(self, program: AnyProgram, *labels: str, attached: bool = True) -> Fiber:
-        child = super().child(program, *labels, attached=attached)
+    def child(self, program: AnyProgram, *labels: str) -> Fiber:
+        child = super().child(program, *labels)
         assert isinstance(child, CarryingFiber)
         child.carrier = self.carrier
         child.variables = self.variables.for_child()

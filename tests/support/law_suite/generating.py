@@ -235,7 +235,6 @@ ANY: Final[tuple[Make, ...]] = (
     lambda r: race(r.program(), never()),
     lambda r: race(stuck(r.prompt_program(), r.program()), r.program()),
     lambda r: r.program().timeout(HOUR),
-    lambda r: r.program().deadline(HOUR),
     lambda r: scoped(r.program()),
     lambda r: bracket(r.program(), r.step(), Closes(r.step())),
     lambda r: scoped(acquire_release(r.program(), Closes(r.step())).bind(r.step())),

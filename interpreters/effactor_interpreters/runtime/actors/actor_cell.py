@@ -31,7 +31,7 @@ from effactor.actors._checks import check_stop_mode
 from effactor.actors._ref import ActorRef, HowToStop
 from effactor.programs._program import Program
 from effactor.programs._step_keys import get_current_scope
-from effactor_interpreters.fibers.fiber import Fiber, FiberDeadline
+from effactor_interpreters.fibers.fiber import Fiber
 from effactor_interpreters.fibers.synchronous import answer_of
 from effactor_interpreters.runtime.asking.ask import (
     PendingAsk,
@@ -71,7 +71,6 @@ from effactor_interpreters.runtime.state.system import System
 from effactor_interpreters.runtime.turns.current_task import (
     Steps,
     coroutine,
-    current_tasks,
     with_public_class_name,
 )
 from effactor_interpreters.runtime.turns.run_queue import TELL_THRESHOLD
@@ -145,18 +144,10 @@ class ActorCell(Cell):
         """Send a message and wait for its reply."""
         system = self.system
         seconds = None
-        is_simple = (
-            timeout is None
-            and options is None
-            and system.ask_timeout is None
-            and not system.inheritable_state_count
-            # The deadline check below looks for the sending actor in asyncio's current task. That
-            # works only if actors can pose as asyncio tasks (`system.cells_are_tasks`).
-            and system.cells_are_tasks
-            and getattr(current_tasks.get(system.loop), "time_limit", None) is None
-        )
+        is_simple = timeout is None and options is None and system.ask_timeout is None
         if (
             is_simple
+            and not system.inheritable_state_count
             and self.is_plain
             and self.state == IDLE
             and type(message) in self.behavior.every
@@ -165,7 +156,7 @@ class ActorCell(Cell):
             and system.time_slice.has_time()
         ):
             # Fast path: skip the checks in `send_ask`, which would make this ask 25 % slower.
-            answer = self.take_turn((self, None, message), None)
+            answer = self.take_turn((self, None, message))
             if type(answer) not in UNFINISHED:
                 return answer
             answer = PendingAsk(pending_reply(self, message, None, answer))
@@ -223,7 +214,7 @@ class ActorCell(Cell):
     def process(self, inbox: Any) -> None:
         """Handle a batch of items from the deque *inbox*, until a handler has to wait."""
         if self.system.cells_are_tasks:
-            self.take_turn((self, inbox, None), None)
+            self.take_turn((self, inbox, None))
         else:
             process_in_task(self, inbox)
 
@@ -246,13 +237,10 @@ class ActorCell(Cell):
 
     @override
     @coroutine
-    def finish(
-        self, work: Any, message: object = NO_MESSAGE, time_limit: float | None = None
-    ) -> Steps[Any]:
+    def finish(self, work: Any, message: object = NO_MESSAGE) -> Steps[Any]:
         """Run the program or coroutine that a handler or hook returned, and return its result.
 
-        For a hook, omit *message*. The program's asks inherit *time_limit* as their deadline.
-        Return `STASHED` if the program stashed the message.
+        For a hook, omit *message*. Return `STASHED` if the program stashed the message.
         """
         while isinstance(work, WORK):
             if isinstance(work, GENERATOR):
@@ -260,7 +248,7 @@ class ActorCell(Cell):
             if isinstance(work, Program):
                 self.handling: object = message
                 try:
-                    work = yield from self.run_program(work, time_limit)  # pyright: ignore[reportUnknownArgumentType]
+                    work = yield from self.run_program(work)  # pyright: ignore[reportUnknownArgumentType]
                     if self.handling is STASHED:
                         work = STASHED
                 finally:
@@ -271,13 +259,9 @@ class ActorCell(Cell):
 
     @override
     @coroutine
-    def run_program(
-        self, program: Program[Any, Any, Any], time_limit: float | None = None
-    ) -> Steps[Any]:
+    def run_program(self, program: Program[Any, Any, Any]) -> Steps[Any]:
         """Run a program on behalf of this actor. Call this only from its handlers or hooks."""
         fiber = self.system.new_fiber(self.system.table, self)
-        if time_limit is not None:
-            fiber.deadline = FiberDeadline(time_limit, interrupts_fiber=False)
         outcome = timed_program(self, fiber.start, program)
         if outcome is None:
             outcome = yield from wait_for(ProgramWait(fiber))

@@ -60,7 +60,6 @@ if TYPE_CHECKING:
     from effactor.actors._ref import HowToStop
     from effactor.programs._exits import Exit
     from effactor_interpreters.fibers.attempts import Attempts
-    from effactor_interpreters.fibers.fiber import FiberDeadline
     from effactor_interpreters.runtime.state.replies import Link
     from effactor_interpreters.runtime.state.runs import Sender
     from effactor_interpreters.runtime.state.system import System
@@ -195,9 +194,6 @@ class EphemeralAsk(Fiber):
         self.parent: Fiber | None = parent
         if asker is not None:
             self.within: tuple[str, ...] = asker.within
-            # Inherit the asker's deadline, unless the asker is uninterruptible (masked).
-            if not asker.masked:
-                self.deadline: FiberDeadline | None = asker.deadline
         # The fiber to resume with the outcome. None if this ask is one of several concurrent
         # branches.
         self.performer: Fiber | None = None
@@ -396,8 +392,6 @@ def ask_ephemeral_inline(
         return NEEDS_FIBER
     if node.time_limit is not None or node.options is not None or node.name is not None:
         return NEEDS_FIBER
-    if owner.time_limit is not None or (asker is not None and asker.deadline is not None):
-        return NEEDS_FIBER
     # Skip this fast path if event listeners, tracing or inherited cancellation tokens are in use.
     # They all need a message envelope, which the fast path does not create.
     if system.observed or system.traced or system.inheritable_state_count:
@@ -417,7 +411,7 @@ def ask_ephemeral_inline(
         ask = EphemeralAsk(node, owner, asker, parent, cell)
         ask.send(None)
         return NoReplyYet(ask)
-    answer = cell.take_turn((cell, None, message), None)
+    answer = cell.take_turn((cell, None, message))
     if type(answer) not in UNFINISHED and stop_idle(cell, owner):
         return answer
 

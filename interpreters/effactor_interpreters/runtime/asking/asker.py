@@ -38,19 +38,7 @@ def time_to_wait(
     """Validate the arguments of an ask, and return its effective timeout in seconds."""
     if options is not None:
         check_options(where, options)
-    seconds = ask_seconds(system, timeout, where)
-    handler = system.current_cell()
-    if handler is None or handler.time_limit is None:
-        return seconds
-    return Asker(system).within(seconds)
-
-
-def limit_of(sender: object) -> float | None:
-    """Return the deadline of the message that *sender* is handling, in event loop time.
-
-    Return None if there is no deadline or *sender* is not an actor.
-    """
-    return sender.time_limit if isinstance(sender, Cell) else None
+    return ask_seconds(system, timeout, where)
 
 
 @final
@@ -60,45 +48,26 @@ class Asker:
     Attributes:
         fiber: The waiting program, or None for a coroutine.
         cell: The actor that the waiting code belongs to, or None.
-        sender: The same as `cell`, or the `ProgramRun` if there is no actor.
     """
 
-    __slots__ = ("cell", "fiber", "sender")
+    __slots__ = ("cell", "fiber")
 
     def __init__(self, system: System, fiber: Fiber | None = None) -> None:
         owner: Cell | ProgramRun | None = system.current_cell() if fiber is None else fiber.owner
         self.fiber: Fiber | None = fiber
         self.cell: Cell | None = owner if isinstance(owner, Cell) else None
-        self.sender: Cell | ProgramRun | None = owner or system.running
 
     @property
     def blocked(self) -> Cell | None:
         """The asking actor, or None if its wait cannot be part of a deadlock.
 
         A wait can deadlock only if nothing but the reply can end it. That rules out a wait with a
-        deadline, and a program's concurrent branch, which other branches can interrupt.
+        timeout, and a program's concurrent branch, which other branches can interrupt.
         """
         fiber = self.fiber
-        if fiber is not None and (fiber.parent is not None or fiber.deadline is not None):
+        if fiber is not None and fiber.parent is not None:
             return None
         return None if self.cell is None or self.cell.has_timeout else self.cell
-
-    def within(self, timeout: float | None) -> float | None:
-        """Shorten *timeout*, in seconds, so that it does not exceed the asker's own deadline."""
-        limits = [] if timeout is None else [timeout]
-        fiber = self.fiber
-        # Turn the program's deadline into a timeout for the ask. Skip this if the deadline will
-        # interrupt the fiber anyway (`interrupts_fiber`), or if the fiber is uninterruptible
-        # (`masked`).
-        if (
-            fiber is not None
-            and fiber.deadline
-            and not (fiber.deadline.interrupts_fiber or fiber.masked)
-        ):
-            limits.append(max(0.0, fiber.deadline.at - fiber.owner.clock()))
-        if isinstance(self.sender, Cell) and self.sender.time_limit is not None:
-            limits.append(max(0.0, self.sender.time_limit - self.sender.clock()))
-        return min(limits, default=None)
 
     def deadlock(self, cell: Cell, about: object) -> Deadlock | None:
         """Return a `Deadlock` error if waiting for *cell* would never end, otherwise None.

@@ -219,9 +219,9 @@ def on_external_ask(cell: Cell, reply: Reply, message: object) -> None:
         return
     if isinstance(reply, FiberWait):
         fiber = reply.fiber
-        # Skip the deadlock check if the sender is a concurrent branch or has a deadline, because an
-        # interrupt can still end its wait.
-        if fiber is None or fiber.parent is not None or fiber.deadline is not None:
+        # Skip the deadlock check if the sender is a concurrent branch, because an interrupt can
+        # still end its wait.
+        if fiber is None or fiber.parent is not None:
             return
         owner = fiber.owner
     else:

@@ -14,7 +14,7 @@ from effactor.actors._envelope import SendOptions
 from effactor.streams._iterated import Iterated
 from effactor.streams._running import nothing_to_acknowledge
 from effactor_interpreters.fibers.timer_labels import ask_timeout_label
-from effactor_interpreters.runtime.asking.asker import Asker, ask_seconds, limit_of
+from effactor_interpreters.runtime.asking.asker import Asker, ask_seconds
 from effactor_interpreters.runtime.asking.deadlocks import Party, external_consumer
 from effactor_interpreters.runtime.asking.streamed_reply import StreamedReply
 from effactor_interpreters.runtime.asking.subtasks import new_envelope
@@ -224,7 +224,7 @@ def wait_for_item(
     """
     cell = stream.cell
     message = stream.envelope.message
-    timeout = asker.within(stream.timeout)
+    timeout = stream.timeout
     if timeout is None and not stream.has_pending_item:
         deadlock = asker.deadlock(cell, message)
         if deadlock is not None:
@@ -276,5 +276,5 @@ def stream_to(
     check_on_loop(system, "ask_stream")
     asker = system.actor_or_run()
     seconds = ask_seconds(system, timeout, "ask_stream")
-    envelope = new_envelope(cell, message, "ask", asker, options, limit_of(asker))
+    envelope = new_envelope(cell, message, "ask", asker, options, None)
     return StreamedReply(envelope, seconds, ahead)

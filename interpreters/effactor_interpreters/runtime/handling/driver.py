@@ -50,7 +50,6 @@ from effactor_interpreters.runtime.state.replies import (
     handler_ended,
     handler_failed,
     settle,
-    time_limit_of,
 )
 from effactor_interpreters.runtime.state.stash import stash_message
 from effactor_interpreters.runtime.state.system import PROGRAM_DEPTH_RESERVE, System
@@ -130,7 +129,7 @@ def _drive(driver: Driver) -> Steps[None]:
                         answer, Program
                     ):
                         yield  # the stack is too deep, so start the program from the event loop
-                    answer = yield from cell.finish(answer, item, cell.time_limit)
+                    answer = yield from cell.finish(answer, item)
         except BaseException as error:
             answer = _on_inline_error(cell, item, driver.reply, error)
             if answer is None:
@@ -240,7 +239,7 @@ def batch(cell: Cell, inbox: Any) -> Steps[None]:
                     if reply is None:
                         continue  # the common case: a tell needs no reply
                 elif isinstance(answer, WORK):
-                    answer = yield from cell.finish(answer, item, time_limit_of(reply))
+                    answer = yield from cell.finish(answer, item)
             elif type(item) is MessageEnvelope:
                 message = item.message
                 answer = yield from receive(item, cell)

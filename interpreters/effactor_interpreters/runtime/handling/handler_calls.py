@@ -57,7 +57,7 @@ def call_handler(
 @coroutine
 def finish_work(cell: Cell, envelope: MessageEnvelope, message: object, work: object) -> Steps[Any]:
     """Run the program or awaitable that a handler returned, and return its result."""
-    answer = yield from cell.finish(work, message, envelope.limit)
+    answer = yield from cell.finish(work, message)
     if answer is STASHED:
         envelope.stashed = True
     return answer

@@ -87,7 +87,6 @@ def receive(envelope: MessageEnvelope, cell: Cell, *, is_prepared: bool = False)
     is_traced = system.traced
     if is_traced and Delivered in system.events.wanted:
         system.events.emit(Delivered(envelope, message, system.loop.time()))
-    cell.time_limit = envelope.limit  # the handler's own asks inherit the sender's deadline
     try:
         if configuration is None or not configuration.middlewares:
             answer = call_handler(cell, envelope, message)
@@ -124,7 +123,6 @@ def receive(envelope: MessageEnvelope, cell: Cell, *, is_prepared: bool = False)
             raise
         answer = None
     finally:
-        cell.time_limit = None
         envelope.is_being_handled = False
         # Later messages may keep a reference to this envelope. Clear these fields, so that they do
         # not also keep the reply and an ever-growing chain of causes alive.

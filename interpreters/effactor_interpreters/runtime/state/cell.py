@@ -273,15 +273,11 @@ class Cell(FiberOwner, TurnTaker["System"]):
         """Handle a batch of items from the deque *inbox*, until a handler has to wait."""
         raise NotImplementedError
 
-    def finish(
-        self, work: Any, message: object = NO_MESSAGE, time_limit: float | None = None
-    ) -> GeneratorCoroutine[Any, Any]:
+    def finish(self, work: Any, message: object = NO_MESSAGE) -> GeneratorCoroutine[Any, Any]:
         """Run the program or coroutine that a handler or hook returned, and return its result."""
         raise NotImplementedError
 
-    def run_program(
-        self, program: Program[Any, Any, Any], time_limit: float | None = None
-    ) -> GeneratorCoroutine[Any, Any]:
+    def run_program(self, program: Program[Any, Any, Any]) -> GeneratorCoroutine[Any, Any]:
         """Run a program on behalf of this actor."""
         raise NotImplementedError
 

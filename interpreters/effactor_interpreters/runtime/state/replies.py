@@ -197,11 +197,6 @@ class FiberWait:
         self.timer: TimerHandle | None = None
         self.end: tuple[Cell, int] | None = None
 
-    @property
-    def time_limit(self) -> float | None:
-        """The asking program's deadline in event loop time, or None."""
-        return None if self.fiber is None else self.fiber.time_limit
-
     def done(self) -> bool:
         """Return whether the reply is settled or the sender has stopped waiting."""
         return self.fiber is None
@@ -302,12 +297,6 @@ def redirect(reply: Reply, target: Cell) -> None:
     redirect_itself = getattr(reply, "redirect", None)
     if redirect_itself is not None:
         redirect_itself(target)
-
-
-def time_limit_of(reply: Reply | None) -> float | None:
-    """Return the deadline of whoever is waiting for *reply*, in event loop time."""
-    limit: float | None = getattr(reply, "time_limit", None)
-    return limit
 
 
 def settle(reply: Reply | None, value: object = None) -> None:

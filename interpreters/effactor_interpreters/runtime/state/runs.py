@@ -130,9 +130,8 @@ class ProgramRun(FiberOwner):
 
     # ------------------------------------------------------------ owner of the fiber
 
-    # Code that takes a `Sender` reads these `Cell` fields. For a run they are always None.
+    # Code that takes a `Sender` reads this `Cell` field. For a run it is always None.
     extras_if_made: None = None
-    time_limit: None = None
 
     def run_fiber(self, fiber: Fiber) -> None:
         """Resume the fiber now."""

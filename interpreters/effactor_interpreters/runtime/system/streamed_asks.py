@@ -11,7 +11,7 @@ from typing_extensions import override
 from effactor.actors._streamed_replies import AskStream, CloseReplies, NextReply, Replies
 from effactor_interpreters.fibers.outcomes import SUSPENDED, OperationFailed
 from effactor_interpreters.runtime.actors.finding import no_actor_error, receiver
-from effactor_interpreters.runtime.asking.asker import Asker, ask_seconds, limit_of
+from effactor_interpreters.runtime.asking.asker import Asker, ask_seconds
 from effactor_interpreters.runtime.asking.deadlocks import Party, external_consumer
 from effactor_interpreters.runtime.asking.reply_consumers import wait_for_item
 from effactor_interpreters.runtime.asking.streamed_reply import StreamedReply
@@ -40,9 +40,7 @@ def _ask(operation: AskStream[Any, Any], fiber: Fiber) -> Replies[Any, Any]:
     if cell is None:
         raise OperationFailed(no_actor_error(system, ref, message))
     timeout = ask_seconds(system, operation.time_limit, "free_ask_stream")
-    limits = [limit for limit in (fiber.time_limit, limit_of(owner)) if limit is not None]
-    limit = min(limits, default=None)
-    envelope = new_envelope(cell, message, "ask", owner, operation.options, limit)
+    envelope = new_envelope(cell, message, "ask", owner, operation.options, None)
     stream = StreamedReply(envelope, timeout, operation.credits)
     replies: Replies[Any, Any] = Replies(ref, message, stream)
     # Remove the finalizer when the stream ends. Otherwise finalizers would pile up in a

@@ -228,14 +228,12 @@ class TurnTaker(Generic[S]):
     https://github.com/agronholm/anyio/blob/4.17.0/src/anyio/_backends/_asyncio.py
     """
 
-    __slots__ = ("driver", "state", "time_limit", "variables")
+    __slots__ = ("driver", "state", "variables")
 
     def __init__(self, variables: Context, state: int = IDLE) -> None:
         self.state: int = state
         self.driver: Driver | None = None
         self.variables: Context = variables  # the context in which the handlers run
-        # The deadline of the current message's sender, in event loop time.
-        self.time_limit: float | None = None
 
     # ------------------------------------------------------------ implemented by `Cell`
 
@@ -283,7 +281,7 @@ class TurnTaker(Generic[S]):
         elif self.state == RESUMING:
             self.variables.run(self._step, None)
 
-    def take_turn(self, request: object, time_limit: float | None) -> object:
+    def take_turn(self, request: object) -> object:
         """Run the handlers for *request*, which describes one message or a batch.
 
         Return the result, or `WAITS` if a handler suspends before finishing.
@@ -293,7 +291,6 @@ class TurnTaker(Generic[S]):
         driver = pool.pop() if pool else system.new_driver()
         self.driver = driver
         self.state = RUNNING
-        self.time_limit = time_limit
         try:
             waited = self.variables.run(as_task, self, system.loop, driver.send, request)
         except BaseException as error:
@@ -338,7 +335,6 @@ class TurnTaker(Generic[S]):
     def end_turn(self) -> None:
         """Become idle, and schedule the actor again if messages are waiting."""
         self.driver = None
-        self.time_limit = None
         if self.state != STOPPED:
             self.state = IDLE
             if self.mailbox is not None:

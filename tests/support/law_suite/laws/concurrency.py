@@ -184,10 +184,9 @@ def at_least_returns_successes_and_failures(
 # ------------------------------------------------------------ timeouts
 
 
-@law("concurrency", "p.timeout(an hour) ~ p, and p.deadline(an hour) ~ p")
+@law("concurrency", "p.timeout(an hour) ~ p")
 def a_timeout_that_does_not_expire_changes_nothing(same: Same, p: AnyProgram) -> None:
     same(p.timeout(HOUR), p)
-    same(p.deadline(HOUR), p)
 
 
 @law("concurrency", "s.timeout(0) ~ s")
