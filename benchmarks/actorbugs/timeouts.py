@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import time
 from dataclasses import dataclass
 from functools import partial
@@ -21,7 +22,7 @@ from effactor import (
     program,
     pure,
 )
-from effactor.actors import Cancellable, stash, unstash_all
+from effactor.actors import stash, unstash_all
 from effactor.errors import AskFailed
 from effactor.interpreters import Simulation
 
@@ -118,18 +119,19 @@ class Session(Actor[Touch | Expire]):
     def __init__(self, *, numbers: bool) -> None:
         self.numbers = numbers
         self.generation = 0
-        self.timer: Cancellable | None = None
+        self.timer: asyncio.TimerHandle | None = None
         self.touched = 0.0
         self.was_idle: float | None = None
 
     @handler
     def touch(self, message: Touch) -> None:
         if self.timer is not None:
-            # Bug: this cannot take back what the timer has told already.
+            # Bug: unlike an actor's own timer, asyncio's cannot take back what it has told already.
             self.timer.cancel()
         self.generation += 1
         self.touched = time.monotonic()
-        self.timer = self.context.schedule_once(self.IDLE, Expire(self.generation))
+        tell = self.context.self_ref.tell_nowait
+        self.timer = asyncio.get_running_loop().call_later(self.IDLE, tell, Expire(self.generation))
 
     @handler
     def expire(self, message: Expire) -> None:

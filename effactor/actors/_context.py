@@ -312,17 +312,21 @@ class Cancellable(Protocol):
     """A timer of `self.context`, which can be cancelled."""
 
     def cancel(self) -> bool:
-        """Cancel the timer. It sends no more messages.
+        """Cancel the timer. It delivers no more messages.
+
+        This also cancels a message that is already in a mailbox or a stash of this process.
 
         Returns:
-            True if the timer was active; else False. A message that is already in the mailbox stays
-            there.
+            True if the timer was active or its message was waiting; else False.
         """
         ...
 
 
 class Scheduling(Protocol):
-    """Timers of an actor. They are cancelled when the actor restarts, stops or crashes."""
+    """Timers of an actor. They are cancelled when the actor restarts, stops or crashes.
+
+    A restart also cancels the waiting messages that these timers have sent to the actor itself.
+    """
 
     def schedule_once(
         self, delay: Duration, message: M, to: ActorRef[M] | None = None

@@ -16,9 +16,15 @@ from effactor.programs._operation import Operation
 from effactor.programs._program import Program
 
 
+class _WeaklyReferenced:
+    """Lets an interpreter keep a timer's state for just as long as the timer can be cancelled."""
+
+    __slots__ = ("__weakref__",)
+
+
 @final
 @structure.slotted
-class Timer:
+class Timer(_WeaklyReferenced):
     """A timer of `schedule_once`, which can be cancelled. Timers are compared by identity.
 
     Attributes:
@@ -34,10 +40,13 @@ class Timer:
     message: Any
 
     def cancel(self) -> Program[bool]:
-        """Cancel the timer, so that the message is not sent.
+        """Cancel the timer, so that the message is not handled.
+
+        This also cancels a message that is already in a mailbox or a stash of this process.
 
         Returns:
-            A program that returns True if the timer was active, else False.
+            A program that returns True if it was in time, and False if the receiver has already
+            taken the message or the timer has ended.
         """
         return CancelTimer(self)
 

@@ -122,7 +122,7 @@ def test_ticks_do_not_pile_up_for_a_slow_actor(world: World) -> None:
             return self.context.every(10, Tick(1))
 
         timer = await clock.ask(begin)
-        await asyncio.sleep(109)
+        await asyncio.sleep(117)
         assert timer.cancel()
         await asyncio.sleep(100)
 

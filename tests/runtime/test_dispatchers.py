@@ -293,9 +293,9 @@ async def test_timers_and_subscriptions_are_not_cancelled_from_a_thread(
         await ref.ask(Work(misuse))
         await system.spawn(Blocking, "heard")
         await asyncio.sleep(2.5)
-        every.cancel()
     assert len(heard) == 1
     assert (await ref.ask(Work(everything)))[2:4] == ["once", "every"]
+    every.cancel()
 
 
 async def test_a_thread_tells_its_own_actor_and_others(system: ActorSystem) -> None:

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any
 
 from effactor.actors._behavior import NoGuardHolds
 from effactor_interpreters.runtime.handling.slow_handlers import StepTimer
+from effactor_interpreters.runtime.state.envelope import TIMER_CANCELLED
 from effactor_interpreters.runtime.state.handler_outcomes import COROUTINE, STASHED
 from effactor_interpreters.runtime.turns.current_task import Steps, coroutine
 
@@ -27,11 +28,17 @@ def call_handler(
 
     Raises:
         Unhandled: If no handler takes the message.
+        MessageDropped: If the message is from a cancelled timer.
     """
     if cell.system.slow is not None and not is_timed:
         timer = StepTimer(cell, type(message))
         answer = timer.run(partial(call_handler, is_timed=True), cell, envelope, message)
         return timer.awaiting(answer) if type(answer) is COROUTINE else answer
+    if envelope.timer is not None:
+        # The timer may have been cancelled while a middleware was waiting.
+        if envelope.timer.is_cancelled:
+            envelope.drop(TIMER_CANCELLED)
+        envelope.timer.take()
     behavior = cell.behavior
     kind = type(message)
     handler = behavior.every.get(kind)

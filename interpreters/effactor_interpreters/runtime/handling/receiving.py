@@ -37,7 +37,11 @@ from effactor_interpreters.runtime.handling.middleware import (
     wait_for_handler,
 )
 from effactor_interpreters.runtime.state.dead_letters import Refusal
-from effactor_interpreters.runtime.state.envelope import ACTS_FOR, MessageEnvelope
+from effactor_interpreters.runtime.state.envelope import (
+    ACTS_FOR,
+    MessageEnvelope,
+    is_from_cancelled_timer,
+)
 from effactor_interpreters.runtime.state.handler_outcomes import COROUTINE, STASHED, WORK, is_closed
 from effactor_interpreters.runtime.turns.current_task import Steps, coroutine
 
@@ -294,8 +298,9 @@ def _receive_within_limits(envelope: MessageEnvelope, cell: Cell) -> Steps[Any]:
         if (token is not None and token.cancelled) or (stream is not None and stream.closed):
             yield from _forget_late_cancellation(cell)
         configuration = envelope.cell.configuration
-        if configuration is not None and configuration.policy is not None and not envelope.stashed:
-            configuration.policy.on_handled(envelope.cell, envelope.message)
+        policy = None if configuration is None else configuration.policy
+        if policy is not None and not envelope.stashed and not is_from_cancelled_timer(envelope):
+            policy.on_handled(envelope.cell, envelope.message)
 
 
 @coroutine

@@ -31,7 +31,11 @@ from effactor_interpreters.runtime.lifecycle.start_and_stop import (
 from effactor_interpreters.runtime.state import replies
 from effactor_interpreters.runtime.state.cell_extras import instance_of
 from effactor_interpreters.runtime.state.dead_letters import UNSTARTED
-from effactor_interpreters.runtime.state.envelope import unpack_item, unwrap_message
+from effactor_interpreters.runtime.state.envelope import (
+    is_from_cancelled_timer,
+    unpack_item,
+    unwrap_message,
+)
 from effactor_interpreters.runtime.state.handler_outcomes import error_for_sender, is_fatal
 from effactor_interpreters.runtime.state.stash import take_user_messages, unstash_all
 from effactor_interpreters.runtime.state.system_messages import Restart
@@ -117,7 +121,7 @@ def _back_off(cell: Cell, delay: float) -> Steps[None]:
 def _begin_instance(cell: Cell, error: BaseException) -> Steps[BaseException | None]:
     """Create the new instance and run its hooks. Return the exception if that fails."""
     extras = cell.extras
-    extras.instance += 1
+    extras.instance += 1  # this also cancels the messages of the old instance's timers to itself
     extras.restarts_of_children = None  # the new instance counts its children's restarts from zero
     try:
         for middleware in middlewares_of(cell):
@@ -188,6 +192,8 @@ def wait_unstarted(cell: Cell, error: BaseException) -> Steps[None]:
     cast("Any", placeholder).keep_children = keeps_children
     cell.adopt(placeholder)
     for item in take_user_messages(cell):
+        if is_from_cancelled_timer(item):
+            continue
         content, reply = unpack_item(item)
         message = unwrap_message(content)
         if reply is None:

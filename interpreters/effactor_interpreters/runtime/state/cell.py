@@ -317,6 +317,10 @@ class Cell(FiberOwner, TurnTaker["System"]):
         if type(message) is MessageEnvelope:
             if self.system.traced and (reply is None or not reply.done()):
                 emit_dropped(message, stopped_error(self, message.message))
+            if message.timer is not None:
+                if message.timer.is_cancelled:
+                    return
+                message.timer.take()
             message = message.message
         if isinstance(message, SystemMessage) and message.carries_message:
             message = message.about

@@ -142,11 +142,16 @@ def refuse(
     """Reject a message: fail an ask, or record a tell as a dead letter.
 
     *reply* is None for a tell. If *is_kept* is false, the dead letter is not stored in
-    `system.dead_letters`. If *envelope* is given, a `Dropped` event is emitted.
+    `system.dead_letters`. If *envelope* is given, a `Dropped` event is emitted. A cancelled timer's
+    message is no dead letter.
     """
     error = refusal.error
     if envelope is not None:
         emit_dropped(envelope, error)
+        if envelope.timer is not None:
+            if envelope.timer.is_cancelled:
+                return
+            envelope.timer.take()
     if reply is None:
         reason = error.reason if isinstance(error, MessageDropped) else str(error)
         lost = _CAUSE_OF_ERROR.get(class_of(error), "")

@@ -1,11 +1,11 @@
 """`MessageEnvelope`: a message with its sender, deadline, headers and the like.
 
 Most messages travel bare, that is, without an envelope. A message is put into an envelope if its
-sender adds something (headers, a priority, a cancellation token, the key of a `retry`; a deadline,
-if the message has to wait), or if its receiver needs more than the message: it has middleware, its
-handlers read `self.context.message`, its mailbox has priorities, or somebody listens to events. An
-actor whose handlers overlap also needs to know which message has caused another: see
-`MessageQueue.takes_bare`.
+sender adds something (headers, a priority, a cancellation token, the key of a `retry`, the flag of
+a timer; a deadline, if the message has to wait), or if its receiver needs more than the message: it
+has middleware, its handlers read `self.context.message`, its mailbox has priorities, or somebody
+listens to events. An actor whose handlers overlap also needs to know which message has caused
+another: see `MessageQueue.takes_bare`.
 
 So a mailbox item is one of three things: a bare message, a `Question` (a bare message and its reply
 object), or an envelope. `item_of` and `unpack_item` convert them.
@@ -43,8 +43,10 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.state.configuration import Routing
     from effactor_interpreters.runtime.state.replies import Reply, Waiting
     from effactor_interpreters.runtime.state.runs import Sender
+    from effactor_interpreters.runtime.state.timers import TimerMessage
 
 _STEP_CAUSE: Final = "effactor-step-cause"  # the header that carries `step_cause` between processes
+TIMER_CANCELLED: Final = "its timer was cancelled"
 _NO_HEADERS: Final[Mapping[str, Any]] = MappingProxyType({})
 
 ACTS_FOR: Final[ContextVar[MessageEnvelope | Routing | None]] = ContextVar(
@@ -130,6 +132,7 @@ class MessageEnvelope:
     full: Full | None = None
     tell_waiter: Waiting | None = None  # a `tell` waits on this until another process confirms
     has_expiry_timer: bool = False  # whether a timer will fail the ask when its time to live ends
+    timer: TimerMessage | None = None  # set if a timer has sent the message
 
     # Fields used while the message is being handled.
     stream: ItemSink | None = None  # set if the sender wants a streamed reply
@@ -203,7 +206,7 @@ class MessageEnvelope:
         # by the sender.
         self.reply: Reply | None = None
         # True if the message needs no special treatment: it has no options, cancellation token,
-        # stream, `trail` or propagated context variables.
+        # stream, timer, `trail` or propagated context variables.
         self.is_simple: bool = options is None
         self.handled_by: Cell = cell  # the cell that runs the handler, which may be a pool worker
         self.is_being_handled: bool = False  # true while the handler is running
@@ -390,11 +393,18 @@ class MessageEnvelope:
 
     # ------------------------------------------------------------ cancellation and expiry
 
+    def set_timer(self, timer: TimerMessage) -> None:
+        """Mark this as a timer's message, which is skipped if the timer is cancelled."""
+        self.timer = timer
+        self.is_simple = False
+
     def reason_to_skip(self) -> AskFailed | None:
         """Return the error to report if the message was cancelled or has expired, else None."""
         token = self.cancellation
         if token is not None and token.cancelled:
             return self.cancelled_error()
+        if self.timer is not None and self.timer.is_cancelled:
+            return MessageDropped(self.cell.full_path, self.message, TIMER_CANCELLED)
         time_to_live = self.time_to_live
         if time_to_live is not None and self.cell.system.time() - self.sent > time_to_live:
             return self.expired_error()
@@ -449,6 +459,11 @@ def unpack_item(item: object) -> tuple[object, Reply | None]:
     if type(item) is MessageEnvelope:
         return item, item.reply
     return item, None
+
+
+def is_from_cancelled_timer(item: object) -> bool:
+    """Return whether *item* is a cancelled timer's message. Its loss is no dead letter."""
+    return type(item) is MessageEnvelope and item.timer is not None and item.timer.is_cancelled
 
 
 def unwrap_message(message: object) -> object:

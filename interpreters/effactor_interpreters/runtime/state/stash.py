@@ -11,7 +11,12 @@ from typing import TYPE_CHECKING, Any, Final, cast
 
 from effactor.actors._ref import binding_of
 from effactor.actors._stash_and_become import Stash, UnstashAll
-from effactor_interpreters.runtime.state.envelope import MessageEnvelope, item_of, unpack_item
+from effactor_interpreters.runtime.state.envelope import (
+    MessageEnvelope,
+    is_from_cancelled_timer,
+    item_of,
+    unpack_item,
+)
 from effactor_interpreters.runtime.state.handler_outcomes import NO_MESSAGE, STASHED
 from effactor_interpreters.runtime.state.mailbox import (
     MessageQueue,
@@ -76,6 +81,8 @@ STASHING: Final[dict[type[Any], Callable[[Any, Fiber], Any]]] = {
 def stash_message(cell: Cell, message: object, reply: Reply | None) -> None:
     """Add a message and its reply object to the stash."""
     item = item_of(message, reply)
+    if type(item) is MessageEnvelope and item.timer is not None:
+        item.timer.put_back()
     cell = cell.front
     if cell.is_alive:
         cell.extras.stashed.append(item)
@@ -86,7 +93,7 @@ def stash_message(cell: Cell, message: object, reply: Reply | None) -> None:
 
 
 def take_stashed(cell: Cell) -> list[object]:
-    """Empty the stash and return its items in order, leaving out cancelled asks."""
+    """Empty the stash and return its items in order, leaving out cancelled messages."""
     extras = cell.extras_if_made
     if extras is None or not extras.stashed:
         return []
@@ -95,7 +102,8 @@ def take_stashed(cell: Cell) -> list[object]:
     items: list[object] = []
     for item in stashed:
         _message, reply = unpack_item(item)
-        if reply is None or not reply.done():
+        is_given_up = reply is not None and reply.done()
+        if not is_given_up and not is_from_cancelled_timer(item):
             items.append(item)
     return items
 

@@ -26,13 +26,16 @@ class SystemMessage:
     Attributes:
         waits_for_messages: Whether all earlier messages must be handled first, even if the mailbox
             reorders messages.
-        carries_message: Whether `about` is a user's message, which may become a dead letter.
     """
 
     __slots__ = ()
 
     waits_for_messages: bool = False
-    carries_message: bool = False
+
+    @property
+    def carries_message(self) -> bool:
+        """Whether `about` is a user's message, which may become a dead letter."""
+        return False
 
     @property
     def about(self) -> object:

@@ -15,14 +15,21 @@ from typing_extensions import override
 from effactor._internal.fields import brief
 from effactor._internal.quoting import quoted
 from effactor.actors._timers import CancelTimer, ScheduleOnce, Timer
-from effactor_interpreters.runtime.actors.finding import known_cell, tell_from_timer
+from effactor_interpreters.runtime.actors.finding import (
+    dead_letter_for_missing,
+    known_cell,
+    receiver,
+)
+from effactor_interpreters.runtime.asking.subtasks import new_envelope
 from effactor_interpreters.runtime.state.cell import Cell
 from effactor_interpreters.runtime.state.envelope import (
     MessageEnvelope,
     attributed_to_message,
     envelope_of,
+    in_envelope,
 )
 from effactor_interpreters.runtime.state.loop_checks import check_on_loop
+from effactor_interpreters.runtime.state.mailbox import inbox_at_server, on_ask_cancelled
 from effactor_interpreters.runtime.state.runs import acting_as
 from effactor_interpreters.runtime.state.system_messages import SystemMessage
 
@@ -33,6 +40,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.fibers.fiber import Fiber
     from effactor_interpreters.runtime.state.runs import Sender
     from effactor_interpreters.runtime.state.system import System
+    from effactor_interpreters.runtime.state.timers import TimerMessage
     from effactor_interpreters.runtime.turns.current_task import Steps
 
 
@@ -54,12 +62,61 @@ def tell_after_delay(
         system.timers.remove(timer)
         # Send the message on behalf of the actor that scheduled it, even if that actor has stopped.
         with acting_as(sender), attributed_to_message(sender, envelope):
-            tell_from_timer(system, ref, message)
+            _tell(timer, sender, ref, message)
 
     what = f"schedule_once of {type(message).__name__} to {ref.path}"
     handle = system.world.call_later(operation.delay, system.carrier.for_timer(fire), what)
     owner = sender.front if isinstance(sender, Cell) else None
     system.timers.add(timer, owner, handle)
+
+
+def _tell(timer: object, sender: Sender, ref: ActorRef[Any], message: object) -> None:
+    """Send a timer's message. If the receiver does not accept it, record a dead letter.
+
+    A timer can neither wait for room in the mailbox nor handle an error.
+    """
+    system = sender.system
+    try:
+        target = receiver(system, ref)
+        if target is None:
+            dead_letter_for_missing(system, ref, message)
+        elif target.is_elsewhere or inbox_at_server(target) is not None:
+            target.tell_nowait(message)
+        else:
+            _tell_in_this_process(timer, sender, target, message)
+    except Exception as error:
+        system.dead_letter(message, f"/{system.name}{ref.path}", str(error))
+
+
+def _tell_in_this_process(timer: object, sender: Sender, target: Cell, message: object) -> None:
+    """Send a message that can still be cancelled.
+
+    Raises:
+        MailboxFull: If there is no room.
+    """
+    flag = _new_flag(timer, sender, target)
+    envelope = new_envelope(target, message, "tell", sender, None, None)
+    envelope.set_timer(flag)
+    target.system.world.deliver(target, envelope)
+    if envelope.full is not None and target.queue is not None:
+        flag.take()
+        raise target.queue.report_full(envelope)
+
+
+def _new_flag(timer: object, sender: Sender, target: Cell) -> TimerMessage:
+    is_own = isinstance(sender, Cell) and sender.front is target
+    return sender.system.timers.new_message(timer, target if is_own else None)
+
+
+def _cancel(system: System, timer: object, ref: ActorRef[Any]) -> bool:
+    """Cancel a timer and its waiting messages. Return whether there was anything to cancel."""
+    was_pending = system.timers.remove(timer)
+    if not system.timers.cancel_messages(timer):
+        return was_pending
+    target = known_cell(system, ref)
+    if target is not None and target.queue is not None:
+        on_ask_cancelled(target)  # frees the message's room in a bounded mailbox
+    return True
 
 
 def _schedule_once(operation: ScheduleOnce[Any], fiber: Fiber) -> Timer:
@@ -69,8 +126,7 @@ def _schedule_once(operation: ScheduleOnce[Any], fiber: Fiber) -> Timer:
 
 
 def _cancel_timer(operation: CancelTimer[Any], fiber: Fiber) -> bool:
-    system: System = fiber.owner.system
-    return system.timers.remove(operation.timer)
+    return _cancel(fiber.owner.system, operation.timer, operation.timer.ref)
 
 
 SCHEDULING: Final[dict[type[Any], Callable[[Any, Fiber], object]]] = {
@@ -80,7 +136,7 @@ SCHEDULING: Final[dict[type[Any], Callable[[Any, Fiber], object]]] = {
 """The implementations of the timer operations, by operation type."""
 
 
-@dataclass(eq=False, repr=False, slots=True)
+@dataclass(eq=False, repr=False, slots=True, weakref_slot=True)
 class Scheduled:
     """A timer of `self.context` that sends a message."""
 
@@ -90,9 +146,9 @@ class Scheduled:
     _when: str  # such as "once" or "every 5 s", for `repr`
 
     def cancel(self) -> bool:
-        """Cancel the timer. Return whether it was still active."""
+        """Cancel the timer and its waiting message. Return whether that came in time."""
         check_on_loop(self._owner.system, "cancel")
-        return self._owner.system.timers.remove(self)
+        return _cancel(self._owner.system, self, self._ref)
 
     @override
     def __repr__(self) -> str:
@@ -139,18 +195,18 @@ class Recurring(Scheduled):
             if can_recur:
                 self._schedule_next()
             else:
-                self.cancel()
+                self._owner.system.timers.remove(self)
 
     def _send_tick(self) -> bool:
         """Send the message, and return whether the timer should keep running."""
         ref = self._ref
         target = known_cell(self._owner.system, ref)
         if target is None or target.closed:
-            tell_from_timer(self._owner.system, ref, self._message)  # becomes a dead letter
+            _tell(self, self._owner, ref, self._message)  # becomes a dead letter
             # The receiver is gone. Keep the timer running only if the ref was made from a path,
             # because a new actor may later start at that path.
             return ref.incarnation is None
-        self._last_tick = Tick(target, self._message)
+        self._last_tick = Tick(target, self._message, _new_flag(self, self._owner, target))
         target.system.world.deliver(target, self._last_tick)
         return True
 
@@ -159,16 +215,20 @@ class Recurring(Scheduled):
 class Tick(SystemMessage):
     """Wraps a message from `every`, so that the timer can see whether it is still queued."""
 
-    carries_message = True
-
     target: Cell  # the receiver
     message: object
+    flag: TimerMessage | None = None  # None if the timer is in another process
     taken: bool = False  # whether the receiver has taken the tick from its mailbox
 
     @property
     def is_waiting(self) -> bool:
         """Whether the tick is still in transit or in the mailbox."""
         return not self.taken and not self.target.closed
+
+    @property
+    @override
+    def carries_message(self) -> bool:
+        return self.flag is None or not self.flag.is_cancelled
 
     @property
     @override
@@ -183,5 +243,10 @@ class Tick(SystemMessage):
 def take_tick(cell: Cell, tick: Tick) -> Steps[None]:
     """Unwrap a tick, and queue its message to be handled next."""
     tick.taken = True
-    cell.put_first(tick.message)
+    envelope = in_envelope(cell, tick.message, None)
+    # No running handler waits for a tick, so a restart of a concurrent actor must hold it back.
+    envelope.caused_by = None
+    if tick.flag is not None:
+        envelope.set_timer(tick.flag)
+    cell.put_first(envelope)
     yield from ()  # functions that handle system messages must be generators
