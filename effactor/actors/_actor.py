@@ -189,6 +189,7 @@ class Actor(Generic[M_contra]):
     The type argument lists the message types: `class Counter(Actor[Inc | Get])`. Write a `@handler`
     for each type, or one `on_receive` for all. A handler may be a `def` or an `async def`. If it
     returns a `Program`, the program runs as this actor. An actor handles one message at a time.
+    Hooks such as `on_started` are found by name, so give them `@override` to catch a misspelling.
 
     `class Card(Actor[Charge], persistent="card")` makes the actors of a class persistent. They need
     `save_state`, `load_state`, a name or a virtual id, and `ActorSystem(store=...)`. The state, the

@@ -9,7 +9,6 @@ from __future__ import annotations
 import inspect
 import types
 import typing
-from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from effactor._internal.quoting import class_of, quoted
@@ -28,6 +27,7 @@ from effactor.actors._annotations import (
 from effactor.actors._behavior import Behavior, Rule, Rules
 from effactor.actors._handler import handler_mark_of, refuse_generator, resolve_handler_mark
 from effactor.actors._message import Terminated
+from effactor.programs._structure import defined_at, function_behind
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
@@ -36,6 +36,11 @@ if TYPE_CHECKING:
 
 
 _BEHAVIOR = "__effactor_behavior__"
+
+# The hooks that may return a program. `subscriptions` is missing, because it may be a generator.
+_HOOKS = ("on_started", "on_stopped", "on_pre_restart", "on_restart", "save_state", "load_state")
+# The names of hooks in Pykka and Faust, and our names for them.
+_FOREIGN_HOOKS = {"on_start": "on_started", "on_stop": "on_stopped"}
 
 
 def behavior_of(cls: type[Any]) -> Behavior:
@@ -48,7 +53,9 @@ def behavior_of(cls: type[Any]) -> Behavior:
     * A type in `Actor[...]` has no handler, or a handled type is missing from `Actor[...]`.
     * A handler's return annotation does not match its message's declared reply type.
     * One message type has two different priorities.
+    * A hook would never run, because it is a generator function or has another library's name.
     """
+    _check_hooks(cls)
     rules: Rules = {}
     annotation = _message_annotation(cls)
     is_open = annotation is Any or isinstance(annotation, typing.TypeVar)
@@ -82,11 +89,47 @@ def behavior_of(cls: type[Any]) -> Behavior:
                 rules[message_type] = (*guarded, *fallbacks)
     if "on_receive" in cls.__dict__:
         _check_method(cls, "on_receive", cls.__dict__["on_receive"])
+    else:
+        refuse_generator(f"{cls.__qualname__}.on_receive", cls.on_receive)  # it may be a mixin's
     behavior = Behavior(rules, cls, annotation, priorities)
     if not is_open:
         behavior.declared = tuple(dict(declared))
         _check_declared(cls, behavior.declared, behavior, rules)
     return behavior
+
+
+def _check_hooks(cls: type[Any]) -> None:
+    """Raise `TypeError` for a hook whose code would never run, also if it comes from a mixin."""
+    for name in _HOOKS:
+        hook = getattr(cls, name)
+        if inspect.isgeneratorfunction(hook):
+            advice = 'put @program above it, or remove its "yield"'
+        elif inspect.isasyncgenfunction(hook):
+            advice = 'remove its "yield", and put cleanup into on_stopped'
+        else:
+            continue
+        raise TypeError(
+            f"{cls.__qualname__}.{name}{defined_at(hook)} is a generator function, so its code "
+            f"would never run; {advice}"
+        )
+    for name, our_name in _FOREIGN_HOOKS.items():
+        method = getattr(cls, name, None)
+        if inspect.isfunction(function_behind(method)) and not _takes_message(cls, name):
+            raise TypeError(
+                f"{cls.__qualname__}.{name}{defined_at(method)} is no hook, so effactor would "
+                f"never call it; write def {our_name}(self), or give the method another name"
+            )
+
+
+def _takes_message(cls: type[Any], name: str) -> bool:
+    """Return whether a method has `@handler`, or requires a message, as a handler of `become`."""
+    method = getattr(cls, name)
+    if handler_mark_of(method) is not None:
+        return True
+    parameter = message_parameter(method)
+    if parameter is None or parameter.kind is parameter.VAR_POSITIONAL:
+        return False
+    return parameter.default is parameter.empty
 
 
 def _own_handlers(cls: type[Any]) -> dict[type[Any], dict[str, HandlerMark]]:
@@ -248,7 +291,7 @@ def handled_types(handler: Callable[[Any], Any]) -> MessageTypes:
     The types come from the `@handler` decorator, or else from the parameter's annotation. A handler
     with neither accepts `object`.
     """
-    source = _source(handler)
+    source = function_behind(handler)
     cached: MessageTypes | None = getattr(source, _HANDLED_TYPES_ATTRIBUTE, None)
     if cached is not None and isinstance(handler, types.MethodType):
         return cached
@@ -302,7 +345,7 @@ def behavior_for_become(
     If all handlers are the actor's own methods, the table is cached and shared by all actors of the
     class.
     """
-    sources = tuple(_source(handler) for handler in handlers)
+    sources = tuple(function_behind(handler) for handler in handlers)
     is_shared = all(
         isinstance(handler, types.MethodType)
         and handler.__self__ is actor
@@ -345,24 +388,13 @@ def _with_self(handler: Callable[[Any], Any], actor: object) -> Callable[[Any, A
 def _guard(handler: object) -> Callable[..., Any] | None:
     if not isinstance(handler, types.MethodType):
         return None
-    mark = handler_mark_of(_source(handler))
+    mark = handler_mark_of(function_behind(handler))
     return None if mark is None else mark.when
-
-
-def _source(handler: Any) -> Any:
-    """Return the function behind a bound method, a partial or a callable object."""
-    while isinstance(handler, partial):
-        handler = handler.func
-    if isinstance(handler, types.MethodType):
-        return handler.__func__
-    if callable(handler) and not hasattr(handler, "__qualname__"):
-        return type(handler).__call__
-    return handler
 
 
 def _owner(handler: object) -> type[Any]:
     """Return the class that defines *handler*. Its annotations may use names from that class."""
-    source = _source(handler)
+    source = function_behind(handler)
     cls: type[Any] = class_of(getattr(handler, "__self__", handler))
     for base in cls.__mro__:
         if any(value is source for value in vars(base).values()):
@@ -371,7 +403,7 @@ def _owner(handler: object) -> type[Any]:
 
 
 def _name(handler: object) -> str:
-    return str(getattr(_source(handler), "__qualname__", None) or quoted(handler))
+    return str(getattr(function_behind(handler), "__qualname__", None) or quoted(handler))
 
 
 def names_of(handlers: tuple[Callable[[Any], Any], ...]) -> tuple[str, ...]:

@@ -14,8 +14,10 @@ Do not assign to the fields of a node; `_structure` explains how nodes are imple
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Callable, Generator
-from typing import TYPE_CHECKING, Any, Generic, Never, TypeAlias, final, overload
+from types import BuiltinFunctionType, FunctionType, MethodDescriptorType, MethodType
+from typing import TYPE_CHECKING, Any, Final, Generic, Never, TypeAlias, final, overload
 
 from returns.result import Failure, Result, Success
 from typing_extensions import TypeVar, override
@@ -39,6 +41,9 @@ else:
 X = TypeVar("X", bound=BaseException)
 X2 = TypeVar("X2", bound=BaseException)
 X3 = TypeVar("X3", bound=BaseException)
+
+BUILT_IN: Final = frozenset({BuiltinFunctionType, MethodDescriptorType, type})
+"""The types of callables that are neither generator functions nor decorated with `@program`."""
 
 
 class Step(Generic[E_co, F_co]):
@@ -72,7 +77,15 @@ class Program(structure.ProgramNode, ResultLikeProgram[A_co, E_co, F_co]):
 
         Returns:
             A program that returns the new result.
+
+        Raises:
+            TypeError: If the function has `@program`. Use `bind` to run its program.
         """
+        # `map` is a common step, so an undecorated function passes without any call.
+        plain = function.__func__ if type(function) is MethodType else function
+        is_undecorated = type(plain) is FunctionType and not plain.__dict__
+        if not is_undecorated and type(plain) not in BUILT_IN:
+            structure.refuse_program_function("map", function, "write bind in place of map")
         return Map(self, function)
 
     @override
@@ -157,6 +170,7 @@ class Program(structure.ProgramNode, ResultLikeProgram[A_co, E_co, F_co]):
         Returns:
             A program that fails with the new failure if this program fails.
         """
+        structure.refuse_program_function("alt", function, "write lash in place of alt")
         return Lash(self, FailWith(function))
 
     def map_error(self, function: Callable[[E_co], E2]) -> Program[A_co, E2, F_co]:
@@ -168,6 +182,8 @@ class Program(structure.ProgramNode, ResultLikeProgram[A_co, E_co, F_co]):
         Returns:
             A program that fails with the new failure if this program fails.
         """
+        advice = "write recover_with in place of map_error"
+        structure.refuse_program_function("map_error", function, advice)
         return Lash(self, FailWith(function))
 
     @override
@@ -508,6 +524,20 @@ class Program(structure.ProgramNode, ResultLikeProgram[A_co, E_co, F_co]):
             "a Program has no truth value before it runs: "
             'get its result first, as in "if (yield from program):"'
         )
+
+    # `sys._getframe` is documented. We need it as long as we inspect the stack:
+    # https://docs.python.org/3/library/sys.html#sys._getframe
+    @override
+    def __str__(self) -> str:
+        """Return the repr. In the body of a durable, simulated or dry run, raise TypeError."""
+        structure.refuse_text_in_watched_body(self, sys._getframe(1))  # noqa: SLF001  # pyright: ignore[reportPrivateUsage]
+        return repr(self)
+
+    @override
+    def __format__(self, format_spec: str) -> str:
+        """Format the repr. In the body of a durable, simulated or dry run, raise TypeError."""
+        structure.refuse_text_in_watched_body(self, sys._getframe(1))  # noqa: SLF001  # pyright: ignore[reportPrivateUsage]
+        return super().__format__(format_spec)
 
     def __iter__(self) -> Generator[Step[E_co, F_co], Any, A_co]:
         """Support `result = yield from program` in a do-block."""

@@ -29,7 +29,7 @@ import inspect
 import re
 import sys
 from contextvars import ContextVar
-from types import CodeType, CoroutineType
+from types import CodeType, CoroutineType, FrameType, FunctionType, MethodType
 from typing import TYPE_CHECKING, Any, Final, TypeGuard, cast, dataclass_transform
 
 from returns.primitives.container import BaseContainer
@@ -48,11 +48,13 @@ P = TypeVar("P", bound="type[Any]")
 _REPR_DEPTH = 6
 _REPR_NODES = 60
 
+_INTERPRETERS: Final = "effactor_interpreters."
+
 _program_class: list[type[Any]] = []  # `register_program_class` adds `Program` here
 
 on_build: ContextVar[Callable[[object], None] | None] = ContextVar("effactor_build", default=None)
-"""A callback that each node's generated `__init__` calls with the new node. Durable and simulated
-runs set it to detect programs that are built but never run, as with a forgotten `yield from`.
+"""A callback that each node's generated `__init__` calls with the new node. Durable, simulated and
+dry runs set it to detect programs that are built but never run, as with a forgotten `yield from`.
 """
 
 
@@ -108,8 +110,8 @@ def is_program(value: object) -> TypeIs[Program[Any, Any, Any]]:
 
 def require_program(where: str, argument: str, value: object) -> Program[Any, Any, Any]:
     """Check that *value* is a program, and return it. The error explains common mistakes."""
-    if is_program(value):
-        return value
+    if isinstance(value, _program_class[0]):  # not `is_program`, to save a call in each run
+        return value  # type: ignore[no-any-return]  # pyright: ignore[reportReturnType]
     hint = ""
     if callable(value):
         hint = " (call it: it is a function that returns a program)"
@@ -164,6 +166,54 @@ def require_function(where: str, argument: str, value: object, result: str) -> N
         raise TypeError(
             f"{where}: {argument} must be a function that returns {result}, got {quoted(value)}"
         )
+
+
+def function_behind(function: Any) -> Any:
+    """Return the function behind a bound method, a partial or a callable object."""
+    while isinstance(function, functools.partial):
+        function = function.func
+    if isinstance(function, MethodType):
+        return function.__func__
+    if callable(function) and not hasattr(function, "__qualname__"):
+        return type(function).__call__
+    return function
+
+
+def refuse_program_function(where: str, function: object, advice: str) -> None:
+    """Raise `TypeError` if *function* has `@program`, because *where* would not run its program."""
+    source = function_behind(function)
+    if type(source) is not FunctionType:
+        return
+    # `functools.wraps` copies the mark of `@program` to a further wrapper, which may well run the
+    # program. So check that this function wraps the generator function itself.
+    body = vars(source).get("__effactor_program__")
+    if body is not None and body.function is vars(source).get("__wrapped__"):
+        raise TypeError(
+            f"{where}: {function_name(source)} has @program, so it returns a program, which "
+            f"{where} does not run; {advice}"
+        )
+
+
+def refuse_text_in_watched_body(program: object, caller: FrameType) -> None:
+    """Raise `TypeError` if a watched body is converting *program* to a string in *caller*.
+
+    A body is the code that the program engine calls: a do-block, a function in `map`, `bind` or
+    `handle`, and their helpers. Tests, steps and effactor itself may print programs.
+    """
+    if on_build.get() is None or _module_of(caller).startswith(("effactor.", _INTERPRETERS)):
+        return
+    frame: FrameType | None = caller
+    while frame is not None and not _module_of(frame).startswith(_INTERPRETERS):
+        frame = frame.f_back
+    if frame is not None and _module_of(frame).startswith(f"{_INTERPRETERS}fibers."):
+        raise TypeError(
+            f"{quoted(program)} is a program, not its result, so it cannot be part of a string; "
+            'write "yield from" before the call that builds it, or use repr() to show the program'
+        )
+
+
+def _module_of(frame: FrameType) -> str:
+    return str(frame.f_globals.get("__name__", ""))
 
 
 def exception_classes(where: str, classes: tuple[Any, ...]) -> tuple[type[BaseException], ...]:
@@ -367,6 +417,15 @@ def function_name(function: object) -> str:
     if name is None:
         return quoted(function)
     return str(name).replace("<locals>.", "")
+
+
+def defined_at(function: object) -> str:
+    """Return where a function is defined, as in ` (shop.py:12)`, or "" if it has no Python code."""
+    source = function_behind(function)
+    if type(source) is not FunctionType:
+        return ""
+    file = re.split(r"[/\\]", source.__code__.co_filename)[-1]
+    return f" ({file}:{source.__code__.co_firstlineno})"
 
 
 _DEFAULT_OPTIONS: list[object] = [None]

@@ -53,6 +53,7 @@ from effactor.programs._program import X2, X3, Composite, Program, Pure, X
 from effactor.programs._structure import (
     FunctionValue,
     exception_classes,
+    refuse_program_function,
     require_function,
     require_program,
     slotted,
@@ -91,6 +92,7 @@ class Stream(FunctionValue, Generic[A_co, E_co, F_co]):
     def map(self, function: Callable[[A_co], B]) -> Stream[B, E_co, F_co]:
         """Apply a function to each item."""
         require_plain_function("map", "function", function, "the new item")
+        refuse_program_function("map", function, "write traverse in place of map")
         return MapItems(self, function)
 
     def filter(self, keeps: Callable[[A_co], bool]) -> Stream[A_co, E_co, F_co]:

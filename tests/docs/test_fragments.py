@@ -97,19 +97,6 @@ def simulated(scenario: Callable[..., Any]) -> Any:
 # ------------------------------------------------------------ workflows
 
 
-@pair("workflows/operations.md", 'buy("tea")', wrong=[], right=["tea"])
-def test_a_forgotten_yield_from_skips_the_step(
-    code: str, expected: list[str], recwarn: pytest.WarningsRecorder
-) -> None:
-    @program
-    def shop() -> Do[None, Any]:
-        yield from as_program(code + "\nreturn None", buy=lambda item: free_call(log.append, item))
-
-    assert simulate(shop()).ok
-    assert log == expected
-    assert any("is never run" in str(each.message) for each in recwarn) == (not expected)
-
-
 @pair("workflows/draw.md", "requests.post(url)", wrong=["/orders"], right=[])
 def test_a_dry_run_sends_a_request_that_is_no_step(code: str, expected: list[str]) -> None:
     def post(url: str) -> None:

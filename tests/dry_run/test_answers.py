@@ -192,7 +192,7 @@ def test_pure_is_an_answer_whatever_its_value() -> None:
     error = NoStock("tea")
     assert answered(TEA, {Reserve: pure(error)}) is error
     assert answered(TEA, {Reserve: pure(len)}) is len
-    assert answered(TEA, {Reserve: pure(TEA)}) is TEA
+    assert answered(TEA.map(lambda reply: reply is TEA), {Reserve: pure(TEA)}) is True
     assert answered(TEA, {Reserve: returning(pure(int))}) is int
 
 

@@ -653,9 +653,14 @@ async def test_a_handler_that_returns_a_future_replies_with_its_result(
     assert ref.is_alive
 
 
-async def test_a_hook_that_is_an_async_generator_is_a_failed_start(system: ActorSystem) -> None:
+async def test_a_hook_that_returns_an_async_generator_is_a_failed_start(
+    system: ActorSystem,
+) -> None:
     class Yields(Actor):
-        async def on_started(self) -> Any:
+        def on_started(self) -> Any:
+            return self.items()
+
+        async def items(self) -> Any:
             yield 1
 
     with pytest.raises(TypeError, match="a hook of /sim/a returned the async generator"):

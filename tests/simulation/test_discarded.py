@@ -29,7 +29,7 @@ def warned_lines(block: Callable[[ActorRef[str]], Program[Any, Any]]) -> list[st
     def scenario(sim: Simulation) -> None:
         bank = sim.spawn(Bank)
         sim.run_all([block(bank), block(bank)])
-        sim.run(pure(0).map(pure))
+        sim.run(pure(0).map(pure).bind(lambda inner: inner))
 
     with warnings.catch_warnings(record=True) as seen:
         warnings.simplefilter("always")
@@ -74,7 +74,7 @@ def test_a_program_that_is_stored_passed_on_or_not_chosen_is_not_reported() -> N
         dry_run(free_sleep(1))
         chosen, _other = pay(bank), pay(bank)
         yield from chosen.lash(lambda _: pay(bank))
-        yield from pure(0).map(pure)
+        yield from (yield from pure(0).map(pure))
         for each in [pay(bank), pay(bank)]:
             yield from each
             break

@@ -18,14 +18,16 @@ from effactor.actors._errors import Deadlock
 from effactor.programs._again import in_rounds
 from effactor.programs._effects import Effect
 from effactor.programs._errors import Livelock
+from effactor.programs._exits import Succeeded
 from effactor.programs._names import name_of
 from effactor.programs._program import AnyProgram, Handle, Program
-from effactor.programs._structure import require_program
+from effactor.programs._structure import is_program, on_build, require_program
 from effactor.traces._record import Branch, Kind, TraceRecord, describe_record
 from effactor.traces._trace import Trace
 from effactor_interpreters.dry_run.answers import Answers
 from effactor_interpreters.dry_run.errors import MissingAnswer
 from effactor_interpreters.dry_run.operations import Operations
+from effactor_interpreters.fibers.discarded_programs import DiscardWatcher, unrun_result
 from effactor_interpreters.fibers.fiber import Fiber
 from effactor_interpreters.fibers.outcomes import FUEL, MAX_NAMES, Abandoned
 from effactor_interpreters.fibers.parallel import BranchGroup, group_of, number_of
@@ -53,6 +55,8 @@ def dry_run(
     *answers* are not used: an ask fails with `ActorStopped`, a lookup fails with `ActorNotFound`,
     and a tell is only recorded. If the program spawns an actor under the same name, that is a new
     actor. A virtual actor starts again with its next message.
+
+    A statement that builds a program and lacks its `yield from` causes a `RuntimeWarning`.
 
     The keys of *answers* are tried in this order: an operation, such as `free_ask(ref,
     Look("tea"))`; a message, an effect, a function of `free_call`, or the name of a signal; the
@@ -89,7 +93,7 @@ def dry_run(
         MissingAnswer: If an operation needs a result and has none. The error names the key to add
             to *answers*. Programs cannot catch it.
         Livelock: If the program needs more than *limit* operations, or loops without operations.
-        TypeError: If a key of *answers* can match no operation.
+        TypeError: If a key of *answers* can match no operation, or if the result is a program.
         ValueError: If *limit* is below 1.
     """
     program = require_program("dry_run", "program", program)
@@ -102,13 +106,22 @@ def dry_run(
     # handle itself.
     handled: Program[Any, Any, Any] = Handle(in_rounds(program), ((Effect, operations.perform),))
     fiber = Fiber(operations.table(), recorder)
+    watcher = DiscardWatcher(checks_variables=False)
+    watching = on_build.set(watcher.on_node_built)
     try:
         outcome = recorder.run(fiber, handled)
     except Abandoned as abandoned:
         error = abandoned.error
     else:
+        if isinstance(outcome, Succeeded) and is_program(outcome.value):
+            raise unrun_result(outcome.value, program)
         recorder.record("end", recorder.path, recorder.path, outcome)
         return Trace(tuple(recorder.records), outcome)
+    finally:
+        on_build.reset(watching)
+        watcher.check_candidate()
+        for discard in watcher.discards.values():
+            discard.warn()
     # Raise outside the `except` block, so that `Abandoned` does not show in the traceback.
     raise error
 

@@ -31,7 +31,7 @@ For durable runs:
 
 Errors and their texts:
 
-* `discarded_programs`: notices a forgotten `yield from`
+* `discarded_programs`: notices a forgotten `yield from`, and a result that is a program
 * `yield_from_errors`: the errors for a `yield from` of something that is not a program
 * `unretried`: the note that says why a `retry` has let an exception pass
 * `exception_notes`: other notes, contexts and groups; the log of errors that reach no caller

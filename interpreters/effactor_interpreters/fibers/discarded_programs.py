@@ -1,14 +1,19 @@
-"""`DiscardWatcher`: notices a statement that builds a program and discards it.
+"""Programs that are built and never run: `DiscardWatcher`, and a result that is a program.
 
 `free_call(charge)` without `yield from` does nothing, and the run would report success. A type
-checker finds that, but not everybody has one. So a durable run gets stuck, and the simulator warns.
-Each of them sets `on_build` to a watcher. A live run has none, and pays nothing for this module.
+checker finds that, but not everybody has one. So a durable run gets stuck, and the simulator and
+the dry run warn. Each of them sets `on_build` to a watcher. A live run has none, and checks only
+that its result is no program.
 
 The watcher is called for each new program node. The caller's next bytecode instruction shows what
 happens to the node: an expression statement pops its result immediately. If the caller returns the
 node, we look at the next frame up. Functions written in C have no frames, so
 `steps.extend(map(make, items))` looks like a discard, too. We therefore report a candidate only if
 nothing refers to it when the program next does something.
+
+A do-block or a function in `map` may also return the node to the engine, as its result. That is
+correct if someone runs the result later. So we follow the result through the fiber's frames, and
+report it only if its receiver ignores it.
 
 Rejected: `sys.setprofile`, which makes newer Pythons instrument all code again at each call;
 `__del__` on programs, which would slow down each step of each interpreter; and reading the source,
@@ -22,11 +27,19 @@ from __future__ import annotations
 
 import dis
 import sys
+import warnings
 from bisect import bisect_right
 from functools import lru_cache
+from os.path import basename
 from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, cast, final
 
-from effactor.programs._structure import is_program
+from effactor.programs._names import name_of
+from effactor.programs._operation import Operation
+from effactor.programs._program import Always, Block, FlatMap, Map
+from effactor.programs._structure import defined_at, function_name, is_program
+from effactor_interpreters.fibers import frames as kinds
+from effactor_interpreters.fibers.fiber import Fiber
+from effactor_interpreters.fibers.source_lines import frames_of
 
 if TYPE_CHECKING:
     from types import CodeType, FrameType
@@ -35,11 +48,24 @@ if TYPE_CHECKING:
 
 _Usage = Literal["returned", "popped", "never read", "used"]
 
-_JUMPS: Final = frozenset({"JUMP_FORWARD", "JUMP_BACKWARD", "JUMP_BACKWARD_NO_INTERRUPT"})
-_SKIPPED: Final = frozenset({"NOP", "EXTENDED_ARG", "NOT_TAKEN"})
+# `SEND` jumps when a `yield from` has its result.
+_JUMPS: Final = frozenset({"JUMP_FORWARD", "JUMP_BACKWARD", "JUMP_BACKWARD_NO_INTERRUPT", "SEND"})
+_SKIPPED: Final = frozenset({"NOP", "EXTENDED_ARG", "NOT_TAKEN", "RESUME", "END_SEND"})
 # The maximum number of bytecode instructions to follow. Without a limit, a cycle of jumps would
 # make us loop forever.
 _MAX_INSTRUCTIONS_FOLLOWED: Final = 20
+
+_ENGINE_LOOP: Final = Fiber.start.__code__
+# The kinds of a fiber's frames that pass a result on without looking at it.
+_PASS_RESULT_ON: Final = frozenset(
+    {kinds.LASH, kinds.CATCH, kinds.REFINE, kinds.OR_DEFECT}
+    | {kinds.ENSURE, kinds.ON_ERROR, kinds.ON_INTERRUPT, kinds.MASK, kinds.SCOPE}
+    | {kinds.NAMED, kinds.EFFECTS, kinds.SPAN}
+)
+
+_IN_A_STATEMENT: Final = 'write "yield from" before it'
+_IN_A_RETURN: Final = 'write "return (yield from ...)"'
+_IN_MAP: Final = "write bind in place of map"
 
 
 class Discard(NamedTuple):
@@ -49,6 +75,13 @@ class Discard(NamedTuple):
     file: str
     line: int
     function: str
+    advice: str = _IN_A_STATEMENT
+
+    def warn(self) -> None:
+        """Emit a `RuntimeWarning` that points to the statement."""
+        place = f"{basename(self.file)}:{self.line}"  # noqa: PTH119 - pathlib loads slowly
+        text = f"{self.function} builds a program at {place} that is never run: {self.advice}"
+        warnings.warn_explicit(text, RuntimeWarning, self.file, self.line)
 
 
 class _Usages(NamedTuple):
@@ -116,7 +149,7 @@ def _usage_at(instruction: dis.Instruction, read: set[str]) -> _Usage:
 
 
 def _usage_in(frame: FrameType) -> _Usage:
-    """Return what *frame* will do with the result of the call that it is currently making."""
+    """Return what *frame* will do with the result of its current call or `yield from`."""
     offsets, usages = _usages_in(frame.f_code)
     # `f_lasti` points at the call or its inline caches, so this finds the next instruction.
     index = bisect_right(offsets, frame.f_lasti)
@@ -152,20 +185,48 @@ class DiscardWatcher:
         if constructor is None:
             constructor = sys._getframe(1)  # noqa: SLF001  # pyright: ignore[reportPrivateUsage]
         frame = constructor.f_back
+        returning: FrameType | None = None  # the outermost frame of the user that returns the node
         while frame is not None:
             module: str = frame.f_globals.get("__name__", "")
             if module.startswith("effactor_interpreters."):
-                # The program node is returned to effactor's interpreter, so it is not discarded.
+                # The node is returned to an interpreter, which runs it unless it is a result.
+                if frame.f_code is _ENGINE_LOOP:
+                    self._check_result(node, frame, returning)
                 return
             # Inspect the frame's bytecode to see what it does with the new program. Skip that for
             # effactor's own functions, such as `free_call`, because they always return the program.
-            usage = "returned" if module.startswith("effactor.") else _usage_in(frame)
-            if usage == "used":
-                return
-            if usage != "returned":
-                self._set_candidate(node, frame, usage)
-                return
+            if not module.startswith("effactor."):
+                usage = _usage_in(frame)
+                if usage == "used":
+                    return
+                if usage != "returned":
+                    self._set_candidate(node, frame, usage)
+                    return
+                returning = frame
             frame = frame.f_back
+
+    def _check_result(self, node: object, engine: FrameType, returning: FrameType | None) -> None:
+        """Report *node* if it is the result of a do-block or of `map`, and its receiver ignores it.
+
+        We read the variables of `Fiber.start` from its frame, *engine*. A call from that loop to
+        the watcher would be plainer, but each step of a live run would pay for it.
+        """
+        variables = engine.f_locals
+        kind = variables.get("kind")
+        if kind == kinds.MAP:
+            advice = _IN_MAP
+        elif kind == kinds.BLOCK and returning is variables["payload"].gi_frame:
+            advice = _IN_A_RETURN
+        else:
+            return
+        if not is_program(node) or not _ignores_result(variables["rest"]):
+            return
+        # In `map(free_sleep)`, no function of the user builds the node. Name the waiting do-block.
+        frame = returning or _waiting_block(variables["rest"])
+        if frame is not None:
+            code = frame.f_code
+            discard = Discard(node, code.co_filename, frame.f_lineno, code.co_name, advice)
+            self.discards.setdefault((discard.file, discard.line), discard)
 
     def _set_candidate(self, node: object, frame: FrameType, usage: _Usage) -> None:
         if not is_program(node) or (usage == "never read" and not self._checks_variables):
@@ -205,8 +266,56 @@ class DiscardWatcher:
         return next(iter(self.discards.values()), None)
 
 
+def _ignores_result(frames: kinds.Frame) -> bool:
+    """Return whether a fiber with these frames is certain to drop the next result."""
+    while frames is not None:
+        kind, payload, frames = frames
+        if kind == kinds.BLOCK:
+            for frame in reversed(list(frames_of(payload))):
+                usage = _usage_in(frame)
+                if usage != "returned":
+                    return usage == "popped"
+        elif kind not in _PASS_RESULT_ON:
+            # `then` and `tap` continue with `Always`, and nobody gets the result of a finalizer.
+            return kind == kinds.CLEANUP or (kind == kinds.FLATMAP and type(payload) is Always)
+    return False
+
+
+def _waiting_block(frames: kinds.Frame) -> FrameType | None:
+    """Return the stack frame of the innermost do-block among a fiber's frames."""
+    while frames is not None:
+        kind, payload, frames = frames
+        if kind == kinds.BLOCK:
+            return next(frames_of(payload), None)
+    return None
+
+
 def _has_no_other_reference(candidate: Discard) -> bool:
     # Compare with the reference count of a fresh object, and not with a constant, because the count
     # during a call differs between Python versions.
     alone = candidate._replace(program=cast("Any", object()))
     return sys.getrefcount(candidate.program) == sys.getrefcount(alone.program)
+
+
+def text_of_program(program: Program[Any, Any, Any]) -> str:
+    """Describe *program* by its innermost operation or do-block."""
+    while is_program(source := getattr(program, "source", None)):
+        program = source
+    if isinstance(program, Operation):
+        return program.describe()
+    return name_of(program)
+
+
+def unrun_result(result: Program[Any, Any, Any], workflow: object = None) -> TypeError:
+    """Return the error for a run of *workflow* whose result is a program."""
+    while is_program(workflow) and not isinstance(workflow, Block | Map | FlatMap):
+        workflow = getattr(workflow, "source", None)
+    subject = "the workflow"
+    if isinstance(workflow, Block | Map):
+        # A block holds a wrapper of the user's generator function.
+        function = getattr(workflow.function, "function", workflow.function)
+        subject = function_name(function) + defined_at(function)
+    return TypeError(
+        f"{subject} returns the program `{text_of_program(result)}`, and does not run it; "
+        f"{_IN_A_RETURN}, or {_IN_MAP}; to return a program as a value, put it into a tuple"
+    )

@@ -29,8 +29,10 @@ from effactor._internal.arguments import Duration
 from effactor._internal.quoting import quoted
 from effactor.actors._checks import check_stop_mode
 from effactor.actors._ref import ActorRef, HowToStop
-from effactor.programs._program import Program
+from effactor.programs._program import Program, Pure
 from effactor.programs._step_keys import get_current_scope
+from effactor.programs._structure import is_program
+from effactor_interpreters.fibers.discarded_programs import unrun_result
 from effactor_interpreters.fibers.fiber import Fiber
 from effactor_interpreters.fibers.synchronous import answer_of
 from effactor_interpreters.runtime.asking.ask import (
@@ -246,13 +248,22 @@ class ActorCell(Cell):
             if isinstance(work, GENERATOR):
                 raise _not_a_reply(self, message, work)
             if isinstance(work, Program):
+                program: Program[Any, Any, Any] = work  # pyright: ignore[reportUnknownVariableType]
                 self.handling: object = message
                 try:
-                    work = yield from self.run_program(work)  # pyright: ignore[reportUnknownArgumentType]
+                    work = yield from self.run_program(program)
                     if self.handling is STASHED:
                         work = STASHED
                 finally:
                     self.handling = NO_MESSAGE
+                # Only a simulation checks the reply, so that live messages don't pay for it. With
+                # `pure(program)`, a handler replies with a program on purpose.
+                if (
+                    self.system.world.is_simulated
+                    and is_program(work)
+                    and type(program) is not Pure
+                ):
+                    raise unrun_result(work, program)
                 break
             work = yield from work  # pyright: ignore[reportUnknownVariableType]
         return work  # pyright: ignore[reportUnknownVariableType]

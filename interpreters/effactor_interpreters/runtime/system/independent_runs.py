@@ -7,8 +7,10 @@ from typing import TYPE_CHECKING, Any, final
 
 from effactor._internal.quoting import quoted
 from effactor.programs._again import in_rounds
-from effactor.programs._exits import Died, FailedWith
+from effactor.programs._exits import Died, FailedWith, Succeeded
 from effactor.programs._names import name_of
+from effactor.programs._structure import is_program
+from effactor_interpreters.fibers.discarded_programs import unrun_result
 from effactor_interpreters.fibers.exception_notes import LOG, log_lost_error
 from effactor_interpreters.fibers.scopes import AmongHandlers
 from effactor_interpreters.runtime.state.held_sends import held_sends
@@ -70,5 +72,8 @@ def _ended(run: ProgramRun, run_id: str, outcome: Exit[Any, Any]) -> None:
         log_lost_error(run.fiber, f"the run {quoted(run_id)} has failed", outcome.error)
     elif isinstance(outcome, Died):
         log_lost_error(run.fiber, f"the run {quoted(run_id)} has failed", outcome.defect)
+    elif isinstance(outcome, Succeeded) and is_program(outcome.value):
+        error = unrun_result(outcome.value)
+        log_lost_error(run.fiber, f"the run {quoted(run_id)} has failed", error)
     if run in run.system.runs:
         run.system.forget_run(run)

@@ -8,9 +8,11 @@ from typing import TYPE_CHECKING, Any
 from effactor.actors._errors import ActorStopped
 from effactor.programs._again import Again, in_rounds
 from effactor.programs._exits import FailedWith
+from effactor.programs._program import Program
 from effactor.programs._step_keys import current_call, current_scope, unstored_work
 from effactor.programs._structure import require_program
 from effactor_interpreters.fibers.context_variables import using_values
+from effactor_interpreters.fibers.discarded_programs import unrun_result
 from effactor_interpreters.fibers.synchronous import answer_of
 from effactor_interpreters.runtime.lifecycle.join import call_when_stopped
 from effactor_interpreters.runtime.lifecycle.shutdown_gate import check_accepts_outside_work
@@ -22,7 +24,6 @@ from effactor_interpreters.runtime.turns.turn import STOPPED
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from effactor.programs._program import Program
     from effactor_interpreters.fibers.context_variables import Carried
     from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.runtime.state.system import System
@@ -48,6 +49,8 @@ async def run_free(system: System, program: Program[Any, Any]) -> Any:
         # `in_rounds`, which handles any further `Again` in a loop. The first program runs
         # unwrapped, so that ordinary programs don't pay for the loop.
         return await run_free(system, in_rounds(result.program))
+    if isinstance(result, Program):
+        raise unrun_result(result, program)  # pyright: ignore[reportUnknownArgumentType]
     return result
 
 
