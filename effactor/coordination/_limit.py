@@ -29,7 +29,8 @@ class Limit:
     key into the name, as in `Limit(f"user/{user}", 1)`; a limit that nobody uses is forgotten.
 
     A run keeps its permit while it sleeps or is stuck. So take nested limits in the same order
-    everywhere, and do not hold a permit that your children need.
+    everywhere. A durable run logs a warning if it may be waiting for a permit that it holds itself,
+    or that its parents hold.
 
     A name has one size at a time, and the latest code to use the limit sets it, together with
     *per*. So a deployment can change both numbers, even for runs that are already waiting. No

@@ -39,7 +39,6 @@ from effactor import (
     Program,
     exponential,
     free_call,
-    free_now,
     free_signal,
     free_sleep,
     free_thread,
@@ -48,7 +47,6 @@ from effactor import (
 )
 from effactor.coordination import Limit
 from effactor.interpreters import Durable, crash_sweep, simulate
-from effactor.programs import free_uuid
 from effactor.sqlalchemy import transaction
 
 STEPS: Final = {"free_call": free_call, "free_thread": free_thread, "order": "order-7"}
@@ -95,21 +93,9 @@ def test_a_replay_repeats_a_request_that_is_no_step(code: str, expected: int) ->
     assert len(log) == expected
 
 
-@pair("durable/first-workflow.md", "now = ", wrong=False, right=True)
-def test_a_replay_gets_the_same_time_only_from_a_step(code: str, expected: bool) -> None:
-    first, second = replayed(as_program(code, datetime=datetime, UTC=UTC, free_now=free_now))
-    assert (first["now"] == second["now"]) == expected
-
-
-@pair("workflows/operations.md", "number = ", wrong=False, right=True)
-def test_a_replay_gets_the_same_id_only_from_a_step(code: str, expected: bool) -> None:
-    first, second = replayed(as_program(code, uuid=uuid, free_uuid=free_uuid))
-    assert (first["number"] == second["number"]) == expected
-
-
 @pair("start/run-as-a-service.md", "key = ", wrong=False, right=True)
 def test_a_repeated_charge_has_the_same_key_only_from_its_order(code: str, expected: bool) -> None:
-    first, second = replayed(as_program(code, uuid4=uuid.uuid4, order="order-7"))
+    first, second = (evaluate(code, uuid4=uuid.uuid4, order="order-7") for _ in range(2))
     assert (first["key"] == second["key"]) == expected
     assert evaluate(code, uuid4=uuid.uuid4, order="order-8")["key"] != first["key"]
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import smtplib
 import threading
 from datetime import UTC, datetime
@@ -167,16 +166,15 @@ def draws_an_id() -> Do[None]:
     yield from free_signal("go")
 
 
-@on_engines("simulated", "sqlite")
+@on_engines("sqlite")  # a simulation refuses the call itself
 async def test_a_run_that_reads_the_clock_is_stuck_with_the_way_out(engine: Engine) -> None:
     await engine.suspend(reads_the_clock)
-    await asyncio.sleep(0.001)  # virtual time does not pass by itself
     cause = "it may read a clock, .* so use free_now"
     with pytest.raises(RunStuck, match=cause):
         await engine.finish(reads_the_clock, signals="go")
 
 
-@on_engines("simulated")
+@on_engines("sqlite")  # a simulation refuses the call itself
 async def test_a_run_that_draws_an_id_is_stuck_with_the_way_out(engine: Engine) -> None:
     await engine.suspend(draws_an_id)
     with pytest.raises(RunStuck, match=r"random numbers .* so use .*free_uuid"):

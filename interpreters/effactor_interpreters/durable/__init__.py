@@ -43,6 +43,7 @@ Child runs and limits:
 * `run_programs`: what `free_run`, `free_start` and `Limit` do in a run, and on an interrupt
 * `run_steps`: the four steps that an engine performs for them, and their reserved signals
 * `child_ids`: the default id of a child run
+* `own_permits`: notices a run that may be waiting for its own permit
 * `permits`: stores and resizes limits, including rate limits, and decides who gets the next permit
 
 What operators see:

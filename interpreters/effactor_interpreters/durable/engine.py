@@ -25,6 +25,7 @@ from effactor_interpreters.storage.values import shown
 if TYPE_CHECKING:
     from effactor_interpreters.durable.events import JournalEvent
     from effactor_interpreters.durable.held_exceptions import HeldException, Repair, RunRaised
+    from effactor_interpreters.durable.own_permits import OwnPermitWarnings
     from effactor_interpreters.durable.performer import Performer, StepOutcome
     from effactor_interpreters.durable.permits import LimitWaits
     from effactor_interpreters.durable.programs import ProgramCall, Programs
@@ -61,7 +62,8 @@ class RunStatus:
         changed: The time of its last event.
         waits: What it waits for, as texts; at most 20.
         reason: Why it is stuck, has failed or was terminated. For a running run, it says if no
-            worker for its workflow is alive. Otherwise it is empty.
+            worker for its workflow is alive, or if it may be waiting for its own permit of a
+            `Limit`. Otherwise it is empty.
         progress: The last value of its progress log, or None. If this process lacks a class
             of that value, it is a text. So is a value of over 64 KiB that has a part which can be
             slow to decode: a set, a fraction, a range, or a mapping that is not a plain JSON
@@ -188,6 +190,7 @@ class Environment(NamedTuple):
     system: System
     programs: Programs
     performer: Performer
+    own_permit_warnings: OwnPermitWarnings
     observers: Sequence[RunObserver] = ()
     only: tuple[str, ...] | None = None
     is_on_temporal: bool = False

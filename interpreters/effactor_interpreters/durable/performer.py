@@ -62,11 +62,14 @@ class StepOutcome(NamedTuple):
         error: The exception object, if the step has raised in this process. We use it only for its
             traceback, which cannot be stored.
         traceback: The formatted traceback, if the step has raised in another process.
+        own_permit_reason: Why the run may wait for its own permit, if the step has joined the queue
+            of a limit. It is only logged.
     """
 
     body: str
     error: BaseException | None = None
     traceback: str = ""
+    own_permit_reason: str = ""
 
 
 @final

@@ -25,6 +25,8 @@ from effactor_interpreters.fibers.timeouts import TimeoutWait
 from effactor_interpreters.fibers.unretried import why_not_retried
 
 if TYPE_CHECKING:
+    from types import FrameType
+
     from effactor.programs._exits import Exit
     from effactor_interpreters.durable.held_exceptions import HeldException
     from effactor_interpreters.durable.steps import DurableStep
@@ -192,11 +194,17 @@ def _repeating(held: HeldException, ended: EndedStep, what_happened: str) -> Hel
 
 def text_of_refusal(fiber: Fiber, refusal: WorkflowRefused) -> str:
     """Return the text of *refusal*, with the line of user code that *fiber* is executing."""
-    if refusal.has_line:
+    frame = None if refusal.has_line else user_frame_of(fiber)
+    if frame is None:
         return str(refusal)
+    return f"at line {frame.f_lineno} of {frame.f_code.co_filename}, {refusal}"
+
+
+def user_frame_of(fiber: Fiber) -> FrameType | None:
+    """Return the frame of the innermost do-block of the user that *fiber* is executing."""
     for each in fiber_and_ancestors(fiber):
         for kind, payload in frames_of(each):
-            frame = payload.gi_frame if kind == frames.BLOCK else None
+            frame: FrameType | None = payload.gi_frame if kind == frames.BLOCK else None
             if frame is not None and not frame.f_code.co_filename.startswith(OWN_FOLDERS):
-                return f"at line {frame.f_lineno} of {frame.f_code.co_filename}, {refusal}"
-    return str(refusal)
+                return frame
+    return None

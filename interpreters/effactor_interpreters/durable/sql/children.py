@@ -43,6 +43,14 @@ _STOP_AWAITING: Final = """
 _STOP_AWAITING_ALL: Final = """
     UPDATE effactor_children SET is_awaited = false WHERE parent = $1 AND is_awaited RETURNING child
 """
+_READ_ANCESTORS: Final = """
+    WITH RECURSIVE awaiting (run, ancestor) AS (
+        SELECT child, parent FROM effactor_children WHERE child {IN $1} AND is_awaited
+        UNION
+        SELECT run, parent FROM awaiting JOIN effactor_children ON child = ancestor AND is_awaited
+    )
+    SELECT run, ancestor FROM awaiting ORDER BY ancestor
+"""
 
 
 class ChildStart(NamedTuple):
@@ -108,6 +116,15 @@ def is_awaited(child: str) -> Transaction[bool]:
     """Return whether a parent run is waiting for *child*."""
     sql = "SELECT 1 FROM effactor_children WHERE child = $1 AND is_awaited"
     return bool((yield from execute(sql, child)))
+
+
+def awaiting_ancestors(runs: list[str]) -> Transaction[dict[str, list[str]]]:
+    """Map each of *runs* that is awaited to its parent, and to the runs that await that in turn."""
+    ancestors: dict[str, list[str]] = {}
+    if runs:
+        for run, ancestor in (yield from execute(_READ_ANCESTORS, runs)):
+            ancestors.setdefault(run, []).append(ancestor)
+    return ancestors
 
 
 def notify_parents(runs: list[str], exit_body: str, now: float) -> Transaction[list[StoredItem]]:

@@ -25,6 +25,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple, Protocol, final
 
 from effactor.programs._exits import Interrupted
 from effactor_interpreters.durable import permits
+from effactor_interpreters.durable.own_permits import QueuedTicket, own_waits
 from effactor_interpreters.durable.run_steps import (
     CancelRun,
     PermitStep,
@@ -250,10 +251,27 @@ class EngineSteps:
                 takes.append(request)
         changes = yield from permits.change(takes, returns)
         outcomes = {returned.request.key: succeeded(values, None) for returned in returns}
+        reasons = yield from _own_permit_reasons(takes, changes)
         for request in takes:
-            outcomes[request.key] = taken(values, request.key, changes.usable_at[request.key])
+            outcome = taken(values, request.key, changes.usable_at[request.key])
+            outcomes[request.key] = outcome._replace(own_permit_reason=reasons.get(request.key, ""))
         arrivals = yield from _send_permits(changes.grants, values, now)
         return _CommittedSteps(outcomes, arrivals)
+
+
+def _own_permit_reasons(
+    takes: list[permits.PermitRequest], changes: permits.LimitChanges
+) -> Transaction[dict[str, str]]:
+    """Map each new ticket that is queued behind its run's ancestors to the reason for a warning."""
+    queued = [
+        QueuedTicket(request.run, request.limit.name, request.key)
+        for request in takes
+        if changes.usable_at[request.key] is None and not request.limit.per
+    ]
+    ancestors = yield from children.awaiting_ancestors([each.run for each in queued])
+    of_children = [each for each in queued if each.run in ancestors]
+    waits = yield from own_waits(of_children, ancestors)
+    return {each.ticket: reason for each, reason in waits.behind_ancestors.items()}
 
 
 def _cancelled(values: Values) -> Ending:

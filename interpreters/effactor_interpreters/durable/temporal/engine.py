@@ -534,9 +534,17 @@ class TemporalEngine:
             unread_signals=await memo.unread_at_end(description),
         )
         if status.state == "running":
-            return await _with_latest_decision(status, reader, self._connection)
+            status = await _with_latest_decision(status, reader, self._connection)
+            return await self._with_own_permit_reason(status)
         if status.state == "failed" or description.status == WorkflowExecutionStatus.TERMINATED:
             return replace(status, reason=await self._reason_of_end(status.id, description.run_id))
+        return status
+
+    async def _with_own_permit_reason(self, status: RunStatus) -> RunStatus:
+        if self._limits is not None and status.state == "running" and status.waits:
+            # All else in a status comes from Temporal, and stays readable while the store fails.
+            with suppress(StoreFailed):
+                return replace(status, reason=await self._limits.own_permit_reason(status.id))
         return status
 
     async def _reason_of_end(self, run: str, execution: str) -> str:

@@ -22,6 +22,7 @@ from __future__ import annotations
 
 import asyncio
 import time
+from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
 from typing import TYPE_CHECKING, Final, final
@@ -31,6 +32,7 @@ from temporalio.client import WorkflowExecutionStatus
 from effactor._internal.quoting import error_text, quoted
 from effactor_interpreters.durable import permits
 from effactor_interpreters.durable.formats import RunTooNew
+from effactor_interpreters.durable.own_permits import QueuedTicket, own_waits, queued_tickets
 from effactor_interpreters.durable.performer import LOG
 from effactor_interpreters.durable.run_steps import (
     ReturnPermit,
@@ -40,6 +42,7 @@ from effactor_interpreters.durable.run_steps import (
     taken,
 )
 from effactor_interpreters.durable.step_errors import StepStuck
+from effactor_interpreters.durable.temporal import memo
 from effactor_interpreters.durable.temporal.history import WorkflowReader
 from effactor_interpreters.durable.temporal.workflow_state import PERMIT, SignalItem
 from effactor_interpreters.storage.errors import StoreFailed
@@ -48,6 +51,7 @@ if TYPE_CHECKING:
     from collections.abc import Container, Sequence
 
     from effactor.coordination._limit import Limit
+    from effactor_interpreters.durable.own_permits import OwnWaits
     from effactor_interpreters.durable.performer import StepOutcome
     from effactor_interpreters.durable.run_steps import PermitStep
     from effactor_interpreters.durable.temporal.connection import TemporalConnection
@@ -125,7 +129,36 @@ class StoredLimits:
         # notified, so that no worker sends it a signal as well.
         if usable_at:
             await self._mark_announced(key)
-        return taken(self._values, key, usable_at)
+        outcome = taken(self._values, key, usable_at)
+        if usable_at is not None or step.per:
+            return outcome
+        queued = QueuedTicket(request.run, self._scope + step.limit_name, key)
+        waits = await self._own_waits(run, [queued])
+        return outcome._replace(own_permit_reason=waits.behind_ancestors.get(queued, ""))
+
+    async def own_permit_reason(self, run: str) -> str:
+        """Return why *run* may be waiting for its own permit, or "" if it is not."""
+        stored_run = self._scope + run
+        queued = await self._database.read(partial(queued_tickets, [stored_run]))
+        if not queued:
+            return ""
+        waits = await self._own_waits(run, queued)
+        return waits.reasons_by_run().get(stored_run, "")
+
+    async def _own_waits(self, run: str, queued: list[QueuedTicket]) -> OwnWaits:
+        ancestors: list[str] = []
+        # The chain ends early if Temporal has deleted an ancestor, which then awaits nothing.
+        with suppress(LookupError):
+            workflow = await self._connection.describe(run)
+            while workflow.parent_id and memo.AWAITED in workflow.raw_info.memo.fields:
+                workflow = await self._connection.describe(
+                    workflow.parent_id, workflow.parent_run_id
+                )
+                if workflow.status != WorkflowExecutionStatus.RUNNING:
+                    break
+                ancestors.append(self._scope + workflow.id)
+        by_run = {self._scope + run: sorted(ancestors)}
+        return await self._database.read(partial(own_waits, queued, by_run, self._scope))
 
     async def resize(self, limit: Limit) -> None:
         """Store the size that the current code gives *limit*, on behalf of a waiting run."""

@@ -260,7 +260,12 @@ class StepActivity:
             return await self._worker.environment.performer.perform(step, checkpoints)
         if self._worker.limits is None:
             raise no_store_error(step.operation)
-        return await self._worker.limits.perform(step.operation, step.key)
+        outcome = await self._worker.limits.perform(step.operation, step.key)
+        if outcome.own_permit_reason:
+            # Only the outcome's body reaches the run's machine, which would know the user's line.
+            warnings = self._worker.environment.own_permit_warnings
+            warnings.warn(run_of(step.key), outcome.own_permit_reason)
+        return outcome
 
     def _step(self, key: str, operation: RawValue) -> DurableStep:
         environment = self._worker.environment

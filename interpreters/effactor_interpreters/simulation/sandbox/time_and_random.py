@@ -2,7 +2,7 @@
 
 `time`'s functions are replaced, and so are `now`, `utcnow` and `today` in the classes of `datetime`
 themselves. So all simulated code reads the same clock, while threads outside of the simulation read
-the real clock.
+the real clock. The body of a durable workflow may use none of this: see `impure_bodies`.
 
 This uses private names of `random`, which `install` checks, and the private timestamps of `uuid`
 where they exist. We need them until these modules have public ways to replace their entropy source
@@ -26,12 +26,21 @@ import random
 import time
 import uuid
 from _random import Random as Generator
-from functools import lru_cache, partial
+from functools import lru_cache, partial, update_wrapper
 from hashlib import sha512
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, final
+
+from typing_extensions import override
 
 from effactor._internal.private_names import PYTHON, Defined, PrivateNames, Used
+from effactor_interpreters.simulation.internals.current import is_simulated
 from effactor_interpreters.simulation.internals.patches import Patches, insertion_order
+from effactor_interpreters.simulation.sandbox.impure_bodies import (
+    CLOCK,
+    RANDOM,
+    SLEEP,
+    refuse_in_durable_body,
+)
 from effactor_interpreters.simulation.sandbox.threads.scheduler import (
     SimulatedThreads,
     current_threads,
@@ -40,6 +49,8 @@ from effactor_interpreters.simulation.world.actor_clocks import current_clocks
 from effactor_interpreters.simulation.world.randomness import current_randomness
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
     from effactor_interpreters.simulation.world.actor_clocks import Clocks
     from effactor_interpreters.simulation.world.randomness import Randomness
 
@@ -53,10 +64,12 @@ _WALL: Final = getattr(time, "CLOCK_REALTIME", 0)
 
 
 def _seconds(clocks: Clocks) -> float:
+    refuse_in_durable_body(CLOCK)
     return clocks.monotonic_nanoseconds() / 1_000_000_000
 
 
 def _nanoseconds(clocks: Clocks) -> int:
+    refuse_in_durable_body(CLOCK)
     return clocks.monotonic_nanoseconds()
 
 
@@ -74,7 +87,7 @@ def install(patches: Patches) -> None:
         patches.put_inside(current_clocks, time, name, partial(_broken_down, getattr(time, name)))
     patches.put_inside(current_clocks, time, "asctime", partial(_asctime, time.asctime))
     patches.put_inside(current_clocks, time, "strftime", partial(_strftime, time.strftime))
-    patches.put_inside(current_threads, time, "sleep", SimulatedThreads.sleep)
+    patches.put_inside(current_threads, time, "sleep", _sleep)
     patches.put_in_c_class(dt.datetime, "now", classmethod(_now))
     patches.put_in_c_class(dt.datetime, "utcnow", classmethod(_utcnow))
     patches.put_in_c_class(dt.date, "today", classmethod(_today))
@@ -82,10 +95,12 @@ def install(patches: Patches) -> None:
 
 
 def _of_machine(clocks: Clocks, clock: int) -> float:
+    refuse_in_durable_body(CLOCK)
     return clocks.wall_seconds() if clock == _WALL else _seconds(clocks)
 
 
 def _of_machine_ns(clocks: Clocks, clock: int) -> int:
+    refuse_in_durable_body(CLOCK)
     return clocks.wall_nanoseconds() if clock == _WALL else _nanoseconds(clocks)
 
 
@@ -98,7 +113,12 @@ def _strftime(real: Any, _: Clocks, form: str, *moment: Any) -> Any:
 
 
 def _broken_down(real: Any, clocks: Clocks, seconds: float | None = None) -> Any:
-    return real(clocks.wall_seconds() if seconds is None else seconds)
+    return real(_of_machine(clocks, _WALL) if seconds is None else seconds)
+
+
+def _sleep(threads: SimulatedThreads, seconds: float) -> None:
+    refuse_in_durable_body(SLEEP)
+    threads.sleep(seconds)
 
 
 def _now(cls: type[dt.datetime], tz: dt.tzinfo | None = None) -> dt.datetime:
@@ -106,6 +126,7 @@ def _now(cls: type[dt.datetime], tz: dt.tzinfo | None = None) -> dt.datetime:
     if clocks is None:
         real: dt.datetime = _REAL_NOW.__get__(None, cls)(tz)
         return real
+    refuse_in_durable_body(CLOCK)
     seconds, nanoseconds = divmod(clocks.wall_nanoseconds(), 1_000_000_000)
     return cls.fromtimestamp(seconds, tz).replace(microsecond=nanoseconds // 1000)
 
@@ -148,6 +169,38 @@ _UUID_TIMESTAMP_GLOBALS: Final = vars(uuid).keys() & {
 }
 
 
+@final
+class _CheckedDraw:
+    """A method of the global generator, which the body of a durable workflow must not call.
+
+    It has the method's name and is equal to it. So `free_call(random.random)` is the same step in a
+    journal and for `sim.answer`, whether it was built before the patches or after.
+    """
+
+    def __init__(self, name: str) -> None:
+        self.real: Final[Callable[..., float]] = getattr(Generator, name).__get__(
+            _generator, Generator
+        )
+        update_wrapper(self, self.real)
+
+    def __call__(self, *args: int) -> float:
+        if is_simulated():
+            refuse_in_durable_body(RANDOM)
+        return self.real(*args)
+
+    @override
+    def __eq__(self, other: object) -> bool:
+        return other is self or other == self.real
+
+    @override
+    def __hash__(self) -> int:
+        return hash(self.real)
+
+
+# All other functions of `random` are methods of the global generator that call these two.
+_CHECKED_DRAWS: Final = {name: _CheckedDraw(name) for name in ("random", "getrandbits")}
+
+
 def _install_entropy(patches: Patches) -> None:
     patches.put_inside(current_randomness, os, "urandom", _bytes)
     patches.put(random, "_urandom", os.urandom)
@@ -157,6 +210,11 @@ def _install_entropy(patches: Patches) -> None:
     )
     # `random.seed` is an already bound method, so patching `Random.seed` does not affect it.
     patches.put_inside(current_randomness, random, "seed", partial(_seed_module, random.seed))
+    for name, draw in _CHECKED_DRAWS.items():
+        patches.put(_generator, name, draw)
+        # Leave the function alone if a test has replaced it with a mock.
+        if getattr(random, name) == draw.real:
+            patches.put(random, name, draw)
     patches.put_inside(current_randomness, uuid, "uuid1", _uuid1)
     patches.put_inside(
         current_randomness, asyncio, "as_completed", partial(_as_completed, asyncio.as_completed)
@@ -210,18 +268,17 @@ def was_global_random_used(seed: int) -> bool:
     We compare its next number, which is faster than `getstate`. That consumes the number, so call
     this only at the end of a run.
     """
-    number: int = _generator.getrandbits(64)
-    return number != _first_number(seed)
+    return Generator.getrandbits(_generator, 64) != _first_number(seed)
 
 
 @lru_cache(maxsize=4096)
 def _first_number(seed: int) -> int:
     _seed_random(seed)
-    number: int = _generator.getrandbits(64)
-    return number
+    return Generator.getrandbits(_generator, 64)
 
 
 def _bytes(randomness: Randomness, size: int, *_flags: int) -> bytes:
+    refuse_in_durable_body(RANDOM)
     return randomness.generator("entropy").randbytes(size)
 
 
@@ -230,12 +287,16 @@ def _seed(real: Any, randomness: Randomness, self: Any, a: Any = None, version: 
 
 
 def _seed_module(real: Any, randomness: Randomness, a: Any = None, version: int = 2) -> None:
-    real(randomness.generator("entropy").getrandbits(_SEED_BITS) if a is None else a, version)
+    if a is None:
+        refuse_in_durable_body(RANDOM)
+        a = randomness.generator("entropy").getrandbits(_SEED_BITS)
+    real(a, version)
 
 
 def _uuid1(
     randomness: Randomness, node: int | None = None, clock_seq: int | None = None
 ) -> uuid.UUID:
+    refuse_in_durable_body(RANDOM)
     draw = randomness.generator("entropy").getrandbits
     # Virtual time stands still within a step, so only the random fields make these UUIDs unique.
     # The field widths are from RFC 9562, 5.1.

@@ -2,8 +2,11 @@
 
 The sweep's simulated processes all run in one real process, with one hash seed. And no choice of
 downtimes would expose a workflow that treats one day of the year differently. So the audit looks
-for the causes instead: a workflow body that reads a clock, uses the `random` module or calls
-`hash()`. The same replays show which lines the trials have reached.
+for the causes instead. The same replays show which lines the trials have reached.
+
+A trial, like each simulation, has already refused a body that calls the clock or `random`. The
+audit adds what the simulator's patches cannot see or let pass: `hash()`, a clock that is kept in a
+default argument or an attribute, and the defaults of dataclasses.
 
 A replay runs no steps. It happens outside of the simulation, with real clocks and real entropy. So
 a body that uses those through a library will not match its journal.
@@ -19,7 +22,6 @@ import builtins
 import datetime as dt
 import os
 import random
-import secrets
 import sys
 import time
 import uuid
@@ -35,8 +37,14 @@ from effactor.programs._errors import RunStuck
 from effactor.programs._structure import is_program
 from effactor_interpreters.durable.state_machine import Machine
 from effactor_interpreters.fibers.source_lines import is_user_file, line_of
-from effactor_interpreters.simulation import internals, sandbox
 from effactor_interpreters.simulation.internals.patches import Patches
+from effactor_interpreters.simulation.sandbox.impure_bodies import (
+    CLOCK,
+    RANDOM,
+    ImpureCall,
+    is_generated_init,
+    user_caller,
+)
 from effactor_interpreters.testing.crash_sweep.coverage import ProgramCoverage
 from effactor_interpreters.testing.crash_sweep.hooks import profiled, traced
 
@@ -52,13 +60,12 @@ _CLOCKS: Final = frozenset(
     for name in ("time", "monotonic", "perf_counter", "process_time", "clock_gettime")
     for unit in ("", "_ns")
 )
-_SHARED_GENERATOR: Final[object] = getattr(random.random, "__self__", None)
-# Files whose frames may lie between the user's call and the builtin that it ends up calling. We
-# skip them to find the real caller.
-_WRAPPERS: Final = (
-    str(Path(sandbox.__file__).parent),
-    str(Path(internals.__file__).parent),
-    *(str(module.__file__) for module in (random, secrets, uuid)),
+_SHARED_GENERATOR: Final[object] = getattr(random.choice, "__self__", None)
+_CALL_OF_HASH: Final = ImpureCall(
+    name="hash()",
+    action="calls hash()",
+    harm="and another process gets another value",
+    way_out="use zlib.crc32 or hashlib",
 )
 _INTERPRETERS: Final = str(Path(effactor_interpreters.__file__).parent)
 _THIS_PACKAGE: Final = str(Path(__file__).parent)
@@ -149,37 +156,30 @@ class Audit:
         caller = sys._getframe(1)  # noqa: SLF001  # pyright: ignore[reportPrivateUsage]
         is_for_a_dict = any(frame.f_code.co_name == "__hash__" for frame in _body_frames(caller))
         if not is_for_a_dict and not _has_fixed_hash(value):
-            self._forbid(caller, _ForbiddenCall("calls hash()", "zlib.crc32 or hashlib"))
+            self._forbid(caller, _CALL_OF_HASH)
         return _HASH(value)
 
-    def _forbid(self, frame: FrameType, forbidden: _ForbiddenCall) -> None:
+    def _forbid(self, frame: FrameType, forbidden: ImpureCall) -> None:
         """Record a nondeterministic call if user code made it.
 
         Calls from libraries are ignored, because a logger, for example, may read the clock.
         """
-        while _is_wrapper(frame) and frame.f_back is not None:
-            frame = frame.f_back
-        if is_user_file(frame.f_code.co_filename) and not self._forbidden_call:
-            self._forbidden_call = (
-                f"a body {forbidden.action} at {line_of(frame)}, and another process gets another "
-                f"value; use {forbidden.way_out}"
-            )
+        caller = user_caller(frame)
+        while caller is not None and is_generated_init(caller) and caller.f_back is not None:
+            caller = user_caller(caller.f_back)
+        if caller is not None and not self._forbidden_call:
+            self._forbidden_call = forbidden.cause(caller)
 
 
-class _ForbiddenCall(NamedTuple):
-    action: str
-    way_out: str
-
-
-def _why_forbidden(function: Any) -> _ForbiddenCall | None:
+def _why_forbidden(function: Any) -> ImpureCall | None:
     """Return why a workflow body must not call this builtin, or None if it may."""
     name: str = function.__name__
     owner = getattr(function, "__self__", None)
     is_date = isinstance(owner, type) and issubclass(owner, dt.date)
     if (owner is time and name in _CLOCKS) or (is_date and name in {"now", "utcnow", "today"}):
-        return _ForbiddenCall("reads the clock", "free_now")
+        return CLOCK
     if owner is _SHARED_GENERATOR or (name == "urandom" and function.__module__ == os.name):
-        return _ForbiddenCall("draws a random value", "free_random or free_uuid")
+        return RANDOM
     return None
 
 
@@ -193,12 +193,6 @@ def _has_fixed_hash(value: Any) -> bool:
     if is_dataclass(cls) and cls.__hash__ is not object.__hash__:
         return all(_has_fixed_hash(getattr(value, it.name)) for it in fields(cls) if it.compare)
     return False
-
-
-def _is_wrapper(frame: FrameType) -> bool:
-    code = frame.f_code
-    calls_default_factory = code.co_filename == "<string>" and code.co_name == "__init__"
-    return calls_default_factory or code.co_filename.startswith(_WRAPPERS)
 
 
 def _body_frames(innermost: FrameType | None) -> Iterator[FrameType]:
