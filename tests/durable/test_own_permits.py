@@ -15,13 +15,14 @@ from waiting import until
 
 from effactor import Do, Program, free_run, free_signal, free_start, gather, program, pure, race
 from effactor.coordination import Limit
+from effactor.interpreters import Durable, Simulation, simulate
 from effactor.programs import Again
+from effactor_interpreters.durable import own_permits
 from effactor_interpreters.durable.own_permits import HeldTickets
+from effactor_interpreters.durable.sql import children
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator
-
-    from effactor.interpreters import Durable
 
 DESK = Limit("desk", 1)
 PAIR = Limit("pair", 2)
@@ -222,6 +223,23 @@ async def test_each_run_has_its_own_warning(engine: Engine) -> None:
                 await waits(durable, run, f"permit of Limit '{run}'")
             await until(lambda: len(warnings()) == 2)
         assert (await durable.status("a")).state == "running"
+
+
+def test_a_child_that_gets_its_permit_at_once_costs_no_query(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr(children, "_READ_ANCESTORS", "no SQL")
+    monkeypatch.setattr(own_permits, "_HELD", "no SQL")
+
+    @program
+    def main() -> Do[None, Any]:
+        yield from PAIR.with_permit(free_run(sit_down()))
+
+    async def scenario(sim: Simulation) -> None:
+        async with Durable(sim.system, "runs.db", [main, sit_down]) as durable:
+            await durable.run(main(), id="r")
+
+    assert simulate(scenario).error is None
 
 
 @pytest.mark.parametrize(
