@@ -23,6 +23,7 @@ from effactor.actors import (
     Middleware,
     MiddlewareContext,
     Next,
+    StopMode,
     Timer,
     pool,
     schedule_once,
@@ -274,13 +275,15 @@ async def test_a_cancelled_message_does_not_start_a_virtual_actor_again(
         def on_started(self) -> None:
             heard.append("started")
 
-    async def cancel_late_and_stop(actor: Alarm) -> None:
+        def stop_policy(self) -> StopMode:
+            return StopMode.ONE_TIME
+
+    async def cancel_late(actor: Alarm) -> None:
         timer = actor.context.schedule_once(10, "ring")
         await asyncio.sleep(15)
         timer.cancel()
-        await actor.context.stop_self("current")
 
-    await VirtualActorRegistry(system).tell(Visitor, "ada", Run(cancel_late_and_stop))
+    await VirtualActorRegistry(system).tell(Visitor, "ada", Run(cancel_late))
     await asyncio.sleep(100)
     assert heard == ["started"]
 

@@ -36,12 +36,7 @@ from effactor_interpreters.runtime.state.dead_letters import (
     Refusal,
     refuse,
 )
-from effactor_interpreters.runtime.state.envelope import (
-    MessageEnvelope,
-    in_envelope,
-    is_from_cancelled_timer,
-    unpack_item,
-)
+from effactor_interpreters.runtime.state.envelope import MessageEnvelope, in_envelope, unpack_item
 from effactor_interpreters.runtime.state.handler_outcomes import error_for_sender
 from effactor_interpreters.runtime.state.loop_checks import check_on_loop
 from effactor_interpreters.runtime.state.mailbox import BlockedSender, inbox_at_server
@@ -190,8 +185,6 @@ class Activation:
             return False
         if reply is not None and reply.done():
             return True  # drop the ask, because its sender is no longer waiting
-        if is_from_cancelled_timer(message):
-            return True
         if type(message) is MessageEnvelope:
             envelope = cast("MessageEnvelope", item)
         else:
