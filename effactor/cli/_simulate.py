@@ -31,7 +31,7 @@ from effactor_interpreters.simulation.exploration.explore import (
 )
 from effactor_interpreters.simulation.exploration.replay import replay_checked
 from effactor_interpreters.simulation.reports.diagram import sequence
-from effactor_interpreters.simulation.scenario.arguments import as_scenario
+from effactor_interpreters.simulation.scenario.arguments import as_test
 from effactor_interpreters.simulation.scenario.run import MAX_STEPS, Run
 from effactor_interpreters.simulation.strategies import STRATEGIES
 
@@ -265,7 +265,7 @@ def replay(
     try:
         real = real_servers("replay", servers, load(reset) if reset else None)
         run = replay_checked(
-            as_scenario("replay", scenario),
+            as_test("replay", scenario),
             token,
             "guided" if guided else "strict",
             MAX_STEPS,

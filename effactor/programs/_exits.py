@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from abc import ABCMeta
 from dataclasses import dataclass
-from typing import Generic
+from typing import Generic, Never
 
 from typing_extensions import TypeAliasType, TypeVar
 
@@ -17,11 +17,23 @@ from effactor._internal.typevars import A, A_co, E
 E_co = TypeVar("E_co", covariant=True)
 
 
+class _NoTruthValue:
+    """Refuses `bool`, because `assert outcome` would also pass for a program that has failed."""
+
+    __slots__ = ()
+
+    def __bool__(self) -> Never:
+        raise TypeError(
+            f"an Exit such as {type(self).__name__} is neither true nor false; write "
+            "isinstance(outcome, Succeeded), or compare it, as in outcome == Succeeded(5)"
+        )
+
+
 # No `slots=True`: on early Python 3.11 and 3.12 releases, `Succeeded[int](...)` then raises a
 # TypeError. We can add slots once we no longer support those releases.
 # https://github.com/python/cpython/issues/116669
 @dataclass(frozen=True)
-class Succeeded(Generic[A_co]):
+class Succeeded(_NoTruthValue, Generic[A_co]):
     """The program returned a result.
 
     Attributes:
@@ -35,7 +47,7 @@ class Succeeded(Generic[A_co]):
 # TypeError. We can add slots once we no longer support those releases.
 # https://github.com/python/cpython/issues/116669
 @dataclass(frozen=True)
-class FailedWith(Generic[E_co]):
+class FailedWith(_NoTruthValue, Generic[E_co]):
     """The program failed with an error that its type declares.
 
     Attributes:
@@ -46,7 +58,7 @@ class FailedWith(Generic[E_co]):
 
 
 @dataclass(frozen=True, slots=True)
-class Died:
+class Died(_NoTruthValue):
     """The program raised an exception that its type does not declare, a defect.
 
     Attributes:
@@ -57,7 +69,7 @@ class Died:
 
 
 @dataclass(frozen=True, slots=True)
-class Interrupted:
+class Interrupted(_NoTruthValue):
     """The program was interrupted. Its finalizers have run."""
 
 

@@ -9,7 +9,7 @@ from typing import Any
 from typing_extensions import override
 
 import effactor.traces._formats as formats
-from effactor.programs._exits import Exit
+from effactor.programs._exits import Exit, Succeeded
 from effactor.traces._record import TraceRecord
 from effactor.traces._sequence import trace_html
 from effactor.traces._tree import to_text
@@ -19,7 +19,8 @@ from effactor.traces._tree import to_text
 class Trace:
     """The events of a run or dry run, in order.
 
-    `print(trace)` shows a tree; in a notebook it is a diagram.
+    `print(trace)` shows a tree; in a notebook it is a diagram. The trace of a dry run is false
+    unless the program has succeeded.
 
     Attributes:
         records: The events.
@@ -29,6 +30,12 @@ class Trace:
 
     records: tuple[TraceRecord, ...]
     outcome: Exit[Any, Any] | None = None
+
+    def __bool__(self) -> bool:
+        """Return whether the program has succeeded; without an outcome, whether it has records."""
+        if self.outcome is None:
+            return bool(self.records)
+        return isinstance(self.outcome, Succeeded)
 
     def __len__(self) -> int:
         """Count the records."""

@@ -9,20 +9,57 @@ from contextlib import contextmanager
 from contextvars import ContextVar
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
+from warnings import warn
 
 if TYPE_CHECKING:
-    from collections.abc import Generator, Iterable
+    from collections.abc import Callable, Generator, Iterable, Iterator
+
+
+class Warnings:
+    """The warnings of several runs, each once.
+
+    A warning such as "no run has used this answer" is only true if it is true of all runs. So a run
+    can refute a warning of the earlier and the later runs.
+    """
+
+    def __init__(self) -> None:
+        self._texts: dict[str, None] = {}
+        self.refuted: set[str] = set()
+
+    def add(self, texts: Iterable[str], refuted: Iterable[str] = ()) -> None:
+        self._texts |= dict.fromkeys(texts)
+        self.refuted.update(refuted)
+
+    def __iter__(self) -> Iterator[str]:
+        return (text for text in self._texts if text not in self.refuted)
+
+
+@dataclass(slots=True)
+class Complaint:
+    """A mistake that is reported when the test has passed, unless it is cancelled before.
+
+    Attributes:
+        report: Raises `AssertionError` or reports a warning; None if the complaint is cancelled.
+    """
+
+    report: Callable[[], None] | None
+
+    def cancel(self) -> None:
+        self.report = None
 
 
 @dataclass(slots=True)
 class Remarks:
-    """What the runs, searches and sweeps of one test have to say besides their results.
+    """What the runs, searches and sweeps of one test have to say besides their results."""
 
-    Attributes:
-        warnings: Reasons why a passing result may be misleading, each once.
-    """
+    warnings: Warnings = field(default_factory=Warnings)
+    complaints: dict[object, Complaint] = field(default_factory=dict[object, Complaint])
 
-    warnings: dict[str, None] = field(default_factory=dict[str, None])
+    def report_complaints(self) -> None:
+        __tracebackhide__ = True
+        for complaint in self.complaints.values():
+            if complaint.report is not None:
+                complaint.report()
 
 
 _remarks: ContextVar[Remarks | None] = ContextVar("remarks", default=None)
@@ -40,8 +77,32 @@ def collect_remarks() -> Generator[Remarks]:
         _remarks.reset(token)
 
 
-def report_warnings(warnings: Iterable[str]) -> None:
+def report_warnings(warnings: Iterable[str], refuted: Iterable[str] = ()) -> None:
     """Show warnings in pytest's summary, if a test is running."""
     remarks = _remarks.get()
     if remarks is not None:
-        remarks.warnings |= dict.fromkeys(warnings)
+        remarks.warnings.add(warnings, refuted)
+
+
+def report_or_warn(warnings: Iterable[str], refuted: Iterable[str]) -> None:
+    """Like `report_warnings`, for a function whose result does not show its warnings.
+
+    Outside of a test, the caller of that function gets them as `RuntimeWarning`.
+    """
+    if _remarks.get() is not None:
+        report_warnings(warnings, refuted)
+        return
+    for text in warnings:
+        warn(text, RuntimeWarning, stacklevel=3)
+
+
+def complain_later(report: Callable[[], None], key: object = None) -> Complaint:
+    """Call *report* when the running test has passed, unless the complaint is cancelled before.
+
+    All calls in one test that give the same *key* share the complaint of the first call.
+    """
+    complaint = Complaint(report)
+    remarks = _remarks.get()
+    if remarks is None:
+        return complaint
+    return remarks.complaints.setdefault(key or object(), complaint)

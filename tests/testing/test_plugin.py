@@ -261,7 +261,9 @@ pytestmark = pytest.mark.explore
 async def test_async(): ...
 def test_plain(): ...
 """
-    session(body).assert_outcomes(passed=2)
+    result = session(body)
+    result.assert_outcomes(passed=2)
+    result.stdout.fnmatch_lines(["test_it.py: the plain def tests without sim were not simulated*"])
 
 
 @pytest.mark.search

@@ -15,8 +15,9 @@ from effactor.programs._call import Call, answer_keys
 from effactor.programs._program import Fail, Program, Pure
 from effactor.programs._signals import Signal
 from effactor.programs._structure import is_program
+from effactor_interpreters.current_test import Warnings
 from effactor_interpreters.fibers.outcomes import Abandoned, OperationFailed
-from effactor_interpreters.fibers.stub_keys import name_of_key, why_never_called
+from effactor_interpreters.fibers.stub_keys import name_of_key, unused_answer, why_never_called
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterator
@@ -36,6 +37,7 @@ class Answers:
                 f"replies, such as {{Look: 3}}, got {quoted(answers)}"
             )
         self._stubs: dict[Any, Any] = dict(answers or {})  # pyright: ignore[reportUnknownArgumentType]
+        self._used: set[object] = set()
         for key, stub in self._stubs.items():
             name = key.__qualname__ if isinstance(key, type) else quoted(key)
             if isinstance(stub, type):
@@ -66,7 +68,7 @@ class Answers:
         """
         for key in _keys(operation, subject):
             with suppress(KeyError, TypeError):  # a message that contains a list is not hashable
-                return self._stubs[key]
+                return self._use(key)
         return NO_STUB
 
     def of_actor(self, actor: object) -> Any:
@@ -78,8 +80,22 @@ class Answers:
         keys: tuple[object, ...] = actor.__mro__ if isinstance(actor, type) else (actor,)
         for key in keys:
             if key in self._stubs:
-                return self._stubs[key]
+                return self._use(key)
         return NO_STUB
+
+    def _use(self, key: object) -> Any:
+        stub = self._stubs[key]
+        self._used.add(key)
+        return stub
+
+    def warnings(self, where: str) -> Warnings:
+        """Return a warning for each answer. Those of the used answers are refuted."""
+        advice = "use a key that matches one of the operations in print(trace)"
+        warnings = Warnings()
+        for key in self._stubs:
+            warning = unused_answer(where, name_of_key(key), advice)
+            warnings.add([warning], refuted=[warning] if key in self._used else [])
+        return warnings
 
 
 def _why_key_never_matches(key: object, operations: Collection[type[Any]]) -> str | None:

@@ -6,6 +6,7 @@ returns what it would have done, as values.
 
 from __future__ import annotations
 
+import sys
 from collections import Counter, deque
 from collections.abc import Mapping
 from copy import copy
@@ -24,6 +25,7 @@ from effactor.programs._program import AnyProgram, Handle, Program
 from effactor.programs._structure import is_program, on_build, require_program
 from effactor.traces._record import Branch, Kind, TraceRecord, describe_record
 from effactor.traces._trace import Trace
+from effactor_interpreters.current_test import report_or_warn
 from effactor_interpreters.dry_run.answers import Answers
 from effactor_interpreters.dry_run.errors import MissingAnswer
 from effactor_interpreters.dry_run.operations import Operations
@@ -31,6 +33,7 @@ from effactor_interpreters.fibers.discarded_programs import DiscardWatcher, unru
 from effactor_interpreters.fibers.fiber import Fiber
 from effactor_interpreters.fibers.outcomes import FUEL, MAX_NAMES, Abandoned
 from effactor_interpreters.fibers.parallel import BranchGroup, group_of, number_of
+from effactor_interpreters.fibers.source_lines import is_user_file, line_of
 from effactor_interpreters.fibers.synchronous import VirtualOwner
 
 
@@ -64,7 +67,8 @@ def dry_run(
     ephemeral agent, the class of the agent comes first. A method of a class, such as
     `Payments.charge`, stands for that method of every instance, also of subclasses; a key for one
     instance comes first. A key that can match no operation is refused, such as a function with
-    `@program`, or the ref of an actor.
+    `@program`, or the ref of an actor. An answer that is not used is a warning: in pytest's
+    summary, and outside of a test a `RuntimeWarning`.
 
     The values of *answers* can be:
 
@@ -87,7 +91,8 @@ def dry_run(
 
     Returns:
         The trace of all operations and their results. Its last record and its `outcome` show how
-        the program ended. Exceptions of the program are not raised.
+        the program ended. Exceptions of the program are not raised. The trace is false unless the
+        program has succeeded.
 
     Raises:
         MissingAnswer: If an operation needs a result and has none. The error names the key to add
@@ -115,6 +120,8 @@ def dry_run(
     else:
         if isinstance(outcome, Succeeded) and is_program(outcome.value):
             raise unrun_result(outcome.value, program)
+        unused = stubs.warnings(_where())
+        report_or_warn(unused, unused.refuted)
         recorder.record("end", recorder.path, recorder.path, outcome)
         return Trace(tuple(recorder.records), outcome)
     finally:
@@ -124,6 +131,12 @@ def dry_run(
             discard.warn()
     # Raise outside the `except` block, so that `Abandoned` does not show in the traceback.
     raise error
+
+
+def _where() -> str:
+    """Name the current call of `dry_run`, with its line if the user has written it."""
+    caller = sys._getframe(2)  # noqa: SLF001  # pyright: ignore[reportPrivateUsage]
+    return f"dry_run at {line_of(caller)}" if is_user_file(caller.f_code.co_filename) else "dry_run"
 
 
 MAX_IDLE_NODES: Final = 10_000_000

@@ -21,6 +21,11 @@ def name_of_key(key: object) -> str:
     return quoted(key)
 
 
+def unused_answer(where: str, name: str, advice: str) -> str:
+    """Return the warning about an answer for the key *name*, which was given at *where*."""
+    return f"no run has used the answer for {name} of {where}; {advice}, or delete the answer"
+
+
 def why_never_called(key: object, *, for_messages: str, for_operations: str) -> str | None:
     """Explain why *key* can never match a `free_call`, or return None if it can.
 

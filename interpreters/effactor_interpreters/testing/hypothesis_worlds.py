@@ -27,7 +27,7 @@ from effactor._internal.arguments import Duration, to_seconds
 from effactor._internal.typevars import A
 from effactor.faults._budget import Faults
 from effactor.programs._program import Program
-from effactor_interpreters.current_test import report_warnings
+from effactor_interpreters.current_test import Complaint, complain_later, report_warnings
 from effactor_interpreters.simulation.choices.conditions import (
     DEFAULT_CONDITIONS,
     JITTER,
@@ -36,13 +36,15 @@ from effactor_interpreters.simulation.choices.conditions import (
     TaskOrder,
 )
 from effactor_interpreters.simulation.choices.script import Chooser
+from effactor_interpreters.simulation.choices.servers import NO_SERVERS
 from effactor_interpreters.simulation.events.events import SimulatedEvent
 from effactor_interpreters.simulation.events.in_flight import Delivery
 from effactor_interpreters.simulation.exploration.explore import failure_of, failure_with_racers
-from effactor_interpreters.simulation.exploration.replay import replay
+from effactor_interpreters.simulation.exploration.replay import replay_checked
 from effactor_interpreters.simulation.exploration.search_loop import search
 from effactor_interpreters.simulation.exploration.trials import Trials
 from effactor_interpreters.simulation.reports.explain import text_report
+from effactor_interpreters.simulation.sandbox.call_sites import call_site
 from effactor_interpreters.simulation.sandbox.guard import guarded
 from effactor_interpreters.simulation.scenario.arguments import (
     as_scenario,
@@ -126,7 +128,8 @@ class _WorldSettings(NamedTuple):
     """The settings with which a `World` chooses its schedules.
 
     *source* supplies random choices from Hypothesis. If it is None, the world replays the tokens
-    that were passed to `World(...)`.
+    that were passed to `World(...)`. *unused* fails the test unless one of its examples runs the
+    world.
     """
 
     source: Random | None = None
@@ -134,6 +137,7 @@ class _WorldSettings(NamedTuple):
     schedules: int = 1
     max_steps: int = MAX_STEPS
     conditions: Conditions = DEFAULT_CONDITIONS
+    unused: Complaint | None = None
 
 
 class World:
@@ -181,11 +185,13 @@ class World:
             The result. Exceptions are raised.
         """
         scenario = as_scenario("world.run", scenario)
+        if self._settings.unused is not None:
+            self._settings.unused.cancel()
         source = self._settings.source
         with _outside_the_deadline():
             run = self._search(scenario, Numbers(source)) if source else self._replay(scenario)
         record_hits(run.hits)
-        report_warnings(run.recorded.warnings)
+        report_warnings(run.recorded.warnings, run.recorded.refuted_warnings)
         final = getattr(_build_context(), "is_final", False)
         if run.error is None:
             self._ran.append(run.token)
@@ -233,7 +239,8 @@ class World:
             self._context = context
             self._ran = []
         if len(self._ran) < len(self._given):
-            return replay(scenario, self._given[len(self._ran)])
+            token = self._given[len(self._ran)]
+            return replay_checked(scenario, token, "strict", MAX_STEPS, NO_SERVERS, is_warm=False)
         return self._trials(scenario).in_default_order()
 
     def _search(self, scenario: Any, numbers: Numbers) -> Run[Any]:
@@ -248,8 +255,8 @@ class World:
             plan = trials.plan("portfolio")
             found = search(plan, trials, self._settings.schedules - 1)
         record_hits(found.hits)
-        report_warnings(found.warnings)
-        return found.failing or first
+        report_warnings(found.warnings, found.warnings.refuted)
+        return first if found.failing is None else found.failing
 
     def _failure_report(self, scenario: Any, run: Run[Any]) -> str:
         # When replaying a token, skip the analysis that reruns the scenario. The user may be in a
@@ -308,7 +315,7 @@ def worlds(
 
     Hypothesis makes all choices in the simulation. So it searches for schedules as it does for
     data, reduces both together, stores them in its database, and reproduces them with
-    `@reproduce_failure`.
+    `@reproduce_failure`. Under pytest, a test fails if none of its examples runs the world.
 
     Args:
         schedules: Number of schedules for each run, at least 1. Hypothesis chooses the first one.
@@ -342,6 +349,15 @@ def worlds(
     given = Conditions(delivery, faults, JITTER, order, max_delay)
     conditions = given.checked("worlds")
 
+    line = call_site()
+
+    def report_unused() -> None:
+        __tracebackhide__ = True
+        raise AssertionError(
+            f"the test never runs the world of worlds() at {line}, so it has tried no schedule; "
+            "write world.run(scenario)"
+        )
+
     @st.composite
     def drawn(draw: st.DrawFn) -> World:
         with guarded():
@@ -349,8 +365,9 @@ def worlds(
             # that cost while drawing, so that the first example does not exceed Hypothesis's
             # deadline.
             source = draw(st.randoms(use_true_random=False))
+        unused = complain_later(report_unused, key=line)
         world = World()
-        world._settings = _WorldSettings(source, strategy, schedules, max_steps, conditions)  # noqa: SLF001  # pyright: ignore[reportPrivateUsage]
+        world._settings = _WorldSettings(source, strategy, schedules, max_steps, conditions, unused)  # noqa: SLF001  # pyright: ignore[reportPrivateUsage]
         return world
 
     return drawn()

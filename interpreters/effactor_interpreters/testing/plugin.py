@@ -158,7 +158,10 @@ def pytest_runtest_protocol(item: pytest.Item) -> Generator[None, object, object
     """Collect the warnings of all runs, searches and sweeps of a test and of its fixtures."""
     with collect_remarks() as remarks:
         item.stash[_REMARKS] = remarks
-        return (yield)
+        try:
+            return (yield)
+        finally:
+            del item.stash[_REMARKS]  # pytest keeps the item, and remarks may hold whole runs
 
 
 @pytest.hookimpl(tryfirst=True)
@@ -166,7 +169,10 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
     """Take over a test that asks for the simulator, so that pytest-asyncio does not run it."""
     if item.get_closest_marker("effactor_races") and not item.config.getoption("races"):
         pytest.skip("it repeats a race, which needs --races")
-    if not isinstance(item, pytest.Function) or not _asks_for_simulator(item):
+    if not isinstance(item, pytest.Function):
+        return
+    if not _asks_for_simulator(item):
+        _note_ignored_mark(item)
         return
     from effactor_interpreters.testing.explore_marker import ExploredItem
 
@@ -174,6 +180,21 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
     explored = ExploredItem(item, finding)
     vars(item).update(setup=explored.set_up, runtest=explored.run)
     item.stash[_FINDING] = finding
+
+
+def _note_ignored_mark(item: pytest.Function) -> None:
+    """Say in the summary that a test is not simulated, if its module or class has the mark.
+
+    Rejected: simulating such a test. Beside its async tests, a module often has plain tests that
+    start a process, use a global SQLite connection or call `explore`, and these would fail.
+    """
+    for node, _mark in item.iter_markers_with_node("explore"):
+        note = (
+            f"{node.nodeid}: the plain def tests without sim were not simulated, because the "
+            "mark explore of a module or class skips them; move @pytest.mark.explore to each test "
+            "that you want to simulate"
+        )
+        item.stash[_FINDING] = Finding(notes=[note])
 
 
 def _takes_our_sim(item: pytest.Function) -> bool:
@@ -216,11 +237,13 @@ def pytest_runtest_call(item: pytest.Item) -> Generator[None, object, object]:
     """Wrap a test that may call the simulator itself, for example with `world.run`.
 
     Count how often each `sometimes` condition is true in its `world.run` calls. Also prevent the
-    simulator from catching pytest-timeout's exception.
+    simulator from catching pytest-timeout's exception, and fail a test that has ignored a failed
+    verdict or its world.
     """
     __tracebackhide__ = True
     with collect_hits() as hits, _timeout_outside_of_runs(item):
         result = yield
+    item.stash.get(_REMARKS, Remarks()).report_complaints()
     if hits:
         item.stash.setdefault(_FINDING, Finding()).hits = dict(hits)
     return result
@@ -277,7 +300,7 @@ def pytest_runtest_makereport(
     report = yield
     is_outcome = call.when == "call" or (call.when == "setup" and not report.passed)
     remarks = item.stash.get(_REMARKS, None)
-    if is_outcome and remarks is not None and remarks.warnings:
+    if is_outcome and remarks is not None and any(remarks.warnings):
         notes = item.stash.setdefault(_FINDING, Finding()).notes
         notes += [f"{item.nodeid}: {warning}" for warning in remarks.warnings]
     finding = item.stash.get(_FINDING, None) if is_outcome else None
@@ -357,7 +380,7 @@ class FindingCollector:
 def _never(name: str) -> pytest.TestReport:
     said = (
         f"{name!r} must happen sometimes, but it did not happen in any schedule of this session; "
-        "the tests may miss this case, or need more schedules"
+        "the tests may miss this case, or need more schedules (None counts as false)"
     )
     return pytest.TestReport(
         nodeid=f"effactor: never {name!r}",

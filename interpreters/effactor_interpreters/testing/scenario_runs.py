@@ -34,7 +34,7 @@ from effactor_interpreters.simulation.exploration.replay import replay_checked
 from effactor_interpreters.simulation.exploration.trials import Trials
 from effactor_interpreters.simulation.reports.explain import text_report
 from effactor_interpreters.simulation.scenario.arguments import (
-    as_scenario,
+    as_test,
     check_count,
     scenario_name,
 )
@@ -195,7 +195,7 @@ class ItemSearch:
         )
 
     def _replay(self, token: str, mode: Literal["strict", "guided"] = "strict") -> Run[Any]:
-        scenario = as_scenario("replay", self._scenario)
+        scenario = as_test("replay", self._scenario)
         check_count("replay", "max_steps", self._steps)
         servers = real_servers("replay", self._servers.urls, self._servers.reset)
         run = replay_checked(scenario, token, mode, self._steps, servers, is_warm=self._is_warm)
@@ -212,7 +212,7 @@ class ItemSearch:
         order = self._settings.get("order", DEFAULT_CONDITIONS.order)
         max_delay = to_seconds(self._settings.get("max_delay", DEFAULT_CONDITIONS.max_delay))
         conditions = replace(run.recorded.conditions, order=order, max_delay=max_delay)
-        return Trials(as_scenario("replay", self._scenario), run.seed, self._steps, conditions)
+        return Trials(as_test("replay", self._scenario), run.seed, self._steps, conditions)
 
     def _kept(self) -> list[SavedToken]:
         try:

@@ -28,7 +28,7 @@ from effactor_interpreters.simulation.errors import NonDeterminism
 from effactor_interpreters.simulation.exploration.audit import difference
 from effactor_interpreters.simulation.sandbox.guard import guarded
 from effactor_interpreters.simulation.scenario.arguments import (
-    as_scenario,
+    as_test,
     check_count,
     scenario_name,
 )
@@ -37,6 +37,7 @@ from effactor_interpreters.simulation.scenario.run import (
     Run,
     Scenario,
     Setup,
+    warn_unless_read,
 )
 from effactor_interpreters.simulation.scenario.simulation import Simulation
 
@@ -109,7 +110,8 @@ def replay(
 
     Returns:
         The run. `Run.error` is the exception of the scenario. If the code has changed and a strict
-        replay is impossible, it is a `NonDeterminism` with the first difference.
+        replay is impossible, it is a `NonDeterminism` with the first difference. As in `explore`,
+        a scenario function that returns False fails; `Run.value` is still False.
 
     Raises:
         BadToken: If the token cannot be read, or a strict replay gets the token of another
@@ -117,13 +119,13 @@ def replay(
         ValueError: If *mode* is unknown, or *max_steps* is below 1.
         ConnectionError: If one of *servers* cannot be used.
     """
-    scenario = as_scenario("replay", scenario)
+    scenario = as_test("replay", scenario)
     check_count("replay", "max_steps", max_steps)
     check_choice("replay", "mode", mode, ("strict", "guided"))
     real = real_servers("replay", servers, reset)
     run = replay_checked(scenario, token, mode, max_steps, real, is_warm=False)
-    report_warnings(run.recorded.warnings)
-    return run
+    report_warnings(run.recorded.warnings, run.recorded.refuted_warnings)
+    return warn_unless_read("replay", run)
 
 
 def replay_checked(

@@ -45,7 +45,18 @@ class _Called:
         return self.func(**dict.fromkeys(self._names, sim))
 
 
-def as_scenario(where: str, scenario: Any) -> Program[Any, Any] | Callable[[Simulation], Any]:
+class ScenarioAsTest(_Called):
+    """A scenario function whose result nobody receives, so that returning False fails its run."""
+
+
+def as_test(where: str, scenario: Any) -> Program[Any, Any] | Callable[[Simulation], Any]:
+    """Like `as_scenario`, but a run fails if the function returns False."""
+    return as_scenario(where, scenario, ScenarioAsTest)
+
+
+def as_scenario(
+    where: str, scenario: Any, adapter: type[_Called] = _Called
+) -> Program[Any, Any] | Callable[[Simulation], Any]:
     """Validate a scenario, and return it as a program or as a function that takes `sim`."""
     if isinstance(scenario, Program):
         return scenario  # pyright: ignore[reportUnknownVariableType]
@@ -82,7 +93,7 @@ def as_scenario(where: str, scenario: Any) -> Program[Any, Any] | Callable[[Simu
             f"{where}: {name} must have no arguments besides `sim`, got {others[0]!r}; set its "
             f"value, as in functools.partial({name}, {others[0]}=...)"
         )
-    return _Called(scenario, needed)
+    return adapter(scenario, needed)
 
 
 def check_count(where: str, argument: str, count: object) -> None:

@@ -14,6 +14,8 @@ from effactor.programs._program import Block
 from effactor.programs._structure import is_program
 from effactor_interpreters.durable.interpreter import Durable
 from effactor_interpreters.simulation.reports.explain import SWEEP
+from effactor_interpreters.simulation.sandbox.call_sites import defined_at
+from effactor_interpreters.simulation.scenario.truth_values import is_true
 from effactor_interpreters.storage.django_databases import is_in_django_tests
 
 if TYPE_CHECKING:
@@ -167,7 +169,7 @@ class Subject:
         """
         answer = await _call(self.check, first=outcome, system=system)
         # None counts as passing, because a check that only uses `assert` returns None.
-        if answer is not None and not answer:
+        if answer is not None and not is_true(f"{SWEEP}: check{defined_at(self.check)}", answer):
             runs = "the runs" if type(outcome) is dict else "the run"
             raise AssertionError(f"check returned {answer!r}; {runs} ended with {outcome!r}")
 

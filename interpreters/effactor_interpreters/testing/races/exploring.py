@@ -18,6 +18,7 @@ from effactor_interpreters.simulation.exploration.explore import (
     Failure,
     SearchRequest,
     Verdict,
+    fail_unless_read,
     failure_of,
     verdict_of,
 )
@@ -106,7 +107,14 @@ def explore_races(
     conditions = Conditions(max_delay=to_seconds(max_delay), servers=real).checked(_WHERE)
     scenario = RaceScenario(operations, Databases(), setup, observe)
     race_search = RaceSearch(scenario, conditions, seed, AUDITED_SHARE)
+    return fail_unless_read(_WHERE, _search(race_search, schedules, budget, token))
+
+
+def _search(
+    race_search: RaceSearch, schedules: int, budget: float | None, token: str | None
+) -> Verdict:
     trials = race_search.trials
+    real = trials.conditions.servers
     with guarded():
         try:
             # Do a warm-up run. It fills caches, and detects the functions that just return a
@@ -127,7 +135,7 @@ def explore_races(
             failure = replace(failure, command=f"{_WHERE}(...)")
             return Verdict(ok=False, runs=0, exhausted=False, failure=failure, bound=None)
         if found.interleaving is Interleaving.NEVER:
-            found.warnings[NEVER_INTERLEAVED] = None
+            found.warnings.add([NEVER_INTERLEAVED])
         verdict = verdict_of(SearchRequest(trials, schedules, _STRATEGY, budget), found)
     if verdict.failure is not None:
         return replace(verdict, failure=_with_command(verdict.failure))

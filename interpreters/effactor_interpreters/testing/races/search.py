@@ -160,7 +160,9 @@ class RaceSearch:
         with_error: SearchOutcome | None = None
         for plan in plans:
             while runs < schedules and not plan.done:
+                earlier = found.warnings
                 found = search(plan, self.trials, schedules - runs, deadline)
+                found.warnings.add(earlier, earlier.refuted)
                 runs += found.runs
                 error = None if found.failing is None else found.failing.error
                 if found.failing is None:

@@ -1,0 +1,180 @@
+"""pytest notices a failed result, a world or a mark that a test has not used."""
+
+from __future__ import annotations
+
+import re
+from typing import TYPE_CHECKING
+
+import pytest
+from plugin_sessions import AUTO
+
+if TYPE_CHECKING:
+    from plugin_sessions import Session
+
+pytestmark = pytest.mark.search
+
+_HEAD = """
+import asyncio, unittest
+from hypothesis import example, given, settings, strategies as st
+from effactor import fail, free_call, free_sleep, program, pure
+from effactor.interpreters import crash_sweep, explore, explore_races, replay, simulate
+from effactor.testing import World, worlds
+
+few = settings(max_examples=10, deadline=None, database=None, derandomize=True)
+
+@program
+def nap():
+    yield from free_sleep(1)
+
+def broken(): raise KeyError("seat")
+"""
+
+
+def outcome_of(session: Session, body: str) -> tuple[set[str], str]:
+    """Return the names of the tests that have failed, and the output."""
+    result = session(_HEAD + body, *AUTO, "--effactor-schedules=2")
+    output = result.stdout.str()
+    assert result.ret in {pytest.ExitCode.OK, pytest.ExitCode.TESTS_FAILED}
+    assert "errors" not in result.parseoutcomes()
+    return set(re.findall(r"^FAILED \S*::test_(\w+)", output, re.MULTILINE)), output
+
+
+def test_a_test_fails_if_it_never_touches_a_failed_verdict(session: Session) -> None:
+    body = """
+@pytest.fixture
+def verdict(): return explore(broken, 1)
+
+def test_explore(): explore(broken, 1)
+def test_sweep(): crash_sweep(nap(), lambda: False)
+def test_races(): explore_races(broken, broken)
+def test_not_none(): assert explore(broken, 1) is not None
+def test_fixture(verdict): pass
+async def test_thread(): await asyncio.to_thread(explore, broken, 1)
+def test_second():
+    assert not explore(broken, 1)
+    explore(broken, 1)
+class TestCase(unittest.TestCase):
+    def test_case(self): explore(broken, 1)
+
+def test_passing(): explore(nap(), 1)
+def test_ok(verdict): assert not verdict.ok
+def test_failure(): assert explore(broken, 1).failure
+def test_print(): print(crash_sweep(nap(), lambda: False))
+def test_repr(): print([explore(broken, 1)])
+def test_skip():
+    explore(broken, 1)
+    pytest.skip()
+"""
+    failed, output = outcome_of(session, body)
+    expected = "explore sweep races not_none fixture thread second case"
+    assert failed == set(expected.split())
+    assert re.search(r"E .*: crash_sweep at test_it.py:\d+ has found a failure, and the", output)
+    assert re.search(r"E +KeyError: 'seat'", output)
+
+
+def test_a_failed_run_whose_error_is_never_read_is_a_warning(session: Session) -> None:
+    body = """
+def test_simulate(): simulate(broken)
+def test_value(): assert simulate(broken).value != 2
+def test_replay():
+    run = simulate(broken)
+    assert not run
+    replay(broken, run.token)
+def test_error(): assert simulate(broken).error
+def test_print(): print(simulate(broken))
+def test_passing(): simulate(nap())
+"""
+    failed, output = outcome_of(session, body)
+    assert not failed
+    warned = re.findall(r"::test_(\w+): \w+ at test_it.py:\d+ failed with KeyError", output)
+    assert warned == ["simulate", "value", "replay"]
+
+
+def test_a_simulated_test_fails_if_it_returns_false(session: Session) -> None:
+    body = """
+def test_sim(sim): return False
+def test_fixtures(sim, monkeypatch): return False
+@pytest.mark.explore
+async def test_async(): return False
+@pytest.mark.explore
+def test_plain(): return False
+def test_true(sim): return True
+"""
+    failed, output = outcome_of(session, body)
+    assert failed == {"sim", "fixtures", "async", "plain"}
+    assert "not deterministic" not in output
+
+
+def test_a_hypothesis_test_fails_if_no_example_runs_its_world(session: Session) -> None:
+    body = """
+shared = worlds(schedules=1)
+
+@few
+@given(shared)
+def test_runs(world): assert world.run(lambda: False) is False
+
+@few
+@given(shared)
+def test_never(world): pass
+
+@few
+@given(shared, worlds())
+def test_second(one, other): one.run_all([nap()])
+
+@few
+@given(shared, st.booleans())
+def test_some(world, wants):
+    if wants: world.run(nap())
+
+@few
+@given(world=shared)
+@example(world=World(simulate(lambda: False).token))
+def test_example(world): assert world.run(lambda: False) is False
+"""
+    failed, output = outcome_of(session, body)
+    assert failed == {"never", "second"}
+    assert re.search(r"never runs the world of worlds\(\) at test_it.py:\d+", output)
+
+
+def test_an_answer_that_no_example_and_no_schedule_uses_is_in_the_summary(session: Session) -> None:
+    body = """
+def scenario(sim, calls):
+    sim.answer(broken, 1)
+    if calls: sim.run(free_call(broken))
+
+@few
+@given(worlds(schedules=2), st.booleans())
+def test_some(world, calls): world.run(lambda sim: scenario(sim, calls))
+
+@few
+@given(worlds(schedules=2))
+def test_none(world): world.run(lambda sim: scenario(sim, False))
+
+def test_used(sim): scenario(sim, True)
+def test_unused(sim): scenario(sim, False)
+"""
+    failed, output = outcome_of(session, body)
+    assert not failed
+    assert re.findall(r"::test_(\w+): no run has used", output) == ["none", "unused"]
+
+
+def test_the_summary_names_each_class_whose_mark_has_skipped_a_test(session: Session) -> None:
+    body = """
+@pytest.mark.explore
+class TestMixed:
+    async def test_async(self): pass
+    def test_plain(self): pass
+    def test_other(self): pass
+
+@pytest.mark.explore
+class TestSimulated:
+    async def test_async(self): pass
+    def test_sim(self, sim): pass
+    @pytest.mark.explore
+    def test_marked(self): pass
+
+def test_outside(): pass
+"""
+    failed, output = outcome_of(session, body)
+    assert not failed
+    assert re.findall(r"(\S+): the plain def tests", output) == ["test_it.py::TestMixed"]
