@@ -229,7 +229,7 @@ def answer_for_another_bank(sim: Simulation) -> None:
     "search",
     [
         lambda: explore(answer_for_another_bank, 3),
-        lambda: explore_races(nap(), nap(), setup=lambda sim: sim.answer(Bank.pay, 1), schedules=3),
+        lambda: explore_races(nap(), nap(), setup=answer_for_another_bank, schedules=3),
     ],
     ids=["explore", "explore_races"],
 )

@@ -56,7 +56,7 @@ def calling_frame() -> FrameType:
 def defined_at(function: Any) -> str:
     """Return text such as ` at shop.py:41` for a function of the user, or "" if it is unknown."""
     while isinstance(function, partial):
-        function = function.func  # pyright: ignore[reportUnknownMemberType]
+        function = function.func
     code: CodeType | None = getattr(unwrap(function), "__code__", None)
     if code is None or not is_user_file(code.co_filename):
         return ""
