@@ -69,7 +69,7 @@ def test_skip():
     expected = "explore sweep races not_none fixture thread second case"
     assert failed == set(expected.split())
     assert re.search(r"E .*: crash_sweep at test_it.py:\d+ has found a failure, and the", output)
-    assert re.search(r"E +KeyError: 'seat'", output)
+    assert re.search(r"^ +KeyError: 'seat'$", output, re.MULTILINE)
 
 
 def test_a_failed_run_whose_error_is_never_read_is_a_warning(session: Session) -> None:
