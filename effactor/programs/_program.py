@@ -82,7 +82,9 @@ class Program(structure.ProgramNode, ResultLikeProgram[A_co, E_co, F_co]):
             TypeError: If the function has `@program`. Use `bind` to run its program.
         """
         # `map` is a common step, so an undecorated function passes without any call.
-        plain = function.__func__ if type(function) is MethodType else function
+        plain: Any = function  # `Any`, because type checkers take each callable for a function
+        if type(plain) is MethodType:
+            plain = plain.__func__
         is_undecorated = type(plain) is FunctionType and not plain.__dict__
         if not is_undecorated and type(plain) not in BUILT_IN:
             structure.refuse_program_function("map", function, "write bind in place of map")

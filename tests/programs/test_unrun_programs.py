@@ -223,7 +223,8 @@ def test_a_dry_run_that_is_abandoned_warns_and_stops_watching() -> None:
 def runs_the_results() -> Do[list[Any], Any]:
     chosen: AnyProgram = yield from returns_its_last_step()
     first = yield from chosen
-    second: object = yield from (yield from passes_on(maps()))
+    mapped: AnyProgram = yield from passes_on(maps())
+    second = yield from mapped
     third = yield from maps().bind(lambda inner: inner)
     yield from pure(1).bind(ship)
     yield from pure(1).map(str).bind(lambda _: ship(1))
