@@ -219,6 +219,25 @@ def test_a_dry_run_that_is_abandoned_warns_and_stops_watching() -> None:
     assert on_build.get() is None
 
 
+def test_a_dry_run_notices_the_last_program_before_a_defect() -> None:
+    @program
+    def crashes() -> Do[None]:
+        yield from pure(None)
+        ship(1)
+        raise ValueError
+
+    with pytest.warns(RuntimeWarning, match="never run"):
+        dry_run(crashes())
+
+
+@program
+def binds_after_a_failure() -> Do[None, Any]:
+    try:
+        yield from fail("no")
+    except Failed:
+        yield from free_uuid().bind(lambda _: ship(1))
+
+
 @program
 def runs_the_results() -> Do[list[Any], Any]:
     chosen: AnyProgram = yield from returns_its_last_step()
@@ -228,11 +247,8 @@ def runs_the_results() -> Do[list[Any], Any]:
     third = yield from maps().bind(lambda inner: inner)
     yield from pure(1).bind(ship)
     yield from pure(1).map(str).bind(lambda _: ship(1))
-    try:
-        yield from fail("no")
-    except Failed:
-        yield from free_sleep(0).bind(lambda _: ship(1))
-    yield from fail("no").or_else(free_sleep(0).bind(lambda _: ship(1)))
+    yield from binds_after_a_failure()
+    yield from stream_of([1]).for_each(ship)  # effactor's own do-blocks
     return [first, second, third]
 
 
