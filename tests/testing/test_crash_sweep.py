@@ -8,7 +8,7 @@ import subprocess
 import sys
 import time
 from contextvars import ContextVar
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
 from uuid import uuid4
 
@@ -166,9 +166,14 @@ def test_it_finds_a_fault_of_the_performer(
     ("module", "name"), [(random, "random"), (time, "time")], ids=["random", "time"]
 )
 def test_it_finds_a_program_that_is_not_deterministic(module: object, name: str) -> None:
+    @dataclass
+    class Bet:
+        # A simulation refuses this call directly in a body, but lets a default pass.
+        value: float = field(default_factory=lambda: getattr(module, name)())  # noqa: PLW0108
+
     @program
     def gamble() -> Do[None, Any]:
-        yield from free_ask(LEDGER, Note(str(getattr(module, name)())))
+        yield from free_ask(LEDGER, Note(str(Bet().value)))
 
     failure = failure_of(crash_sweep(gamble(), actors=[Ledger]))
     assert isinstance(failure.error, RunStuck)
