@@ -209,6 +209,8 @@ def test_the_class_of_an_exception_is_refused_as_an_answer() -> None:
     error = simulate(lambda sim: sim.answer(notify, TimeoutError)).error
     assert isinstance(error, TypeError)
     assert "write TimeoutError()" in str(error)
+    with pytest.raises(TypeError, match=r"write TimeoutError\(\)"):
+        dry_run(nap(), answers={notify: TimeoutError})
 
 
 def test_another_class_is_called_as_an_answer() -> None:

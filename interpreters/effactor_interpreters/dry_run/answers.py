@@ -17,7 +17,12 @@ from effactor.programs._signals import Signal
 from effactor.programs._structure import is_program
 from effactor_interpreters.current_test import Warnings
 from effactor_interpreters.fibers.outcomes import Abandoned, OperationFailed
-from effactor_interpreters.fibers.stub_keys import name_of_key, unused_answer, why_never_called
+from effactor_interpreters.fibers.stub_keys import (
+    name_of_key,
+    refuse_exception_class,
+    unused_answer,
+    why_never_called,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterator
@@ -40,6 +45,7 @@ class Answers:
         self._used: set[object] = set()
         for key, stub in self._stubs.items():
             name = key.__qualname__ if isinstance(key, type) else quoted(key)
+            refuse_exception_class(f"dry_run: the answer for {name}", stub)
             if isinstance(stub, type):
                 raise TypeError(
                     f"dry_run: the answer for {name} must be an instance or a function, got the "

@@ -1,7 +1,7 @@
-"""Detect keys in `dry_run(answers=)` and `sim.answer` that can never match a call.
+"""The checks of answers that `dry_run(answers=)` and `sim.answer` share.
 
-These keys are callable, so without a check they would be mistaken for functions passed to
-`free_call`, and silently ignored.
+Some keys can never match a call, but are callable. Without a check they would be mistaken for
+functions passed to `free_call`, and silently ignored.
 """
 
 from __future__ import annotations
@@ -19,6 +19,16 @@ def name_of_key(key: object) -> str:
     if typing.get_origin(key) is None and (isinstance(key, type) or inspect.isroutine(key)):
         return function_name(key)
     return quoted(key)
+
+
+def refuse_exception_class(subject: str, stub: object) -> None:
+    """Raise `TypeError` for the class of an exception, which a call would return and not raise."""
+    if isinstance(stub, type) and issubclass(stub, BaseException):
+        name = stub.__qualname__
+        raise TypeError(
+            f"{subject} must be an instance or a function, got the class {name}; to raise it, "
+            f"write {name}()"
+        )
 
 
 def unused_answer(where: str, name: str, advice: str) -> str:

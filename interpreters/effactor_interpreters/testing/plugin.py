@@ -241,9 +241,13 @@ def pytest_runtest_call(item: pytest.Item) -> Generator[None, object, object]:
     verdict or its world.
     """
     __tracebackhide__ = True
-    with collect_hits() as hits, _timeout_outside_of_runs(item):
-        result = yield
-    item.stash.get(_REMARKS, Remarks()).report_complaints()
+    remarks = item.stash.get(_REMARKS, Remarks())
+    try:
+        with collect_hits() as hits, _timeout_outside_of_runs(item):
+            result = yield
+        remarks.report_complaints()
+    finally:
+        remarks.complaints.clear()  # a plugin may run a failed test again
     if hits:
         item.stash.setdefault(_FINDING, Finding()).hits = dict(hits)
     return result
