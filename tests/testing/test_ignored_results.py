@@ -178,3 +178,18 @@ def test_outside(): pass
     failed, output = outcome_of(session, body)
     assert not failed
     assert re.findall(r"(\S+): the plain def tests", output) == ["test_it.py::TestMixed"]
+
+
+def test_a_world_raises_the_failure_of_a_later_schedule(session: Session) -> None:
+    body = """
+@few
+@given(worlds(schedules=3))
+def test_later(world):
+    runs = []
+    def scenario(sim):
+        runs.append(1)
+        if len(runs) > 1: broken()
+    world.run(scenario)
+"""
+    failed, _ = outcome_of(session, body)
+    assert failed == {"later"}
