@@ -111,6 +111,8 @@ def fits(given: Annotation, wanted: Annotation) -> bool:
         return any(fits(given, member) for member in typing.get_args(wanted))
     if origin_of(given) is typing.Literal:
         return all(fits(type(literal), wanted) for literal in typing.get_args(given))
+    if given is types.NoneType and origin_of(wanted) is typing.Literal:
+        return None in typing.get_args(wanted)
     given_class = _without_arguments(given)
     wanted_class = _without_arguments(wanted)
     if not isinstance(given_class, type) or not isinstance(wanted_class, type):

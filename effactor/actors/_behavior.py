@@ -211,14 +211,7 @@ class Behavior:
         The entry tries the handlers along the type's MRO, up to the first handler without a guard.
         If all handlers have guards, it falls back to `on_receive`.
         """
-        chain: list[Rule] = []
-        for base in message_type.__mro__:
-            chain += self._rules.get(base, ())
-            if chain and chain[-1].when is None:
-                break
-        else:
-            if self.catch_all is not None:
-                chain.append(Rule.of(self.catch_all, None))
+        chain = self._chain_of(message_type)
         if not chain:
             return False
         if any(rule.streams for rule in chain):
@@ -233,6 +226,20 @@ class Behavior:
         else:
             self.plain[message_type] = function
         return True
+
+    def _chain_of(self, message_type: type[Any]) -> list[Rule]:
+        chain: list[Rule] = []
+        for base in message_type.__mro__:
+            chain += self._rules.get(base, ())
+            if chain and chain[-1].when is None:
+                return chain
+        if self.catch_all is not None:
+            chain.append(Rule.of(self.catch_all, None))
+        return chain
+
+    def handlers_of(self, message_type: type[Any]) -> list[Method]:
+        """Return the user's functions that may handle a message type, for error messages."""
+        return [rule.function for rule in self._chain_of(message_type)]
 
     def priority_of(self, message_type: type[Any]) -> int:
         """Return a message type's priority, for priority mailboxes.

@@ -112,9 +112,14 @@ def declaration_of(message_type: type[Any]) -> Declaration:
     arguments = arguments_of(message_type, Message)
     if arguments is None:
         return Declaration(Any, ())
-    reply = arguments[0]
     failures = arguments[1] if len(arguments) > 1 else Never
-    return Declaration(_evaluate_annotation(message_type, reply), _classes(message_type, failures))
+    return Declaration(reply_type_of(message_type), _classes(message_type, failures))
+
+
+def reply_type_of(message_type: type[Any]) -> Any:
+    """Return the reply type that a message class declares, or `Any` if it declares none."""
+    arguments = arguments_of(message_type, Message)
+    return Any if arguments is None else _evaluate_annotation(message_type, arguments[0])
 
 
 def is_declared(message: object, error: BaseException) -> bool:

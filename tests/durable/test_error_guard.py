@@ -12,12 +12,11 @@ from effactor.errors import HandlerFailed
 from effactor_interpreters.durable import uncaught
 from effactor_interpreters.durable.events import JournalEvent, Reaction, Unwinding
 from effactor_interpreters.durable.journal_comparison import ReactionRecorder
-from effactor_interpreters.durable.performer import error_of
 from effactor_interpreters.durable.positions import NumberedBranch
 from effactor_interpreters.durable.uncaught import CatchQuestion, RunErrorGuard, Uncaught
 from effactor_interpreters.fibers.fiber import Fiber
 from effactor_interpreters.fibers.outcomes import DEFECT, FAILURE, StoredError
-from effactor_interpreters.fibers.synchronous import VirtualOwner
+from effactor_interpreters.fibers.synchronous import VirtualOwner, error_of
 
 if TYPE_CHECKING:
     from effactor_interpreters.fibers.durable_branches import ErrorAction

@@ -17,9 +17,10 @@ from effactor.programs._signals import is_reserved
 from effactor.topics._errors import Undecodable
 from effactor_interpreters.durable.logged_errors import without_secrets
 from effactor_interpreters.durable.metrics import RunMetrics, run_metrics_of
-from effactor_interpreters.durable.performer import LOG, error_of
+from effactor_interpreters.durable.performer import LOG
 from effactor_interpreters.durable.plain_json import StoredValue
 from effactor_interpreters.fibers.context_variables import using_values
+from effactor_interpreters.fibers.synchronous import error_of
 from effactor_interpreters.storage.values import shown
 
 if TYPE_CHECKING:

@@ -18,7 +18,7 @@ from effactor.actors._virtual import ROOT, Address
 from effactor.programs._call import Call, free_call
 from effactor.programs._effects import Perform, effect_class
 from effactor.programs._errors import Failed, RunSuspended, UnhandledEffect
-from effactor.programs._exits import Died, FailedWith, Succeeded
+from effactor.programs._exits import Died, Succeeded
 from effactor.programs._operation import Operation
 from effactor.programs._program import pure
 from effactor.programs._step_keys import KeyedWork, KeyScope
@@ -30,6 +30,7 @@ from effactor_interpreters.durable.step_errors import OutcomeUnstorable, StepStu
 from effactor_interpreters.durable.steps import why_arguments_do_not_fit
 from effactor_interpreters.durable.traces import continued_with_links
 from effactor_interpreters.fibers.context_variables import using_values
+from effactor_interpreters.fibers.synchronous import error_of
 from effactor_interpreters.runtime.actors.virtual_actors import activations_of
 from effactor_interpreters.runtime.handling.thread_calls import thread_calls_of
 from effactor_interpreters.runtime.persistence.object_state import is_load_state_error
@@ -139,6 +140,8 @@ class Performer:
             with KeyScope(work).entered(), using_values(trace):
                 outcome = await self._run(step)
             if not isinstance(outcome, Succeeded):
+                # A durable run hides no crash of an actor: it has its own rules, and gets stuck.
+                self._system.world.record_escaped_error(error_of(outcome))
                 # Forget the checkpoints that caused this error, so that the next attempt calls them
                 # again instead of replaying their stored errors.
                 await work.end_attempt(error_of(outcome))
@@ -299,15 +302,6 @@ def _outcome_of_tell(step: DurableStep, error: object) -> Exit[None, Any]:
         text = "the message of the step %s, `%s`, was not handled: %s"
         LOG.error(text, step.key, step.text, error_text(error))
     return Succeeded(None)
-
-
-def error_of(outcome: Exit[Any, Any]) -> Any:
-    """Return the error in *outcome*, or None if it succeeded or was interrupted."""
-    if isinstance(outcome, FailedWith):
-        return outcome.error
-    if isinstance(outcome, Died):
-        return outcome.defect
-    return None
 
 
 def with_traceback_of(original: BaseException | None, decoded: Any) -> Any:

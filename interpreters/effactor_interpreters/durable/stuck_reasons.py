@@ -15,12 +15,13 @@ from effactor.programs._exits import FailedWith, Succeeded
 from effactor_interpreters.durable.held_exceptions import FORK_BOUNDARY
 from effactor_interpreters.durable.logged_errors import traceback_of
 from effactor_interpreters.durable.metrics import function_of
-from effactor_interpreters.durable.performer import causes_of, error_of
+from effactor_interpreters.durable.performer import causes_of
 from effactor_interpreters.durable.steps import is_call
 from effactor_interpreters.fibers import frames
 from effactor_interpreters.fibers.catching import fiber_and_ancestors, frames_of
 from effactor_interpreters.fibers.outcomes import WorkflowRefused
 from effactor_interpreters.fibers.source_lines import OWN_FOLDERS
+from effactor_interpreters.fibers.synchronous import error_of
 from effactor_interpreters.fibers.timeouts import TimeoutWait
 from effactor_interpreters.fibers.unretried import why_not_retried
 

@@ -97,6 +97,12 @@ def mark_reported(defect: BaseException) -> None:
     defect.__dict__[_REPORTED] = _Reported(defect.__traceback__)
 
 
+def is_reported(defect: BaseException) -> bool:
+    """Return whether an exception was reported since it was last raised."""
+    report: _Reported | None = defect.__dict__.get(_REPORTED)
+    return report is not None and report.traceback is defect.__traceback__
+
+
 def _forget_reported(defect: BaseException) -> None:
     """Remove the already reported part from an exception's traceback.
 

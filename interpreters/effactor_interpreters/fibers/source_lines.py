@@ -15,6 +15,8 @@ import effactor_interpreters
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
+    from effactor_interpreters.fibers.fiber import Fiber
+
 
 # One path inside each of our two packages. For `effactor`, we use a subpackage's path, because the
 # interpreters must not import the top-level package.
@@ -82,3 +84,15 @@ def is_user_file(file: str) -> bool:
 def line_of(frame: FrameType) -> str:
     """Return the frame's current location, such as `bank.py:12`."""
     return f"{os.path.basename(frame.f_code.co_filename)}:{frame.f_lineno}"  # noqa: PTH119
+
+
+def waiting_line(fiber: Fiber) -> str:
+    """Return the innermost line of a do-block of the user that *fiber* has reached, or ""."""
+    frames = fiber.frames
+    while frames is not None:
+        _, payload, frames = frames
+        if type(payload) is GeneratorType:
+            own = [each for each in frames_of(payload) if is_user_file(each.f_code.co_filename)]
+            if own:
+                return line_of(own[-1])
+    return ""

@@ -169,6 +169,15 @@ def ignoring_fiber_argument(
     return ENGINE | {cls: adapted(answer) for cls, answer in table.items()}
 
 
+def error_of(outcome: Exit[Any, Any]) -> Any:
+    """Return the error in *outcome*, or None if it succeeded or was interrupted."""
+    if isinstance(outcome, FailedWith):
+        return outcome.error
+    if isinstance(outcome, Died):
+        return outcome.defect
+    return None
+
+
 def answer_of(outcome: Exit[A, Any]) -> A:
     """Return a program's result, or raise its failure or defect.
 

@@ -23,6 +23,7 @@ _PYTEST: Final = PrivateNames(
     "pytest",
     Defined("_pytest.fixtures", "resolve_fixture_function", arguments=2),
     Used("_pytest.fixtures:FixtureRequest", "_fixture_defs"),
+    Defined("_pytest.fixtures:FixtureDef", "finish", arguments=2),
     Used("_pytest.fixtures:FuncFixtureInfo", "name2fixturedefs"),
     Defined("_pytest.fixtures:FixtureManager", "getfixturedefs", arguments=3),
     Used("_pytest.python:Function", "_fixtureinfo"),

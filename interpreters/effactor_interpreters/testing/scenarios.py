@@ -28,7 +28,7 @@ import pytest
 from effactor._internal.private_names import PYTHON, PrivateNames, Used
 from effactor_interpreters.simulation.events.events import SCENARIO
 from effactor_interpreters.simulation.sandbox.loop import declare_test
-from effactor_interpreters.simulation.scenario.simulation import call_in_thread
+from effactor_interpreters.simulation.scenario.simulation import call_in_thread, end_actors
 from effactor_interpreters.storage.django_databases import django_test_servers
 from effactor_interpreters.testing.pytest_internals import (
     TestCaseFunction,
@@ -274,6 +274,11 @@ def fixtures(item: Internals, sim: Simulation, call: _Caller) -> Generator[None]
         else:
             call(partial(pytest.Function.setup, item))
         yield
+        # Fixtures that use `sim` may still need the actors. The actors may need all other fixtures.
+        sim_fixture = item._request._fixture_defs.get("sim")
+        if sim_fixture is not None:
+            sim_fixture.finish(item._request)
+            end_actors(sim)
     except BaseException as error:
         failed = error
     try:

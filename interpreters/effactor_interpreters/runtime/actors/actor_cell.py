@@ -34,7 +34,6 @@ from effactor.programs._step_keys import get_current_scope
 from effactor.programs._structure import is_program
 from effactor_interpreters.fibers.discarded_programs import unrun_result
 from effactor_interpreters.fibers.fiber import Fiber
-from effactor_interpreters.fibers.synchronous import answer_of
 from effactor_interpreters.runtime.asking.ask import (
     PendingAsk,
     ask_nowait,
@@ -68,7 +67,7 @@ from effactor_interpreters.runtime.state.handler_outcomes import (
 from effactor_interpreters.runtime.state.held_sends import try_hold
 from effactor_interpreters.runtime.state.loop_checks import check_on_loop
 from effactor_interpreters.runtime.state.replies import EndCallback, ProgramWait, Wait, wait_for
-from effactor_interpreters.runtime.state.runs import acting_as
+from effactor_interpreters.runtime.state.runs import acting_as, result_for_caller
 from effactor_interpreters.runtime.state.system import System
 from effactor_interpreters.runtime.turns.current_task import (
     Steps,
@@ -276,7 +275,7 @@ class ActorCell(Cell):
         outcome = timed_program(self, fiber.start, program)
         if outcome is None:
             outcome = yield from wait_for(ProgramWait(fiber))
-        return answer_of(outcome)
+        return result_for_caller(self.system, outcome)
 
     def run_fiber(self, fiber: Fiber) -> None:
         """Resume one of this actor's programs now, unless the actor has crashed."""

@@ -298,9 +298,10 @@ class Activation:
         lost = self._lost_tells
         self._failure = None
         self._lost_tells = 0
-        if lost:
+        if lost and error is not None:
             text = "%s failed to start; unhandled messages: %d"
             self.cell.system.log.error(text, self.cell.full_path, lost, exc_info=error)
+            self.cell.system.world.record_failed_hook(self.cell, "on_started", error)
 
 
 def _forward(cell: Cell, envelope: MessageEnvelope) -> None:
@@ -467,5 +468,6 @@ class Activations(Part):
         for callback in list(self.callbacks.values()):  # a callback may remove itself
             try:
                 callback(activation.name)
-            except Exception:
+            except Exception as error:
                 self.system.log.exception("a callback of on_deactivate failed")
+                self.system.world.record_failed_hook(activation.cell, "on_deactivate", error)

@@ -18,6 +18,7 @@ from __future__ import annotations
 
 from asyncio import CancelledError
 from dataclasses import dataclass
+from functools import partial
 from typing import TYPE_CHECKING, Any, Final, final
 
 from effactor._internal.quoting import quoted
@@ -310,10 +311,11 @@ def _on_handler_failed(
     if is_expected or cell.state == STOPPED:
         return
     if not is_awaited:  # the message was a tell, or its sender stopped waiting
-        report_failure(cell, item, message, failure)
+        report = partial(report_failure, cell, item, message, failure)
+        yield from supervise(cell, failure, message, report=report)
     elif cell.system.world.is_simulated and not isinstance(item, SystemMessage):
         # In production, the sender of an ask can resume before supervision runs. Queue supervision
         # as a separate step, so that the simulator can try that order too.
         cell.front.fail_soon(FailureNotice(failure, message, instance_of(cell.front)))
-        return
-    yield from supervise(cell, failure, message)
+    else:
+        yield from supervise(cell, failure, message)

@@ -207,11 +207,13 @@ def _receive_in_span(envelope: MessageEnvelope, cell: Cell) -> Steps[Any]:
     return answer
 
 
-def report_failure(cell: Cell, item: object, message: object, failure: BaseException) -> None:
+def report_failure(
+    cell: Cell, item: object, message: object, failure: BaseException, *, restarts: bool = False
+) -> None:
     """Report an exception that nobody is waiting for, using the sender's context variables."""
     carried = item.carried if type(item) is MessageEnvelope else None
     with using_values(carried or {}):
-        cell.system.world.report_failure(cell, message, failure)
+        cell.system.world.report_failure(cell, message, failure, restarts=restarts)
 
 
 def _begin_span(envelope: MessageEnvelope, cell: Cell) -> CurrentSpan | None:

@@ -73,6 +73,9 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.state.system import System
     from effactor_interpreters.runtime.state.world import World
 
+DEFAULT_TIMEOUT: Final = 10.0
+"""How many seconds a shutdown waits for handlers and hooks, unless it gets another timeout."""
+
 GRACE: Final = 1.0
 """How many seconds we wait for cancelled handlers after the deadline, before abandoning them."""
 
@@ -180,7 +183,7 @@ class Shutdown(Part):
             timeout = await self._wait_for_condition(mode, timeout)
             mode = mode.then
         system.stops_together = system.stops_together or together
-        self._begin(mode, timeout)
+        self.begin(mode, timeout)
         await self._ended.wait()
 
     async def serve(self, timeout: float | None) -> None:
@@ -201,9 +204,9 @@ class Shutdown(Part):
             urgent = self.phase is not ShutdownPhase.RUNNING
             how = "stops now" if urgent else "shuts down; a second signal stops it immediately"
             system.log.info("%s: the system %r %s", name, system.name, how)
-            self._begin("now" if urgent else "drain", timeout)
+            self.begin("now" if urgent else "drain", timeout)
 
-        self._end_serving = partial(self._begin, "drain", timeout)
+        self._end_serving = partial(self.begin, "drain", timeout)
         if self._lost_consumer is not None:
             self._end_serving()
         try:
@@ -254,7 +257,7 @@ class Shutdown(Part):
 
     # ------------------------------------------------------------ the phases of the shutdown
 
-    def _begin(self, mode: ShutdownMode, timeout: float | None) -> None:
+    def begin(self, mode: ShutdownMode, timeout: float | None) -> None:
         """Start the shutdown, or make a running shutdown more urgent.
 
         The earliest deadline wins.

@@ -12,7 +12,8 @@ supervisor, unless the new instance spawns the consumer again by the end of `on_
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast
+from functools import partial
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol, cast
 
 from effactor._internal.quoting import quoted
 from effactor.actors._errors import ActorStopped
@@ -25,6 +26,7 @@ from effactor.actors._supervision import (
     restart_or_escalate,
 )
 from effactor.programs._errors import is_one_of
+from effactor_interpreters.fibers.exception_notes import is_reported, mark_reported
 from effactor_interpreters.fibers.outcomes import FATAL
 from effactor_interpreters.runtime.lifecycle import restart, start_and_stop
 from effactor_interpreters.runtime.lifecycle.shutdown import shutdown_of
@@ -61,6 +63,12 @@ _TASKS: Final = OneForOneStrategy(
 """How an agent is supervised if no strategy was set. It is normal for its tasks to fail."""
 
 
+class _Report(Protocol):
+    """Reports the failure that is being supervised, and whether the actor restarts."""
+
+    def __call__(self, *, restarts: bool) -> None: ...
+
+
 class _Decision(NamedTuple):
     """What the strategy has decided about a failure."""
 
@@ -78,13 +86,20 @@ def handle_failure(cell: Cell, failure: FailureNotice) -> Steps[None]:
 
 
 def supervise(
-    cell: Cell, error: BaseException, message: object, unread: tuple[str, ...] = ()
+    cell: Cell,
+    error: BaseException,
+    message: object,
+    unread: tuple[str, ...] = (),
+    report: _Report | None = None,
 ) -> Steps[None]:
     """Apply the supervisor's strategy to an actor whose handler raised *error*.
 
     *message* is the message that was being handled, if any. *unread* names the server mailboxes and
-    consumer groups that a failed child was reading.
+    consumer groups that a failed child was reading. *report* reports an error that no sender has
+    received. We call it once the strategy has decided, so that one line of the log has both the
+    error and the restart.
     """
+    report = report or partial(_log_restart, cell, error)
     if isinstance(message, SystemMessage):
         message = None
     front = cell.front
@@ -92,18 +107,21 @@ def supervise(
         # In two cases we must queue the failure instead of restarting here. Concurrent handlers
         # share one instance, so the restart has to wait for all of them. And a pool worker must
         # restart in its own context, not in the failed handler's copy.
+        report(restarts=False)
         front.fail_soon(FailureNotice(error, message, instance_of(front), unread=unread))
         return
-    while cell.is_alive:  # an actor that is already stopping needs no supervision
+    if not cell.is_alive:  # an actor that is already stopping needs no supervision
+        report(restarts=False)
+    while cell.is_alive:
         try:
             decision = _decide(cell, error, message)
         except FATAL:
             raise
         except BaseException as strategy_error:  # the user's strategy can raise anything
-            cell.system.log.exception("the supervisor strategy of %s failed", cell.full_path)
+            start_and_stop.report_hook_error(cell, "the supervisor strategy", strategy_error)
             reason = f"its supervisor strategy failed: {quoted(strategy_error)}"
-            yield from _stop_for_good(cell, reason, unread)
-            return
+            decision = _Decision(Directive.STOP, [], reason=reason)
+        report(restarts=decision.directive is Directive.RESTART)
         if decision.directive is Directive.RESUME:
             _report_unread(cell, f"has resumed without its child: {quoted(error)}", unread)
             return
@@ -127,6 +145,15 @@ def supervise(
         # The restart failed, so loop and apply the strategy to the new error.
         error = failure
         message = None
+        report = partial(_log_restart, cell, error)
+
+
+def _log_restart(cell: Cell, error: BaseException, *, restarts: bool) -> None:
+    """Log a restart whose error a sender has received, or that was already logged by itself."""
+    if restarts:
+        traceback = None if is_reported(error) else error
+        text = "%s restarts after %s"
+        cell.system.log.warning(text, cell.full_path, quoted(error), exc_info=traceback)
 
 
 def _stop_siblings(cell: Cell, decision: _Decision) -> None:
@@ -150,6 +177,7 @@ def restart_with_siblings(cell: Cell, request: Restart) -> Steps[None]:
     """Restart because a sibling failed."""
     if request.is_over(cell):
         return
+    cell.system.log.warning("%s restarts after %s", cell.full_path, quoted(request.error))
     unread = _consumed_by(cell)
     failure = yield from _restart(
         cell, request.error, None, request.delay, request.if_it_fails, unread
@@ -177,8 +205,8 @@ def _restart(
     if failure is None:
         _report_unread(cell, f"was restarted after {quoted(error)}", unread)
         return None
-    # Log the error, because no sender is waiting to receive it.
-    cell.system.log.error("the restart of %s failed", cell.full_path, exc_info=failure)
+    start_and_stop.report_hook_error(cell, "the restart", failure)
+    mark_reported(failure)
     # Try to start the actor again when its next message arrives. After a store outage we do this
     # regardless of `if_it_fails`, because the outage is not the actor's fault.
     if if_it_fails == "wait" or isinstance(failure, StoreFailed):

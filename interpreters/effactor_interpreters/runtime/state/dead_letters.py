@@ -37,6 +37,7 @@ UNDECODABLE: Final = "they could not be decoded"
 FAILED: Final = "the handler failed at every attempt"
 UNDELIVERED: Final = "they did not reach the mailbox"
 UNSTORED: Final = "they could not be stored, or sent to a host"
+_NOBODY_TO_STOP: Final = "they were requests to stop an actor that never existed"
 LATE: Final = "they arrived too late"
 """The constants above are the reasons for which a message can be lost by accident. A dead letter
 logs a warning only if it has one of these reasons.
@@ -199,17 +200,31 @@ class LostMessages:
 
     def add(self, log: logging.Logger, dead_letter: DeadLetter, cause: str) -> None:
         """Count a dead letter; *cause* is one of the constants of this module."""
-        key = (dead_letter.target, cause)
-        if key not in self._counts and len(self._counts) >= _MAX_TARGETS:
-            key = ("other actors", cause)
-        self._counts[key] += 1
-        if self._counts[key] > 1:
+        if self._count(dead_letter.target, cause) > 1:
             return
         reason = dead_letter.reason
         if cause in {NOBODY, UNSTARTED}:
             reason = f"the actor {reason}"
         text = "%s: unhandled message %s: %s; more unhandled messages are counted, not logged"
         log.warning(text, dead_letter.target, brief(dead_letter.message), reason)
+
+    def add_stop(self, log: logging.Logger, target: str, reason: str) -> None:
+        """Count a request to stop an actor that has never existed."""
+        if self._count(target, _NOBODY_TO_STOP) == 1:
+            log.warning("%s: cannot stop the actor, because it %s", target, reason)
+
+    def is_new(self, target: str) -> bool:
+        """Return whether *target* would be logged for the first time as a missing actor."""
+        is_known = (target, NOBODY) in self._counts or (target, _NOBODY_TO_STOP) in self._counts
+        return not is_known and len(self._counts) < _MAX_TARGETS
+
+    def _count(self, target: str, cause: str) -> int:
+        """Count one more loss, and return how many there have been of its kind."""
+        key = (target, cause)
+        if key not in self._counts and len(self._counts) >= _MAX_TARGETS:
+            key = ("other actors", cause)
+        self._counts[key] += 1
+        return self._counts[key]
 
     def log_totals(self, log: logging.Logger) -> None:
         """Log how many messages were lost in total. Called at shutdown."""

@@ -99,11 +99,14 @@ def as_failure(target: Cell, message: object, error: BaseException) -> object:
     """Convert a handler's exception into the error that the asking program fails with."""
     if is_declared(message, error):
         return error.error if type(error) is Failed else error
-    if isinstance(error, HandlerFailed) and isinstance(error.cause, CancelledError):
-        return error  # `error_for_sender` has wrapped it already
     if is_unhandled(target, message, error):
         return error  # no handler matched the message, so do not wrap the error
-    return HandlerFailed(target.full_path, message, error)
+    if isinstance(error, HandlerFailed) and isinstance(error.cause, CancelledError):
+        failure = error  # `error_for_sender` has wrapped it already
+    else:
+        failure = HandlerFailed(target.full_path, message, error)
+    target.system.world.record_handler_failed(target, failure)
+    return failure
 
 
 NO_MESSAGE: Final[Any] = Marker("NO_MESSAGE")

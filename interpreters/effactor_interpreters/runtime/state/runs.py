@@ -11,8 +11,9 @@ from typing import TYPE_CHECKING, Any, TypeAlias
 from typing_extensions import override
 
 from effactor.actors._ref import ActorRef, Unbound
-from effactor.programs._exits import Interrupted
+from effactor.programs._exits import Interrupted, Succeeded
 from effactor.programs._names import name_of
+from effactor_interpreters.fibers.synchronous import answer_of, error_of
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator
@@ -157,6 +158,14 @@ def acting_as(owner: Sender) -> Generator[None, None, None]:
         yield
     finally:
         system.running = previous
+
+
+def result_for_caller(system: System, outcome: Exit[Any, Any]) -> Any:
+    """Return a program's result, or raise its error in the code that has run the program."""
+    if type(outcome) is Succeeded:
+        return outcome.value
+    system.world.record_escaped_error(error_of(outcome))
+    return answer_of(outcome)
 
 
 async def end_of(fiber: Fiber) -> Exit[Any, Any]:

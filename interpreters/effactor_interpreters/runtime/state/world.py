@@ -18,8 +18,9 @@ if TYPE_CHECKING:
     from datetime import datetime
     from random import Random
 
-    from effactor.actors._errors import Deadlock
+    from effactor.actors._errors import Deadlock, HandlerFailed
     from effactor.actors._ref import HowToStop
+    from effactor_interpreters.fibers.fiber import Fiber
     from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.runtime.state.envelope import MessageEnvelope
     from effactor_interpreters.runtime.state.hosts import Hosts, RunningHost
@@ -189,8 +190,13 @@ class World(Protocol):
     def when_quiet(self, system: System, callback: Callable[[], None]) -> None:
         """Call *callback* once, when no message is in transit and no handler is running."""
 
-    def report_failure(self, cell: Cell, message: object, error: BaseException) -> None:
-        """Report a handler's exception when no sender is waiting to receive it."""
+    def report_failure(
+        self, cell: Cell, message: object, error: BaseException, *, restarts: bool = False
+    ) -> None:
+        """Report a handler's exception when no sender is waiting to receive it.
+
+        *restarts* says that the supervisor has already decided to restart the actor.
+        """
 
     # ------------------------------------------------------------ outside of the system
 
@@ -246,6 +252,21 @@ class World(Protocol):
 
     def record_dead_letter(self, message: object, target: str, lost: str) -> None:
         """Record a dead letter. The arguments are the same as for `System.dead_letter`."""
+
+    def record_unknown_actor(self, what: str, problem: str, fiber: Fiber | None) -> None:
+        """Record a tell or a stop (*what*) that was sent to a path that no actor has ever had.
+
+        *fiber* is the program that sent it, if any.
+        """
+
+    def record_failed_hook(self, cell: Cell, hook: str, error: BaseException) -> None:
+        """Record an exception of a hook that no caller receives."""
+
+    def record_handler_failed(self, cell: Cell | None, failure: HandlerFailed) -> None:
+        """Record that a program gets *failure*. *cell* is None if a constructor raised."""
+
+    def record_escaped_error(self, error: object) -> None:
+        """Record that *error* has ended a program, and so was not hidden by a fallback."""
 
     def record_restart(self, cell: Cell, error: BaseException) -> None:
         """Record that an actor was restarted because of *error*."""

@@ -13,12 +13,11 @@ from effactor.programs._step_keys import current_call, current_scope, unstored_w
 from effactor.programs._structure import require_program
 from effactor_interpreters.fibers.context_variables import using_values
 from effactor_interpreters.fibers.discarded_programs import unrun_result
-from effactor_interpreters.fibers.synchronous import answer_of
 from effactor_interpreters.runtime.lifecycle.join import call_when_stopped
 from effactor_interpreters.runtime.lifecycle.shutdown_gate import check_accepts_outside_work
 from effactor_interpreters.runtime.state.loop_checks import check_on_loop
 from effactor_interpreters.runtime.state.mailbox import why_stopped
-from effactor_interpreters.runtime.state.runs import ProgramRun, end_of
+from effactor_interpreters.runtime.state.runs import ProgramRun, end_of, result_for_caller
 from effactor_interpreters.runtime.turns.turn import STOPPED
 
 if TYPE_CHECKING:
@@ -43,7 +42,7 @@ async def run_free(system: System, program: Program[Any, Any]) -> Any:
         outcome = run.begin()
         if outcome is None:
             outcome = await run.end()
-        result = answer_of(outcome)
+        result = result_for_caller(system, outcome)
     if type(result) is Again:
         # The program returned `Again`, which asks us to run another program. Wrap that program in
         # `in_rounds`, which handles any further `Again` in a loop. The first program runs
@@ -104,4 +103,4 @@ async def run_as_actor(cell: Cell, program: Program[Any, Any]) -> Any:
         outcome = await end_of(fiber)
     finally:
         stop_watching()
-    return answer_of(outcome)
+    return result_for_caller(cell.system, outcome)

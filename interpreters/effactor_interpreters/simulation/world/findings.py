@@ -3,8 +3,9 @@
 If a message is mutated after it was sent, timing decides whether its receiver sees the change in
 production. Across a network, the receiver would never see it.
 
-In production, an exception after a `tell`, or in a task that is never awaited, is only logged. So a
-test could pass although the program is wrong.
+In production, an exception after a `tell`, in a hook, or in a task that is never awaited, is only
+logged. So is the crash of an actor whose asker has a fallback, and a forgotten `return` is not even
+logged. So a test could pass although the program is wrong.
 """
 
 from __future__ import annotations
@@ -14,23 +15,28 @@ from collections.abc import Mapping
 from datetime import date, time, timedelta
 from enum import Enum
 from functools import cached_property, lru_cache
+from inspect import unwrap
+from pathlib import Path
 from types import FunctionType
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast
 from uuid import UUID
 
 from effactor._internal.fields import brief, names_of
-from effactor.actors._errors import Unhandled
-from effactor.actors._message import Message
+from effactor._internal.type_hints import fits, format_type, unaliased
+from effactor.actors._errors import ActorStopped, HandlerFailed, Unhandled
+from effactor.actors._message import Message, TaskMessage, reply_type_of
 from effactor.actors._ref import ActorRef
-from effactor.programs._errors import is_one_of
+from effactor.programs._errors import CleanupFailed, Failed, is_one_of
 from effactor_interpreters.fibers.exception_notes import note
+from effactor_interpreters.fibers.source_lines import OWN_FOLDERS
 from effactor_interpreters.runtime.lifecycle.supervision import strategy_covers_error
 from effactor_interpreters.runtime.state.system_messages import SystemMessage
 from effactor_interpreters.simulation.choices.conditions import MAX_DELAY
 from effactor_interpreters.simulation.errors import MessageChanged
+from effactor_interpreters.simulation.sandbox.call_sites import place
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
+    from collections.abc import Iterable, Iterator
 
     from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.simulation.events.events import Key, MessageArrival, SimulatedEvent
@@ -155,6 +161,28 @@ class TaskError(NamedTuple):
     is_thread: bool = False
 
 
+TYPOS: Final = (NameError, AttributeError, TypeError)
+"""The errors that no fault excuses, because they show a mistake in the code that handles it."""
+
+
+_IN_A_SHUTDOWN: Final = " (in a shutdown)"
+
+
+class _Finding(NamedTuple):
+    """An error that fails the run at its end, unless it is excused or the test allows it.
+
+    Attributes:
+        advice: Says where the error happened, and what to do other than `sim.allow`.
+        excuse: Why the error is tolerated, such as " (after a fault)", or "" if it is not.
+        failure: The wrapper in which a program got the error, if any.
+    """
+
+    error: BaseException
+    advice: str
+    excuse: str = ""
+    failure: HandlerFailed | None = None
+
+
 class UnreceivedErrors:
     """Collects the errors of a run that no caller received.
 
@@ -163,29 +191,101 @@ class UnreceivedErrors:
         allowed: Counts the tolerated errors, keyed by class name and the reason for tolerating
             them.
         is_timeout_early: Whether asyncio's latest timeout overtook other pending events.
+        is_after_final_stop: Whether the simulator has begun to stop the actors. From then on,
+            only the errors of hooks count.
     """
 
     def __init__(self, participants: Participants, record: RunRecord, max_delay: float) -> None:
         self.permitted: tuple[type[BaseException], ...] = ()
         self.allowed: dict[str, int] = {}
         self.is_timeout_early: bool = False
+        self.is_after_final_stop: bool = False
         self._participants = participants
         self._record = record
         self._max_delay = max_delay
-        self._found: list[tuple[BaseException, str, str]] = []
+        self._found: list[_Finding] = []
+
+    def _add(self, finding: _Finding) -> None:
+        if not self.is_after_final_stop:
+            self._found.append(finding)
 
     def record_handler_error(self, cell: Cell, message: Any, error: BaseException) -> None:
         """Record an exception from a handler whose sender is not waiting for a reply."""
-        by = " (supervised)" if strategy_covers_error(cell, message, error) else self._after_fault
-        if cell.system.closing:
-            # Tolerate errors during shutdown, since the handler may have asked an actor that has
-            # already stopped.
-            by = " (in a shutdown)"
         advice = (
             f"no sender received this error of {cell.full_path}: catch it in the handler, name it "
             "in the supervisor strategy"
         )
-        self._found.append((error, advice, by))
+        self._add(_Finding(error, advice, self._excuse_for_crash(cell, message, error)))
+
+    def record_asked_error(self, cell: Cell | None, failure: HandlerFailed) -> None:
+        """Record an exception that an asking program gets as *failure*, and might hide.
+
+        *cell* is None if the constructor of a virtual actor has raised the exception.
+        """
+        error = failure.cause
+        if cell is None:
+            excuse = self._excuse_after_fault(error)
+        elif cell.extras.ephemeral or _is_agent(cell, failure.message):
+            return  # it is normal for a task to fail, and no state is lost
+        else:
+            excuse = self._excuse_for_crash(cell, failure.message, error)
+        advice = (
+            f"{failure.target} has crashed with this error, and a program has caught the "
+            "HandlerFailed: fix the handler, declare the error as in "
+            f"{type(failure.message).__name__}(Message[..., {type(error).__name__}]), name it in "
+            "the supervisor strategy"
+        )
+        self._add(_Finding(error, advice, excuse, failure))
+
+    def excuse(self, escaped: object) -> None:
+        """Forget the crashes that the error *escaped* shows to the caller of a program.
+
+        Also forget the same actor's other errors of that class, as `retry` causes them. An error
+        that a program returns as a value, as with `attempt`, never comes here: a test that counts
+        failures cannot tell it from a declared failure.
+        """
+        if not self._found:
+            return
+        shown = list(_errors_in(escaped))
+        excused = {
+            _kind_of_crash(finding.failure)
+            for finding in self._found
+            if finding.failure is not None and any(finding.error is error for error in shown)
+        }
+        self._found = [
+            finding
+            for finding in self._found
+            if finding.failure is None or _kind_of_crash(finding.failure) not in excused
+        ]
+
+    def record_hook_error(self, cell: Cell, hook: str, error: BaseException) -> None:
+        """Record an exception from a hook that no caller receives, such as `on_stopped`."""
+        advice = f"{hook} of {cell.full_path} raised this error, which production only logs: fix it"
+        if self.is_after_final_stop:
+            if isinstance(error, ActorStopped) or self._record.escaped is not None:
+                return  # the simulator has caused it, and not the hook
+            advice += " (the simulator stopped the actor after the test had ended)"
+        excuse = self._excuse_after_fault(error)
+        if cell.system.closing and isinstance(error, ActorStopped):
+            excuse = _IN_A_SHUTDOWN
+        self._found.append(_Finding(error, advice, excuse))
+
+    def check_reply_of_none(self, cell: Cell, message: object) -> None:
+        """Fail the run after this step if *message* declares a reply that cannot be None."""
+        reply = _required_reply(type(message))
+        if not reply or self.is_after_final_stop or self._record.has_ended:
+            return
+        name = type(message).__name__
+        error = TypeError(
+            f"{_handler_of(cell, message)} returned None for {brief(message)}, but {name} declares "
+            f"a reply of type {reply}"
+        )
+        advice = f'write "return ..." in the handler, declare {name}(Message[{reply} | None])'
+        finding = _Finding(error, advice)
+        self._found.append(finding)
+        if not self._label_if_allowed(finding) and self._record.escaped is None:
+            # Otherwise the asker would fail first, with an error that does not name the mistake.
+            self._record.escaped = _with_advice(finding)
 
     def record_unhandled(self, target: str, path: str, message: Any) -> None:
         """Record a message sent with `tell` for which the actor has no handler."""
@@ -194,7 +294,7 @@ class UnreceivedErrors:
         advice = (
             f"{brief(message)} was sent with tell, so no sender received this error: add a handler"
         )
-        self._found.append((error, advice, self._after_fault))
+        self._add(_Finding(error, advice, self._after_fault))
 
     def on_failed_cleanup(self, error: BaseException, *, is_in_shutdown: bool) -> None:
         """Record a `CleanupFailed`.
@@ -206,12 +306,23 @@ class UnreceivedErrors:
             "a cleanup has failed, so the changes that it should undo may remain: retry its "
             "steps, tolerate the error with cleanup.exit()"
         )
-        self._found.append((error, advice, " (in a shutdown)" if is_in_shutdown else ""))
+        self._add(_Finding(error, advice, _IN_A_SHUTDOWN if is_in_shutdown else ""))
 
     def record_mutation(self, event: MessageArrival) -> None:
         """Record that a message was mutated between sending and delivery."""
         error = MessageChanged(event.target, event.subject, event.source)
-        self._found.append((error, "send a copy, or a frozen message", ""))
+        self._add(_Finding(error, "send a copy, or a frozen message"))
+
+    def _excuse_for_crash(self, cell: Cell, message: object, error: BaseException) -> str:
+        """Return why an exception of a handler is tolerated, or "" if it is not."""
+        if cell.system.closing:
+            return _IN_A_SHUTDOWN  # the handler may have asked an actor that has already stopped
+        if strategy_covers_error(cell, message, error):
+            return " (supervised)"
+        return self._excuse_after_fault(error)
+
+    def _excuse_after_fault(self, error: BaseException) -> str:
+        return "" if isinstance(error, TYPOS) else self._after_fault
 
     @property
     def _after_fault(self) -> str:
@@ -248,14 +359,78 @@ class UnreceivedErrors:
                 advice = "only the exception handler of the loop received this error: catch it"
             elif is_thread:
                 advice = f"this error has ended {name}, and nobody can receive it: catch it"
-            self._found.append((error, advice, self._after_fault))
-        for error, advice, by in self._found:
-            name = type(error).__name__
-            # `allowed` is the label under which we count a tolerated error, or "" if the error is
-            # not tolerated. `by` names the supervisor, fault or shutdown that excuses the error, if
-            # any.
-            allowed = name if is_one_of(error, self.permitted) else by and name + by
-            if not allowed:
-                note(error, f"{advice}, or allow it with sim.allow({name})")
-                raise error
-            self.allowed[allowed] = self.allowed.get(allowed, 0) + 1
+            self._add(_Finding(error, advice, self._after_fault))
+        found = self._found
+        self._found = []
+        for finding in found:
+            label = self._label_if_allowed(finding)
+            if not label:
+                raise _with_advice(finding)
+            self.allowed[label] = self.allowed.get(label, 0) + 1
+
+    def remarks(self, error: BaseException) -> list[str]:
+        """Describe the first hidden crash, which may be why the test has failed with *error*."""
+        for finding in self._found:
+            failure = finding.failure
+            if failure is None or finding.error is error or self._label_if_allowed(finding):
+                continue
+            where = place(finding.error)
+            at = f" at {where}" if where else ""
+            return [f"Earlier, a program caught the crash of an actor: {failure}{at}"]
+        return []
+
+    def _label_if_allowed(self, finding: _Finding) -> str:
+        """Return the label under which we count a tolerated error, or "" if it fails the run."""
+        name = type(finding.error).__name__
+        if is_one_of(finding.error, self.permitted) or isinstance(finding.failure, self.permitted):
+            return name
+        return name + finding.excuse if finding.excuse else ""
+
+
+def _with_advice(finding: _Finding) -> BaseException:
+    name = type(finding.error).__name__
+    note(finding.error, f"{finding.advice}, or allow it with sim.allow({name})")
+    return finding.error
+
+
+def _is_agent(cell: Cell, message: object) -> bool:
+    # Behind a pool or on a host, only the message shows that the receiver is an agent.
+    return hasattr(type(cell.actor), "__effactor_runs_tasks__") or isinstance(message, TaskMessage)
+
+
+def _kind_of_crash(failure: HandlerFailed) -> tuple[str, type[BaseException]]:
+    return failure.target, type(failure.cause)
+
+
+def _errors_in(error: object) -> Iterator[object]:
+    """Yield *error*, and the errors that effactor has wrapped in it.
+
+    A user's exception shows no crash, even if the crash is its cause.
+    """
+    yield error
+    if isinstance(error, HandlerFailed):
+        yield from _errors_in(error.cause)
+    elif isinstance(error, Failed | CleanupFailed):
+        yield from _errors_in(error.error)
+    elif isinstance(error, BaseExceptionGroup):
+        for member in cast("BaseExceptionGroup[BaseException]", error).exceptions:
+            yield from _errors_in(member)
+
+
+@lru_cache(maxsize=1024)
+def _required_reply(message_type: type[Any]) -> str:
+    """Return the name of the reply type that a message declares, or "" if it may be None."""
+    reply = unaliased(reply_type_of(message_type))
+    return "" if fits(None, reply) else format_type(reply)
+
+
+def _handler_of(cell: Cell, message: object) -> str:
+    """Name the handler of *message* and its line, or else only the actor."""
+    router = cell.own_router
+    worker = router.routees[0] if router is not None and router.routees else cell
+    places: list[str] = []
+    for function in worker.behavior.handlers_of(type(message)):
+        code = getattr(unwrap(function), "__code__", None)
+        if code is not None and not code.co_filename.startswith(OWN_FOLDERS):
+            places.append(f"{code.co_name} at {Path(code.co_filename).name}:{code.co_firstlineno}")
+    return f"the handler {' or '.join(places)} of {cell.full_path}" if places else cell.full_path

@@ -31,11 +31,12 @@ from effactor.programs._effects import Perform
 from effactor.programs._errors import Timeout
 from effactor.programs._exits import Died
 from effactor.topics._errors import Unencodable
-from effactor_interpreters.durable.performer import StepOutcome, causes_of, error_of
+from effactor_interpreters.durable.performer import StepOutcome, causes_of
 from effactor_interpreters.durable.state_machine import Machine
 from effactor_interpreters.fibers import frames
 from effactor_interpreters.fibers.catching import fiber_and_ancestors, frames_of, is_caught
 from effactor_interpreters.fibers.outcomes import DEFECT, FAILURE, INTERRUPT
+from effactor_interpreters.fibers.synchronous import error_of
 from effactor_interpreters.fibers.timeouts import TimeoutWait
 from effactor_interpreters.testing.crash_sweep.lost_answers import (
     ask_timeout_of,

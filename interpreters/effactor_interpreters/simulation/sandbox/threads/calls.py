@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, TypeAlias
 from typing_extensions import override
 
 from effactor_interpreters.fibers.phrases import ResumePhrase, phrase
-from effactor_interpreters.fibers.source_lines import line_of
+from effactor_interpreters.fibers.source_lines import is_user_file, line_of
 from effactor_interpreters.simulation.sandbox.call_sites import calling_frame
 
 if TYPE_CHECKING:
@@ -63,6 +63,7 @@ class ThreadWait:
         expectation: Creates the event that resumes the thread, or None for the default event.
         site: The file and line of the waiting call.
         line: Like `site`, but "" if we found no useful location.
+        is_in_user_code: Whether `site` is a line of the user, and not of a library.
         has_expired: Whether the timeout has passed.
     """
 
@@ -94,6 +95,7 @@ class ThreadWait:
         self.site: str = line_of(frame)
         # If the stack has no user or library code, `site` only points at the thread's startup code.
         self.line: str = "" if frame.f_globals.get("__name__") == "threading" else self.site
+        self.is_in_user_code: bool = is_user_file(frame.f_code.co_filename)
         self.has_expired: bool = False
 
     def describe(self) -> str:

@@ -1,0 +1,144 @@
+"""The end of a run: do what a shutdown would do in production, so that its errors fail the test.
+
+When a test returns, its actors may still be in the middle of a handler, and have not run
+`on_stopped`. So running handlers first get time to finish, in orders that the search chooses. After
+the test's final checks, the *final stop* shuts the actor systems down.
+
+Invariants:
+
+* The final stop is no part of the run. It makes no choice, and leaves nothing in the trace. So it
+  adds no orders to a search, and changes no token.
+* Only a hook's own exception counts in the final stop. Tasks and timers run there only while a hook
+  waits, because the hook may be waiting for them.
+"""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import TYPE_CHECKING, Final
+
+from effactor.programs._errors import Livelock
+from effactor_interpreters.fibers.source_lines import frames_of, is_user_file, line_of, waiting_line
+from effactor_interpreters.fibers.synchronous import SECOND
+from effactor_interpreters.runtime.lifecycle.shutdown import DEFAULT_TIMEOUT, shutdown_of
+from effactor_interpreters.runtime.lifecycle.start_and_stop import middlewares_of
+from effactor_interpreters.simulation.errors import EscapedEffect
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterator
+
+    from effactor_interpreters.runtime.state.cell import Cell
+    from effactor_interpreters.runtime.state.system import System
+    from effactor_interpreters.simulation.stepping.simulated_world import SimulatedWorld
+
+_LET_IT_FINISH: Final = "wait for it, or let time pass with sim.advance"
+
+
+def finish_handlers(world: SimulatedWorld, after_step: Callable[[], None]) -> None:
+    """Finish the pending work. Time passes only while a handler runs, as long as in a shutdown."""
+    while world.step(timers=False):
+        after_step()
+    if not any(_busy_actors(world)):
+        return
+    deadline = world.virtual_clock.nanoseconds + round(DEFAULT_TIMEOUT * SECOND)
+    # An actor that its own quick timer keeps busy can use up the steps. That is no livelock, so
+    # stop just before the limit.
+    while world.counters.steps + 1 < world.counters.max_steps:
+        has_stepped = world.step(timers=False)
+        if not has_stepped and any(_busy_actors(world)):
+            has_stepped = world.step_until(deadline)
+        if not has_stepped:
+            return
+        after_step()
+
+
+def _busy_actors(world: SimulatedWorld) -> Iterator[Cell]:
+    for system in world.participants.systems:
+        for cell in system.cells.values():
+            if cell.driver is not None or (cell.own_router is not None and any(cell.drivers())):
+                yield cell
+
+
+def name_unfinished_work(world: SimulatedWorld) -> None:
+    """Add a line `not tried` for each handler that still waits, and for whatever still sleeps."""
+    timers = world.timers.pending()
+    if not timers:
+        return
+    left_out = world.record.left_out
+    for cell in _busy_actors(world):
+        left_out[
+            f"the rest of a handler of {cell.ref.path}, which was still waiting long after the "
+            f"test had ended; {_LET_IT_FINISH}"
+        ] = None
+    sleeping = {timer.source for timer in timers if timer.is_sleep}
+    if sleeping:
+        for kind, line in _sleepers(world, sleeping):
+            left_out[
+                f"the rest of a {kind} that was still sleeping at {line} when the test ended; "
+                f"{_LET_IT_FINISH}"
+            ] = None
+
+
+def _sleepers(world: SimulatedWorld, paths: set[str]) -> Iterator[tuple[str, str]]:
+    """Yield the kind and the user's line of each task, thread and program among *paths*.
+
+    Leave out those without any code of the user, such as the background task of a driver.
+    """
+    for task in world.loop().unfinished_tasks():
+        if task.effactor_path in paths and not world.participants.is_killed(task.effactor_system):
+            frames = frames_of(task.get_coro())
+            own = [frame for frame in frames if is_user_file(frame.f_code.co_filename)]
+            if own:
+                yield "task", line_of(own[-1])
+    for call in world.threads.calls:
+        wait = call.wait
+        if wait is not None and wait.is_sleep and wait.is_in_user_code:
+            yield "thread", wait.line
+    for system in world.participants.systems:
+        for run in system.runs:
+            line = waiting_line(run.fiber)
+            if line and run.path in paths:
+                yield "program", line
+
+
+def has_stop_hooks(system: System) -> bool:
+    """Return whether an actor of *system*, or a middleware of the user, has an `on_stopped`."""
+    for cell in system.cells.values():
+        if cell.behavior.has_stopped:
+            return True
+        if cell.configuration is not None:
+            for middleware in middlewares_of(cell):
+                if not middleware.on_stopped.__module__.startswith("effactor."):
+                    return True
+    return False
+
+
+def final_stop(world: SimulatedWorld, system: System) -> None:
+    """Shut *system* down outside of the search, so that its actors run `on_stopped`."""
+    steps = world.counters.steps
+    world.unreceived.is_after_final_stop = True
+    with world.record.unrecorded(), world.choice_log.suspended():
+        is_complete = _shut_down(world, system)
+    world.counters.steps = steps
+    if not is_complete:
+        world.record.left_out[
+            "the rest of on_stopped, which could not finish after the test had ended; stop the "
+            "actors in the test to see why"
+        ] = None
+
+
+def _shut_down(world: SimulatedWorld, system: System) -> bool:
+    """Run the shutdown of *system*, and return whether all its hooks could run to their end."""
+    last_step = world.counters.steps + world.counters.allowed_steps + len(system.cells)
+    is_complete = True
+    world.stepper.run(partial(shutdown_of(system).begin, "now", DEFAULT_TIMEOUT))
+    while not system.is_closed and world.counters.steps < last_step:
+        try:
+            if not world.step():
+                break
+        except EscapedEffect:
+            # The test has not asked for this stop, so it need not have replaced the hook's I/O.
+            is_complete = False
+        except Livelock:
+            break
+    return is_complete and system.is_closed and not system.out_of_time
