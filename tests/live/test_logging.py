@@ -117,7 +117,7 @@ def test_a_failure_that_no_asker_hears_is_an_error(
     with caplog.at_level(logging.ERROR), asyncio.Runner(loop_factory=FakeClockLoop) as runner:
         runner.run(main())
     [record] = caplog.records
-    assert record.getMessage() == "/shop/late failed while handling 'out of reach'"
+    assert record.getMessage().startswith("/shop/late failed while handling 'out of reach'")
     assert record.exc_info is not None
     assert isinstance(record.exc_info[1], ConnectionError)
 

@@ -15,7 +15,7 @@ import effactor_interpreters
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from effactor_interpreters.fibers.fiber import Fiber
+    from effactor_interpreters.fibers.frames import Frame
 
 
 # One path inside each of our two packages. For `effactor`, we use a subpackage's path, because the
@@ -86,9 +86,8 @@ def line_of(frame: FrameType) -> str:
     return f"{os.path.basename(frame.f_code.co_filename)}:{frame.f_lineno}"  # noqa: PTH119
 
 
-def waiting_line(fiber: Fiber) -> str:
-    """Return the innermost line of a do-block of the user that *fiber* has reached, or ""."""
-    frames = fiber.frames
+def line_in_blocks(frames: Frame) -> str:
+    """Return the innermost line of the user in the do-blocks among a fiber's *frames*, or ""."""
     while frames is not None:
         _, payload, frames = frames
         if type(payload) is GeneratorType:

@@ -20,7 +20,6 @@ if TYPE_CHECKING:
 
     from effactor.actors._errors import Deadlock, HandlerFailed
     from effactor.actors._ref import HowToStop
-    from effactor_interpreters.fibers.fiber import Fiber
     from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.runtime.state.envelope import MessageEnvelope
     from effactor_interpreters.runtime.state.hosts import Hosts, RunningHost
@@ -253,11 +252,8 @@ class World(Protocol):
     def record_dead_letter(self, message: object, target: str, lost: str) -> None:
         """Record a dead letter. The arguments are the same as for `System.dead_letter`."""
 
-    def record_unknown_actor(self, what: str, problem: str, fiber: Fiber | None) -> None:
-        """Record a tell or a stop (*what*) that was sent to a path that no actor has ever had.
-
-        *fiber* is the program that sent it, if any.
-        """
+    def record_unknown_actor(self, what: str, problem: str) -> None:
+        """Record a tell or a stop (*what*) that was sent to a path that no actor has ever had."""
 
     def record_failed_hook(self, cell: Cell, hook: str, error: BaseException) -> None:
         """Record an exception of a hook that no caller receives."""

@@ -18,7 +18,12 @@ from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from effactor.programs._errors import Livelock
-from effactor_interpreters.fibers.source_lines import frames_of, is_user_file, line_of, waiting_line
+from effactor_interpreters.fibers.source_lines import (
+    frames_of,
+    is_user_file,
+    line_in_blocks,
+    line_of,
+)
 from effactor_interpreters.fibers.synchronous import SECOND
 from effactor_interpreters.runtime.lifecycle.shutdown import DEFAULT_TIMEOUT, shutdown_of
 from effactor_interpreters.runtime.lifecycle.start_and_stop import middlewares_of
@@ -96,7 +101,7 @@ def _sleepers(world: SimulatedWorld, paths: set[str]) -> Iterator[tuple[str, str
             yield "thread", wait.line
     for system in world.participants.systems:
         for run in system.runs:
-            line = waiting_line(run.fiber)
+            line = line_in_blocks(run.fiber.frames)
             if line and run.path in paths:
                 yield "program", line
 

@@ -427,7 +427,7 @@ def _required_reply(message_type: type[Any]) -> str:
 def _handler_of(cell: Cell, message: object) -> str:
     """Name the handler of *message* and its line, or else only the actor."""
     router = cell.own_router
-    worker = router.routees[0] if router is not None and router.routees else cell
+    worker = cell if router is None else next(iter(router.routees), cell)
     places: list[str] = []
     for function in worker.behavior.handlers_of(type(message)):
         code = getattr(unwrap(function), "__code__", None)
