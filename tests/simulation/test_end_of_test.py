@@ -82,7 +82,7 @@ def test_no_time_passes_without_a_running_handler() -> None:
 def test_a_handler_that_polls_quickly_is_no_livelock() -> None:
     class Poller(Actor[str]):
         async def on_receive(self, message: str) -> None:
-            while True:
+            while True:  # noqa: ASYNC110
                 await asyncio.sleep(0.001)
 
     assert simulate(lambda sim: sim.run(free_tell(sim.spawn(Poller), "go")), max_steps=200).ok

@@ -374,7 +374,7 @@ class Total(Message[int]):
 
 class Forgetful(Actor[Total]):
     @handler
-    async def total(self, message: Total):
+    async def total(self, message: Total):  # noqa: ANN201 - the mistake needs no annotation
         await asyncio.sleep(1)
 
 

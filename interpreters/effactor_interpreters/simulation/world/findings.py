@@ -33,7 +33,6 @@ from effactor_interpreters.runtime.lifecycle.supervision import strategy_covers_
 from effactor_interpreters.runtime.state.system_messages import SystemMessage
 from effactor_interpreters.simulation.choices.conditions import MAX_DELAY
 from effactor_interpreters.simulation.errors import MessageChanged
-from effactor_interpreters.simulation.sandbox.call_sites import place
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
@@ -368,16 +367,12 @@ class UnreceivedErrors:
                 raise _with_advice(finding)
             self.allowed[label] = self.allowed.get(label, 0) + 1
 
-    def remarks(self, error: BaseException) -> list[str]:
-        """Describe the first hidden crash, which may be why the test has failed with *error*."""
+    def hidden_crash(self) -> HandlerFailed | None:
+        """Return the first crash that a program has caught, and that nothing excuses."""
         for finding in self._found:
-            failure = finding.failure
-            if failure is None or finding.error is error or self._label_if_allowed(finding):
-                continue
-            where = place(finding.error)
-            at = f" at {where}" if where else ""
-            return [f"Earlier, a program caught the crash of an actor: {failure}{at}"]
-        return []
+            if finding.failure is not None and not self._label_if_allowed(finding):
+                return finding.failure
+        return None
 
     def _label_if_allowed(self, finding: _Finding) -> str:
         """Return the label under which we count a tolerated error, or "" if it fails the run."""
