@@ -117,7 +117,9 @@ def test_a_failure_that_no_asker_hears_is_an_error(
     with caplog.at_level(logging.ERROR), asyncio.Runner(loop_factory=FakeClockLoop) as runner:
         runner.run(main())
     [record] = caplog.records
-    assert record.getMessage().startswith("/shop/late failed while handling 'out of reach'")
+    # Only for a queued message does the supervisor decide before the error is logged.
+    restarts = ", and restarts" if leave is _told and not settings else ""
+    assert record.getMessage() == f"/shop/late failed while handling 'out of reach'{restarts}"
     assert record.exc_info is not None
     assert isinstance(record.exc_info[1], ConnectionError)
 

@@ -302,6 +302,7 @@ def test_a_hook_that_cannot_finish_in_the_final_stop_is_named(problem: str) -> N
 
     verdict = explore(lambda sim: sim.spawn(Stuck), 3, seed=SEED)
     assert verdict.ok
+    assert verdict.exhausted
     assert "not tried: the rest of on_stopped" in str(verdict)
 
 

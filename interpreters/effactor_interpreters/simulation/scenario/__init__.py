@@ -4,6 +4,7 @@
 * `simulation`: the methods of `sim`, such as `spawn`, `settle`, `advance`, `answer` and `crash`
 * `oracles`: the checks of `sim`, namely `always`, `eventually`, `sometimes`, `no_leaks`, `allow`
   and others
+* `ending`: after the test has returned, lets running handlers finish, and stops the actors
 * `answered_keys`: which keys `sim.answer` refuses
 * `arguments`: checks scenarios, counts and seeds; the name of a scenario in its tokens
 * `recording`: records the operations of programs in the trace; lists and describes a run's

@@ -36,6 +36,12 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.state.system import System
     from effactor_interpreters.simulation.stepping.simulated_world import SimulatedWorld
 
+UNFINISHED_HOOK: Final = (
+    "the rest of on_stopped, which could not finish after the test had ended; stop the actors in "
+    "the test to see why"
+)
+"""The only line `not tried` that leaves out no order, because the final stop has just one."""
+
 _LET_IT_FINISH: Final = "wait for it, or let time pass with sim.advance"
 
 
@@ -126,10 +132,7 @@ def final_stop(world: SimulatedWorld, system: System) -> None:
         is_complete = _shut_down(world, system)
     world.counters.steps = steps
     if not is_complete:
-        world.record.left_out[
-            "the rest of on_stopped, which could not finish after the test had ended; stop the "
-            "actors in the test to see why"
-        ] = None
+        world.record.left_out[UNFINISHED_HOOK] = None
 
 
 def _shut_down(world: SimulatedWorld, system: System) -> bool:

@@ -222,10 +222,13 @@ class UnreceivedErrors:
         *cell* is None if the constructor of a virtual actor has raised the exception.
         """
         error = failure.cause
-        if cell is None:
-            excuse = self._excuse_after_fault(error)
-        elif cell.extras.ephemeral or _is_agent(cell, failure.message):
+        # Behind a pool or in another process, only the message shows that the receiver is an agent.
+        if isinstance(failure.message, TaskMessage):
             return  # it is normal for a task to fail, and no state is lost
+        if cell is None or cell.is_elsewhere:
+            excuse = self._excuse_after_fault(error)
+        elif cell.extras.ephemeral or hasattr(type(cell.actor), "__effactor_runs_tasks__"):
+            return
         else:
             excuse = self._excuse_for_crash(cell, failure.message, error)
         advice = (
@@ -388,11 +391,6 @@ def _with_advice(finding: _Finding) -> BaseException:
     return finding.error
 
 
-def _is_agent(cell: Cell, message: object) -> bool:
-    # Behind a pool or on a host, only the message shows that the receiver is an agent.
-    return hasattr(type(cell.actor), "__effactor_runs_tasks__") or isinstance(message, TaskMessage)
-
-
 def _kind_of_crash(failure: HandlerFailed) -> tuple[str, type[BaseException]]:
     return failure.target, type(failure.cause)
 
@@ -421,6 +419,8 @@ def _required_reply(message_type: type[Any]) -> str:
 
 def _handler_of(cell: Cell, message: object) -> str:
     """Name the handler of *message* and its line, or else only the actor."""
+    if cell.is_elsewhere:
+        return cell.full_path
     router = cell.own_router
     worker = cell if router is None else next(iter(router.routees), cell)
     places: list[str] = []
