@@ -109,6 +109,7 @@ _private = [
     *("AppSystem", "Definition", "EventConsumer", "OwnDefinition", "Running", "TestedAgent"),
     *("TopicLike", "SubscriptionLike", "FlowLike", "Placement"),
     *("CoordinationHandle", "HandledMessage", "HandlerEntry", "ProgramNode"),
+    *("_NoTruthValue", "_WeaklyReferenced"),
     *(
         "MessageMetadata",
         "ReplyRules",

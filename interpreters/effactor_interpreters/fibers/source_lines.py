@@ -90,7 +90,7 @@ def line_in_blocks(frames: Frame) -> str:
     """Return the innermost line of the user in the do-blocks among a fiber's *frames*, or ""."""
     while frames is not None:
         _, payload, frames = frames
-        if type(payload) is GeneratorType:
+        if payload.__class__ is GeneratorType:
             own = [each for each in frames_of(payload) if is_user_file(each.f_code.co_filename)]
             if own:
                 return line_of(own[-1])

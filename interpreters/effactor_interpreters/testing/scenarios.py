@@ -274,11 +274,7 @@ def fixtures(item: Internals, sim: Simulation, call: _Caller) -> Generator[None]
         else:
             call(partial(pytest.Function.setup, item))
         yield
-        # Fixtures that use `sim` may still need the actors. The actors may need all other fixtures.
-        sim_fixture = item._request._fixture_defs.get("sim")
-        if sim_fixture is not None:
-            sim_fixture.finish(item._request)
-            end_actors(sim)
+        _end_sim_fixture(item, sim)
     except BaseException as error:
         failed = error
     try:
@@ -290,6 +286,18 @@ def fixtures(item: Internals, sim: Simulation, call: _Caller) -> Generator[None]
         item.stash[SIM] = None
     if failed is not None:
         raise failed
+
+
+def _end_sim_fixture(item: Internals, sim: Simulation) -> None:
+    """Tear down the fixtures that use `sim`, and then end the actors.
+
+    The teardown of these fixtures may still need the actors. The actors, in turn, may need the
+    other fixtures, such as a connection that `on_stopped` writes to.
+    """
+    definition = item._request._fixture_defs.get("sim")
+    if definition is not None:
+        definition.finish(item._request)
+        end_actors(sim)
 
 
 def _empty_tmp_path(item: Internals) -> None:

@@ -274,7 +274,8 @@ class UnreceivedErrors:
 
     def check_reply_of_none(self, cell: Cell, message: object) -> None:
         """Fail the run after this step if *message* declares a reply that cannot be None."""
-        reply = _required_reply(type(message))
+        message_type: Any = type(message)  # mypy does not take a class for hashable
+        reply = _required_reply(message_type)
         if not reply or self.is_after_final_stop or self._record.has_ended:
             return
         name = type(message).__name__
