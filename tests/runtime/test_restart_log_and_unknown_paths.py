@@ -142,3 +142,31 @@ def test_an_actor_that_has_stopped_or_is_virtual_causes_no_warning(
     verdict = explore(scenario, 3, seed=SEED)
     assert verdict.ok
     assert verdict.warnings == ()
+
+
+async def test_a_path_that_the_system_has_forgotten_causes_no_warning(
+    caplog: pytest.LogCaptureFixture,
+) -> None:
+    async with ActorSystem("shop") as system:
+        for number in range(1001):
+            stock = await system.spawn(Stock, f"x{number}")
+            await stock.stop()
+            await stock.join()
+        await system.stop(ActorRef.at("/x0"))
+    assert lines_of(caplog) == []
+
+
+@pytest.mark.parametrize("way", ["program", "timer"])
+def test_the_warning_names_the_actor_that_has_sent_the_message(way: str) -> None:
+    class Clerk(Actor[str]):
+        def on_receive(self, message: str) -> object:
+            if way == "timer":
+                return self.context.schedule_once(1, message, to=TYPO)
+            return free_tell(TYPO, message)
+
+    def scenario(sim: Simulation) -> None:
+        sim.run(free_tell(sim.spawn(Clerk), "tea"))
+        sim.settle()
+
+    [warning] = explore(scenario, 3, seed=SEED).warnings
+    assert warning.startswith("the tell from Clerk, at ")

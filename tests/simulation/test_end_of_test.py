@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import random
 import socket
 import threading
 import time
@@ -211,6 +212,11 @@ def test_an_exception_in_on_stopped_fails_the_test(scenario: Any) -> None:
     assert "on_stopped of /" in "".join(error.__notes__)
 
 
+def test_a_paused_actor_runs_its_hook_in_the_final_stop() -> None:
+    run = simulate(lambda sim: sim.pause(sim.spawn(failing_in("on_stopped", NameError))))
+    assert type(run.error) is NameError
+
+
 def test_allow_excuses_an_exception_in_on_stopped() -> None:
     def scenario(sim: Simulation) -> None:
         sim.allow(KeyError)
@@ -291,6 +297,50 @@ def test_only_the_own_exception_of_a_hook_counts_in_the_final_stop() -> None:
     assert begun == []
 
 
+@pytest.mark.parametrize("other", [None, KeyError])
+def test_a_task_group_may_meet_stopped_actors_in_the_final_stop(other: Any) -> None:
+    async def fail() -> None:
+        if other is not None:
+            raise other
+
+    class AsksNewer(Log):
+        async def on_stopped(self) -> None:
+            async with asyncio.TaskGroup() as group:
+                group.create_task(fail())
+                group.create_task(self.context.system.ask("/newer", "bye"))
+
+    def scenario(sim: Simulation) -> None:
+        sim.spawn(AsksNewer)
+        sim.spawn(Log, "newer")
+
+    assert simulate(scenario).ok is (other is None)
+
+
+@pytest.mark.parametrize("hook", ["on_started", "on_stopped"])
+def test_random_numbers_of_the_final_stop_add_no_runs(hook: str) -> None:
+    def draw(self: object) -> None:
+        random.random()
+
+    hooks = {"on_stopped": lambda self: None, hook: draw}
+    verdict = explore(lambda sim: sim.spawn(type("Draws", (Log,), hooks)), 5, seed=SEED)
+    assert verdict.exhausted is (hook == "on_stopped")
+
+
+def test_the_final_stop_draws_the_same_numbers_in_each_run_of_a_seed() -> None:
+    numbers: list[float] = []
+
+    class Draws(Log):
+        def on_started(self) -> None:
+            random.random()
+
+        def on_stopped(self) -> None:
+            numbers.append(random.random())
+
+    for _ in range(2):
+        simulate(lambda sim: sim.spawn(Draws), seed=814_207)
+    assert len(set(numbers)) == 1
+
+
 @pytest.mark.parametrize("problem", ["hangs", "escapes"])
 def test_a_hook_that_cannot_finish_in_the_final_stop_is_named(problem: str) -> None:
     class Stuck(Log):
@@ -309,7 +359,7 @@ def test_a_hook_that_cannot_finish_in_the_final_stop_is_named(problem: str) -> N
 WITH_FIXTURES = """
 import asyncio, io
 import pytest
-from effactor import Actor, free_ask, free_tell
+from effactor import Actor, ActorSystem, free_ask, free_tell
 
 class Audit(Actor[str]):
     def __init__(self, file):
@@ -342,6 +392,33 @@ def test_resources_outlive_the_actors(sim, file, actor):
 def test_a_teardown_can_use_the_actors(audit):
     pass
 
+def test_an_actor_that_is_spawned_after_the_test(sim, file):
+    class Parent(Actor[str]):
+        async def on_receive(self, line):
+            await asyncio.sleep(2)
+            await (await self.context.spawn(lambda: Flushes(file))).tell(line)
+
+    sim.run(free_tell(sim.spawn(Parent), "line"))
+
+async def test_a_system_of_the_test(sim, file):
+    await (await ActorSystem().spawn(lambda: Flushes(file))).ask("line")
+
+@pytest.mark.explore
+async def test_without_sim(file):
+    await (await ActorSystem().spawn(lambda: Flushes(file))).ask("line")
+
+@pytest.fixture
+async def used_in_teardown(file):
+    audit = await ActorSystem().spawn(lambda: Flushes(file))
+    yield
+    await audit.ask("line")
+
+async def test_a_system_of_a_fixture(sim, used_in_teardown):
+    pass
+
+async def test_a_typo_in_a_system_of_the_test(sim):
+    await ActorSystem().spawn(lambda: Flushes(None))
+
 def test_a_typo(sim, monkeypatch):
     sim.spawn(lambda: Flushes(None))
 """
@@ -349,5 +426,5 @@ def test_a_typo(sim, monkeypatch):
 
 def test_fixtures_without_sim_outlive_the_actors(session: Any) -> None:
     result = session(WITH_FIXTURES, "--effactor-schedules=5")
-    result.assert_outcomes(passed=3, failed=1)
+    result.assert_outcomes(passed=7, failed=2)
     result.stdout.fnmatch_lines(["*AttributeError*write*"])

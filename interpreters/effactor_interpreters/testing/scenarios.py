@@ -28,7 +28,11 @@ import pytest
 from effactor._internal.private_names import PYTHON, PrivateNames, Used
 from effactor_interpreters.simulation.events.events import SCENARIO
 from effactor_interpreters.simulation.sandbox.loop import declare_test
-from effactor_interpreters.simulation.scenario.simulation import call_in_thread, end_actors
+from effactor_interpreters.simulation.scenario.simulation import (
+    call_in_thread,
+    end_before_teardown,
+    systems_so_far,
+)
 from effactor_interpreters.storage.django_databases import django_test_servers
 from effactor_interpreters.testing.pytest_internals import (
     TestCaseFunction,
@@ -39,6 +43,7 @@ from effactor_interpreters.testing.server_options import ServerOptions
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Coroutine, Generator
 
+    from effactor_interpreters.runtime.state.system import System
     from effactor_interpreters.simulation.sandbox.loop import SimulatedLoop
     from effactor_interpreters.simulation.scenario.simulation import Simulation
 
@@ -273,8 +278,9 @@ def fixtures(item: Internals, sim: Simulation, call: _Caller) -> Generator[None]
             call(partial(TestCaseFunction.setup, item))
         else:
             call(partial(pytest.Function.setup, item))
+        of_fixtures = systems_so_far(sim)[1:]
         yield
-        _end_sim_fixture(item, sim)
+        _end_sim_fixture(item, sim, of_fixtures)
     except BaseException as error:
         failed = error
     try:
@@ -288,16 +294,19 @@ def fixtures(item: Internals, sim: Simulation, call: _Caller) -> Generator[None]
         raise failed
 
 
-def _end_sim_fixture(item: Internals, sim: Simulation) -> None:
+def _end_sim_fixture(item: Internals, sim: Simulation, of_fixtures: list[System]) -> None:
     """Tear down the fixtures that use `sim`, and then end the actors.
 
     The teardown of these fixtures may still need the actors. The actors, in turn, may need the
-    other fixtures, such as a connection that `on_stopped` writes to.
+    other fixtures, such as a connection that `on_stopped` writes to. The systems *of_fixtures*
+    keep running, because the fixtures that have created them may use them in their teardown.
     """
     definition = item._request._fixture_defs.get("sim")
+    systems: list[System] = []
     if definition is not None:
         definition.finish(item._request)
-        end_actors(sim)
+        systems = [system for system in systems_so_far(sim) if system not in of_fixtures]
+    end_before_teardown(sim, systems)
 
 
 def _empty_tmp_path(item: Internals) -> None:

@@ -273,8 +273,12 @@ def was_global_random_used(seed: int) -> bool:
 
 @lru_cache(maxsize=4096)
 def _first_number(seed: int) -> int:
+    # Restore the state, because the hooks of the final stop may still draw numbers.
+    state = Generator.getstate(_generator)
     _seed_random(seed)
-    return Generator.getrandbits(_generator, 64)
+    number = Generator.getrandbits(_generator, 64)
+    Generator.setstate(_generator, state)
+    return number
 
 
 def _bytes(randomness: Randomness, size: int, *_flags: int) -> bytes:

@@ -28,6 +28,7 @@ from effactor_interpreters.fibers.synchronous import SECOND
 from effactor_interpreters.runtime.lifecycle.shutdown import DEFAULT_TIMEOUT, shutdown_of
 from effactor_interpreters.runtime.lifecycle.start_and_stop import middlewares_of
 from effactor_interpreters.simulation.errors import EscapedEffect
+from effactor_interpreters.simulation.sandbox.time_and_random import was_global_random_used
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -78,7 +79,7 @@ def name_unfinished_work(world: SimulatedWorld) -> None:
     left_out = world.record.left_out
     for cell in _busy_actors(world):
         left_out[
-            f"the rest of a handler of {cell.ref.path}, which was still waiting long after the "
+            f"the rest of a handler of {cell.ref.path}, which was still running long after the "
             f"test had ended; {_LET_IT_FINISH}"
         ] = None
     sleeping = {timer.source for timer in timers if timer.is_sleep}
@@ -128,6 +129,9 @@ def final_stop(world: SimulatedWorld, system: System) -> None:
     """Shut *system* down outside of the search, so that its actors run `on_stopped`."""
     steps = world.counters.steps
     world.unreceived.is_after_final_stop = True
+    world.chance.drawn_from_module = was_global_random_used(world.seed)
+    world.chance.was_drawn_before_final_stop = world.chance.was_drawn
+    world.participants.paused.clear()  # a paused actor could not run its hook
     with world.record.unrecorded(), world.choice_log.suspended():
         is_complete = _shut_down(world, system)
     world.counters.steps = steps

@@ -231,11 +231,14 @@ class UnreceivedErrors:
             return
         else:
             excuse = self._excuse_for_crash(cell, failure.message, error)
+        request = (
+            type(failure.message).__name__ if isinstance(failure.message, Message) else "Request"
+        )
         advice = (
             f"{failure.target} has crashed with this error, and a program has caught the "
             "HandlerFailed: fix the handler, declare the error as in "
-            f"{type(failure.message).__name__}(Message[..., {type(error).__name__}]), name it in "
-            "the supervisor strategy"
+            f"class {request}(Message[..., {type(error).__name__}]), name it in the supervisor "
+            "strategy"
         )
         self._add(_Finding(error, advice, excuse, failure))
 
@@ -264,11 +267,11 @@ class UnreceivedErrors:
         """Record an exception from a hook that no caller receives, such as `on_stopped`."""
         advice = f"{hook} of {cell.full_path} raised this error, which production only logs: fix it"
         if self.is_after_final_stop:
-            if isinstance(error, ActorStopped) or self._record.escaped is not None:
+            if _is_only_actor_stopped(error) or self._record.escaped is not None:
                 return  # the simulator has caused it, and not the hook
             advice += " (the simulator stopped the actor after the test had ended)"
         excuse = self._excuse_after_fault(error)
-        if cell.system.closing and isinstance(error, ActorStopped):
+        if cell.system.closing and _is_only_actor_stopped(error):
             excuse = _IN_A_SHUTDOWN
         self._found.append(_Finding(error, advice, excuse))
 
@@ -390,6 +393,14 @@ def _with_advice(finding: _Finding) -> BaseException:
     name = type(finding.error).__name__
     note(finding.error, f"{finding.advice}, or allow it with sim.allow({name})")
     return finding.error
+
+
+def _is_only_actor_stopped(error: BaseException) -> bool:
+    """Return whether *error* is `ActorStopped`, or a group of these, as a `TaskGroup` raises it."""
+    if isinstance(error, BaseExceptionGroup):
+        members = cast("BaseExceptionGroup[BaseException]", error).exceptions
+        return all(map(_is_only_actor_stopped, members))
+    return isinstance(error, ActorStopped)
 
 
 def _kind_of_crash(failure: HandlerFailed) -> tuple[str, type[BaseException]]:
