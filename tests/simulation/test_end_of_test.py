@@ -17,7 +17,9 @@ from effactor import (
     Actor,
     ActorRef,
     ActorSystem,
+    Message,
     free_ask,
+    free_call,
     free_join,
     free_sleep,
     free_stop,
@@ -25,7 +27,7 @@ from effactor import (
     program,
 )
 from effactor.actors import Middleware, pool, virtual
-from effactor.interpreters import Simulation, explore, simulate
+from effactor.interpreters import Faults, Simulation, explore, simulate
 
 
 class Slow(Actor[float]):
@@ -339,6 +341,40 @@ def test_the_final_stop_draws_the_same_numbers_in_each_run_of_a_seed() -> None:
     for _ in range(2):
         simulate(lambda sim: sim.spawn(Draws), seed=814_207)
     assert len(set(numbers)) == 1
+
+
+def test_no_fault_happens_in_the_final_stop() -> None:
+    def close() -> None: ...
+
+    class Closes(Log):
+        def on_stopped(self) -> Any:
+            return free_call(close)
+
+    def scenario(sim: Simulation) -> None:
+        sim.answer(close, None)
+        sim.spawn(Closes)
+
+    verdict = explore(scenario, 20, strategy="exhaustive", faults=Faults(external=True))
+    assert verdict.ok
+    assert verdict.runs == 1
+
+
+def test_a_reply_of_none_does_not_hide_the_error_of_a_hook_in_the_final_stop() -> None:
+    class Count(Message[int]):
+        pass
+
+    class Counts(Actor[Count]):
+        def on_receive(self, message: Count) -> None: ...
+
+    class Asks(Log):
+        async def on_stopped(self) -> None:
+            raise KeyError(await self.context.system.ask("/counts", Count()))
+
+    def scenario(sim: Simulation) -> None:
+        sim.spawn(Counts, "counts")
+        sim.spawn(Asks)
+
+    assert type(simulate(scenario).error) is KeyError
 
 
 @pytest.mark.parametrize("problem", ["hangs", "escapes"])

@@ -18,7 +18,9 @@ from effactor import (
     HandlerFailed,
     Message,
     Program,
+    at_least,
     catch,
+    fail,
     free_ask,
     free_call,
     free_tell,
@@ -30,6 +32,7 @@ from effactor import (
 )
 from effactor.actors import Directive, OneForOneStrategy, pool, virtual
 from effactor.agents import AgentActor, Task
+from effactor.errors import BranchesFailed, CleanupFailed
 from effactor.interpreters import Durable, Simulation, simulate
 
 
@@ -162,6 +165,23 @@ def test_a_crash_that_is_raised_in_the_test_is_excused(build: Any, way: str) -> 
             await sim.system.run_free(build(free_ask(till, Sell())))
 
     assert error_of(with_run if way == "sim.run" else with_run_free) is None
+
+
+WRAPPED: dict[str, Callable[[Program[Any, Any]], Program[Any, Any]]] = {
+    "cleanup": lambda ask: fail(SoldOut()).ensure(ask),
+    "before a cleanup": lambda ask: ask.ensure(fail(SoldOut())),
+    "at_least": lambda ask: at_least(1, ask, fail(SoldOut())),
+}
+
+
+@pytest.mark.parametrize("build", WRAPPED.values(), ids=WRAPPED)
+def test_a_crash_within_an_error_of_effactor_is_excused(build: Any) -> None:
+    def scenario(sim: Simulation) -> None:
+        sim.allow(CleanupFailed)
+        with pytest.raises((CleanupFailed, BranchesFailed)):
+            sim.run(build(free_ask(sim.spawn(Till), Sell())))
+
+    assert error_of(scenario) is None
 
 
 def test_a_crash_that_passes_through_a_second_actor_into_the_test_is_excused() -> None:

@@ -251,15 +251,15 @@ def begin_run(seed: int) -> None:
     insertion_order.clear()
     for name in _UUID_TIMESTAMP_GLOBALS:
         setattr(uuid, name, None)
-    _seed_random(seed)
-
-
-def _seed_random(seed: int) -> None:
-    """Seed the global generator of the `random` module from the run's *seed*."""
     # This is a faster, inlined version of `random.seed(text)`.
-    text = f"{seed}:module".encode()
-    _seed_generator(_generator, int.from_bytes(text + sha512(text).digest(), "big"))
+    _seed_generator(_generator, _seed_of_module(seed))
     _generator.gauss_next = None
+
+
+def _seed_of_module(seed: int) -> int:
+    """Derive the seed of the `random` module's global generator from the run's *seed*."""
+    text = f"{seed}:module".encode()
+    return int.from_bytes(text + sha512(text).digest(), "big")
 
 
 def was_global_random_used(seed: int) -> bool:
@@ -273,12 +273,8 @@ def was_global_random_used(seed: int) -> bool:
 
 @lru_cache(maxsize=4096)
 def _first_number(seed: int) -> int:
-    # Restore the state, because the hooks of the final stop may still draw numbers.
-    state = Generator.getstate(_generator)
-    _seed_random(seed)
-    number = Generator.getrandbits(_generator, 64)
-    Generator.setstate(_generator, state)
-    return number
+    # Leave the global generator alone, because the hooks of the final stop may still use it.
+    return Generator(_seed_of_module(seed)).getrandbits(64)
 
 
 def _bytes(randomness: Randomness, size: int, *_flags: int) -> bytes:

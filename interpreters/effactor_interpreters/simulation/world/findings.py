@@ -231,9 +231,8 @@ class UnreceivedErrors:
             return
         else:
             excuse = self._excuse_for_crash(cell, failure.message, error)
-        request = (
-            type(failure.message).__name__ if isinstance(failure.message, Message) else "Request"
-        )
+        message_type = type(failure.message)
+        request = message_type.__name__ if Message in message_type.__mro__ else "Request"
         advice = (
             f"{failure.target} has crashed with this error, and a program has caught the "
             "HandlerFailed: fix the handler, declare the error as in "
@@ -415,8 +414,14 @@ def _errors_in(error: object) -> Iterator[object]:
     yield error
     if isinstance(error, HandlerFailed):
         yield from _errors_in(error.cause)
-    elif isinstance(error, Failed | CleanupFailed):
+    elif isinstance(error, Failed):
         yield from _errors_in(error.error)
+    elif isinstance(error, CleanupFailed):
+        # Loop, because the chain of failed cleanups may be very long.
+        while isinstance(error, CleanupFailed):
+            yield from _errors_in(error.error)
+            error = error.original
+        yield from _errors_in(error)
     elif isinstance(error, BaseExceptionGroup):
         for member in cast("BaseExceptionGroup[BaseException]", error).exceptions:
             yield from _errors_in(member)
