@@ -360,7 +360,7 @@ def test_a_lock_that_is_held_over_an_await_is_a_deadlock_that_names_the_line() -
         @handler
         async def do(self, message: str) -> Any:
             with self.lock:
-                return await self.doer.ask((len,))
+                return await self.doer.ask((list,))
 
     def scenario(sim: Simulation) -> None:
         lock, doer = threading.Lock(), sim.spawn(Doer, "doer")

@@ -184,6 +184,14 @@ def test_a_crash_within_an_error_of_effactor_is_excused(build: Any) -> None:
     assert error_of(scenario) is None
 
 
+def test_run_all_hides_no_crash_although_it_raises_only_the_first() -> None:
+    def scenario(sim: Simulation) -> None:
+        with pytest.raises(KeyError):
+            sim.run_all([free_ask(sim.spawn(Till), Sell()) for _ in range(2)])
+
+    assert error_of(scenario) is None
+
+
 def test_a_crash_that_passes_through_a_second_actor_into_the_test_is_excused() -> None:
     class Front(Actor[str]):
         def on_receive(self, message: str) -> Program[Any, Any]:
