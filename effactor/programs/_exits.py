@@ -25,7 +25,7 @@ class _NoTruthValue:
     def __bool__(self) -> Never:
         raise TypeError(
             f"an Exit such as {type(self).__name__} is neither true nor false; write "
-            "isinstance(outcome, Succeeded), or compare it, as in outcome == Succeeded(5)"
+            "isinstance(outcome, Succeeded), outcome == Succeeded(5), or outcome is not None"
         )
 
 

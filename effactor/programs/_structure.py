@@ -49,6 +49,7 @@ _REPR_DEPTH = 6
 _REPR_NODES = 60
 
 _INTERPRETERS: Final = "effactor_interpreters."
+_OWN_PACKAGES: Final = ("effactor.", _INTERPRETERS)
 
 _program_class: list[type[Any]] = []  # `register_program_class` adds `Program` here
 
@@ -198,18 +199,25 @@ def refuse_text_in_watched_body(program: object, caller: FrameType) -> None:
     """Raise `TypeError` if a watched body is converting *program* to a string in *caller*.
 
     A body is the code that the program engine calls: a do-block, a function in `map`, `bind` or
-    `handle`, and their helpers. Tests, steps and effactor itself may print programs.
+    `handle`, and their helpers. Tests, steps and effactor itself may print programs, and a handler
+    may print the operation that it gets.
     """
-    if on_build.get() is None or _module_of(caller).startswith(("effactor.", _INTERPRETERS)):
+    if on_build.get() is None or _module_of(caller).startswith(_OWN_PACKAGES):
         return
     frame: FrameType | None = caller
     while frame is not None and not _module_of(frame).startswith(_INTERPRETERS):
         frame = frame.f_back
-    if frame is not None and _module_of(frame).startswith(f"{_INTERPRETERS}fibers."):
-        raise TypeError(
-            f"{quoted(program)} is a program, not its result, so it cannot be part of a string; "
-            'write "yield from" before the call that builds it, or use repr() to show the program'
-        )
+    if frame is None or not _module_of(frame).startswith(f"{_INTERPRETERS}fibers."):
+        return
+    variables = frame.f_locals
+    is_given_by_engine = any(value is program for value in variables.values())
+    # A handler with `@program` runs later, and then looks like any other do-block of its fiber.
+    if is_given_by_engine or getattr(variables.get("self"), "has_operation_handlers", False):
+        return
+    raise TypeError(
+        f"{quoted(program)} is a program, not its result, so it cannot be part of a string; "
+        'write "yield from" before the call that builds it, or use repr() to show the program'
+    )
 
 
 def _module_of(frame: FrameType) -> str:
@@ -420,9 +428,9 @@ def function_name(function: object) -> str:
 
 
 def defined_at(function: object) -> str:
-    """Return where a function is defined, as in ` (shop.py:12)`, or "" if it has no Python code."""
-    source = function_behind(function)
-    if type(source) is not FunctionType:
+    """Return where a function is defined, as in ` (shop.py:12)`, or "" if it is not the user's."""
+    source = inspect.unwrap(function_behind(function))
+    if type(source) is not FunctionType or str(source.__module__).startswith(_OWN_PACKAGES):
         return ""
     file = re.split(r"[/\\]", source.__code__.co_filename)[-1]
     return f" ({file}:{source.__code__.co_firstlineno})"

@@ -77,6 +77,16 @@ def collect_remarks() -> Generator[Remarks]:
         _remarks.reset(token)
 
 
+@contextmanager
+def without_complaints() -> Generator[None]:
+    """Drop the complaints of the block, because other tests may use its results."""
+    test = _remarks.get()
+    with collect_remarks() as remarks:
+        if test is not None:
+            remarks.warnings = test.warnings
+        yield
+
+
 def report_warnings(warnings: Iterable[str], refuted: Iterable[str] = ()) -> None:
     """Show warnings in pytest's summary, if a test is running."""
     remarks = _remarks.get()

@@ -9,11 +9,13 @@ import types
 import warnings
 from collections.abc import AsyncIterator, Callable, Generator, Iterator
 from functools import partial, wraps
+from pathlib import Path
 from typing import Any
 from unittest.mock import AsyncMock, Mock
 
 import pytest
 from every_interpreter import Interpreter, dry, durable, in_every_interpreter, live, simulation
+from worlds import Live
 
 from effactor import (
     Actor,
@@ -26,13 +28,14 @@ from effactor import (
     free_sleep,
     free_thread,
     free_uuid,
+    handle,
     program,
     pure,
     run_free,
 )
 from effactor.errors import Failed, MissingAnswer, RunStuck
-from effactor.interpreters import Simulation, dry_run, simulate
-from effactor.programs import Again, free_start
+from effactor.interpreters import Durable, Simulation, dry_run, simulate
+from effactor.programs import Again, Operation, free_start
 from effactor.programs._structure import on_build
 from effactor.streams import stream_of
 
@@ -179,9 +182,7 @@ def maps() -> AnyProgram:
 FORGOTTEN = 'write "yield from" before it'
 RETURNED = 'write "return (yield from ...)"'
 MAPPED = "write bind in place of map"
-DROPPED = [
-    (forgets(), "ship(1)", FORGOTTEN),
-    (forgets_at_the_end(), "ship(2)", FORGOTTEN),
+IGNORED_RESULTS = [
     (ignores(returns_its_last_step()), "return ship(1)", RETURNED),
     (ignores(passes_on(returns_its_last_step())), "return ship(1)", RETURNED),
     (ignores(maps()), "return pure(1).map(lambda", MAPPED),
@@ -192,11 +193,7 @@ DROPPED = [
 ]
 
 
-@pytest.mark.parametrize("interpreter", [simulation, dry])
-@pytest.mark.parametrize(("workflow", "line", "advice"), DROPPED)
-def test_a_dropped_program_is_a_warning_at_its_line(
-    interpreter: Interpreter, workflow: AnyProgram, line: str, advice: str
-) -> None:
+def assert_warns(interpreter: Interpreter, workflow: AnyProgram, line: str, advice: str) -> None:
     with pytest.warns(RuntimeWarning, match="that is never run") as seen:
         interpreter(workflow)
     [warning] = seen
@@ -204,13 +201,40 @@ def test_a_dropped_program_is_a_warning_at_its_line(
     assert str(warning.message).endswith(advice)
 
 
-@pytest.mark.parametrize(("workflow", "_line", "advice"), DROPPED)
-def test_a_dropped_program_makes_a_durable_run_stuck(
-    workflow: AnyProgram, _line: str, advice: str
+@pytest.mark.parametrize("interpreter", [simulation, dry])
+def test_a_dropped_program_is_a_warning_at_its_line(interpreter: Interpreter) -> None:
+    assert_warns(interpreter, forgets(), "ship(1)", FORGOTTEN)
+    assert_warns(interpreter, forgets_at_the_end(), "ship(2)", FORGOTTEN)
+
+
+@in_every_watched_interpreter
+@pytest.mark.parametrize(("workflow", "line", "advice"), IGNORED_RESULTS)
+def test_an_ignored_result_is_a_warning_at_its_line(
+    interpreter: Interpreter, workflow: AnyProgram, line: str, advice: str
 ) -> None:
+    way_out = 'to ignore that result on purpose, write "_ = yield from ..." in the caller'
+    assert_warns(interpreter, workflow, line, f"{advice}; {way_out}")
+
+
+@program
+def needs_no_undo_step() -> Do[str]:
+    yield from returns_its_last_step()
+    return "done"
+
+
+def test_an_ignored_result_does_not_make_a_live_durable_run_stuck(tmp_path: Path) -> None:
+    async def run(system: ActorSystem) -> str:
+        async with Durable(system, str(tmp_path / "runs.db"), [needs_no_undo_step]) as runs:
+            return await runs.run(needs_no_undo_step(), id="r")
+
+    assert Live().run(run) == "done"
+
+
+@pytest.mark.parametrize("workflow", [forgets(), forgets_at_the_end()])
+def test_a_dropped_program_makes_a_durable_run_stuck(workflow: AnyProgram) -> None:
     with pytest.raises(RunStuck, match=r"test_unrun_programs\.py builds the program") as stuck:
         durable(workflow)
-    assert advice in str(stuck.value)
+    assert FORGOTTEN in str(stuck.value)
 
 
 def test_a_dry_run_that_is_abandoned_warns_and_stops_watching() -> None:
@@ -247,6 +271,7 @@ def runs_the_results() -> Do[list[Any], Any]:
     third = yield from maps().bind(lambda inner: inner)
     yield from pure(1).bind(ship)
     yield from pure(1).map(str).bind(lambda _: ship(1))
+    _ = yield from returns_its_last_step()
     yield from binds_after_a_failure()
     yield from stream_of([1]).for_each(ship)  # effactor's own do-blocks
     return [first, second, third]
@@ -371,3 +396,23 @@ def test_tests_steps_and_live_bodies_may_print_a_program() -> None:
 
     assert simulate(scenario).value == ["Uuid()", "Uuid()"]
     assert live(writes(format)) == "Uuid()"
+
+
+def describes(operation: Operation[Any, Any]) -> str:
+    return f"got {operation}"
+
+
+@program
+def describes_later(operation: Operation[Any, Any]) -> Do[str]:
+    return (yield from pure(f"got {operation}"))
+
+
+@in_every_interpreter
+@pytest.mark.parametrize("handler", [describes, describes_later])
+def test_a_handler_may_print_its_operation(interpreter: Interpreter, handler: Any) -> None:
+    assert interpreter(handle(Operation)(handler)(free_uuid())) == "got Uuid()"
+
+
+def test_a_function_of_run_free_may_print_its_operation() -> None:
+    uuid: AnyProgram = free_uuid()
+    assert simulation(lambda sim: run_free(uuid, {type(uuid): describes})) == "got Uuid()"

@@ -84,7 +84,7 @@ def test_a_sweep_refuses_a_check_that_cannot_be_false(
 
     verdict = crash_sweep(nap(), check)
     assert not verdict
-    assert f"check at {HERE}" in str(verdict)
+    assert f"check ({HERE}" in str(verdict)
     assert f"the condition is {kind}" in str(verdict)
 
 
@@ -161,7 +161,7 @@ def false_in_a_thread() -> bool:
 def test_a_search_and_its_replay_fail_if_the_scenario_returns_false(scenario: Any) -> None:
     failure = explore(scenario, 2).failure
     assert failure is not None
-    assert f"{scenario.__name__} at {HERE}" in str(failure.error)
+    assert f"{scenario.__name__} ({HERE}" in str(failure.error)
     assert "returned False" in str(replay(scenario, failure.token).error)
 
 

@@ -193,3 +193,33 @@ def test_later(world):
 """
     failed, _ = outcome_of(session, body)
     assert failed == {"later"}
+
+
+def test_a_verdict_of_a_shared_fixture_may_be_read_by_a_later_test(session: Session) -> None:
+    body = """
+@pytest.fixture(scope="module")
+def verdicts():
+    explore(lambda sim: sim.answer(broken, 1))
+    return [explore(broken), explore(broken)]
+
+@pytest.mark.parametrize("index", [0, 1])
+def test_shared(verdicts, index): assert not verdicts[index]
+
+@pytest.fixture
+def verdict(): return explore(broken)
+
+def test_own(verdict): pass
+"""
+    failed, output = outcome_of(session, body)
+    assert failed == {"own"}
+    assert "test_shared[0]: no run has used" in output
+
+
+def test_a_marked_plain_test_that_simulates_fails_and_does_not_hang(session: Session) -> None:
+    body = """
+@pytest.mark.explore
+def test_nested(): assert explore(nap())
+"""
+    failed, output = outcome_of(session, body)
+    assert failed == {"nested"}
+    assert "remove @pytest.mark.explore from a test that" in output

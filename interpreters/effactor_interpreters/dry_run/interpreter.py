@@ -111,7 +111,7 @@ def dry_run(
     # handle itself.
     handled: Program[Any, Any, Any] = Handle(in_rounds(program), ((Effect, operations.perform),))
     fiber = Fiber(operations.table(), recorder)
-    watcher = DiscardWatcher(checks_variables=False)
+    watcher = DiscardWatcher(is_durable=False)
     watching = on_build.set(watcher.on_node_built)
     try:
         outcome = recorder.run(fiber, handled)

@@ -13,7 +13,9 @@ nothing refers to it when the program next does something.
 
 A do-block or a function in `map` may also return the node to the engine, as its result. That is
 correct if someone runs the result later. So we follow the result through the fiber's frames, and
-report it only if its receiver ignores it.
+report it only if its receiver ignores it. Even that can be correct: a workflow may return its undo
+step to a caller that does not need it. So this is only a warning in tests, and never makes a
+durable run stuck.
 
 Rejected: `sys.setprofile`, which makes newer Pythons instrument all code again at each call;
 `__del__` on programs, which would slow down each step of each interpreter; and reading the source,
@@ -36,7 +38,7 @@ from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, cast, final
 from effactor.programs._names import name_of
 from effactor.programs._operation import Operation
 from effactor.programs._program import Always, Block, FlatMap, Map
-from effactor.programs._structure import defined_at, function_name, is_program
+from effactor.programs._structure import defined_at, function_name, is_program, on_build
 from effactor_interpreters.fibers import frames as kinds
 from effactor_interpreters.fibers.fiber import Fiber
 from effactor_interpreters.fibers.source_lines import frames_of
@@ -66,6 +68,7 @@ _PASS_RESULT_ON: Final = frozenset(
 _IN_A_STATEMENT: Final = 'write "yield from" before it'
 _IN_A_RETURN: Final = 'write "return (yield from ...)"'
 _IN_MAP: Final = "write bind in place of map"
+_ON_PURPOSE: Final = 'to ignore that result on purpose, write "_ = yield from ..." in the caller'
 
 
 class Discard(NamedTuple):
@@ -164,10 +167,12 @@ class DiscardWatcher:
         discards: The first discarded program on each source line, keyed by file and line number.
     """
 
-    def __init__(self, *, checks_variables: bool) -> None:
-        """With *checks_variables*, also report a program that is assigned to an unused variable."""
+    def __init__(self, *, is_durable: bool) -> None:
+        """In a durable run, also report a program that is assigned to an unused variable."""
         self.discards: Final[dict[tuple[str, int], Discard]] = {}
-        self._checks_variables = checks_variables
+        self._checks_variables = is_durable
+        # A durable run leaves ignored results to the simulator's watcher. Production has none.
+        self._watcher_of_results = _current_watcher() if is_durable else self
         self._candidate: Discard | None = None
         # If user code assigns a program to a local variable that it never reads, this holds that
         # code's stack frame, so that `check_candidate` can inspect the variable.
@@ -190,8 +195,8 @@ class DiscardWatcher:
             module: str = frame.f_globals.get("__name__", "")
             if module.startswith("effactor_interpreters."):
                 # The node is returned to an interpreter, which runs it unless it is a result.
-                if frame.f_code is _ENGINE_LOOP:
-                    self._check_result(node, frame, returning)
+                if frame.f_code is _ENGINE_LOOP and self._watcher_of_results is not None:
+                    self._watcher_of_results.check_result(node, frame, returning)
                 return
             # Inspect the frame's bytecode to see what it does with the new program. Skip that for
             # effactor's own functions, such as `free_call`, because they always return the program.
@@ -205,7 +210,7 @@ class DiscardWatcher:
                 returning = frame
             frame = frame.f_back
 
-    def _check_result(self, node: object, engine: FrameType, returning: FrameType | None) -> None:
+    def check_result(self, node: object, engine: FrameType, returning: FrameType | None) -> None:
         """Report *node* if it is the result of a do-block or of `map`, and its receiver ignores it.
 
         We read the variables of `Fiber.start` from its frame, *engine*. A call from that loop to
@@ -225,6 +230,7 @@ class DiscardWatcher:
         frame = returning or _waiting_block(variables["rest"])
         if frame is not None:
             code = frame.f_code
+            advice = f"{advice}; {_ON_PURPOSE}"
             discard = Discard(node, code.co_filename, frame.f_lineno, code.co_name, advice)
             self.discards.setdefault((discard.file, discard.line), discard)
 
@@ -264,6 +270,12 @@ class DiscardWatcher:
         """
         self.check_candidate()
         return next(iter(self.discards.values()), None)
+
+
+def _current_watcher() -> DiscardWatcher | None:
+    """Return the watcher of the running simulation, or None."""
+    watcher = getattr(on_build.get(), "__self__", None)
+    return watcher if isinstance(watcher, DiscardWatcher) else None
 
 
 def _ignores_result(frames: kinds.Frame) -> bool:

@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from effactor_interpreters.current_test import Remarks, collect_remarks
+from effactor_interpreters.current_test import Remarks, collect_remarks, without_complaints
 from effactor_interpreters.testing import session_summary
 from effactor_interpreters.testing.options import TIMEOUT_SETTINGS, add_options, ini_settings
 from effactor_interpreters.testing.regressions import change
@@ -164,6 +164,16 @@ def pytest_runtest_protocol(item: pytest.Item) -> Generator[None, object, object
             del item.stash[_REMARKS]  # pytest keeps the item, and remarks may hold whole runs
 
 
+@pytest.hookimpl(wrapper=True)
+def pytest_fixture_setup(fixturedef: pytest.FixtureDef[object]) -> Generator[None, object, object]:
+    """Do not blame the first test of a shared fixture for a verdict that a later test reads."""
+    __tracebackhide__ = True
+    if fixturedef.scope == "function":
+        return (yield)
+    with without_complaints():
+        return (yield)
+
+
 @pytest.hookimpl(tryfirst=True)
 def pytest_runtest_setup(item: pytest.Item) -> None:
     """Take over a test that asks for the simulator, so that pytest-asyncio does not run it."""
@@ -186,7 +196,8 @@ def _note_ignored_mark(item: pytest.Function) -> None:
     """Say in the summary that a test is not simulated, if its module or class has the mark.
 
     Rejected: simulating such a test. Beside its async tests, a module often has plain tests that
-    start a process, use a global SQLite connection or call `explore`, and these would fail.
+    call `simulate`, `explore`, `crash_sweep`, `world.run` or `asyncio.run`, start a process, or use
+    a global SQLite connection. We have tried it, and each of these fails.
     """
     for node, _mark in item.iter_markers_with_node("explore"):
         note = (

@@ -8,9 +8,6 @@ from __future__ import annotations
 
 import sys
 import traceback
-from functools import partial
-from inspect import unwrap
-from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from effactor.traces._steps import SourceLine
@@ -26,7 +23,7 @@ from effactor_interpreters.fibers.source_lines import (
 
 if TYPE_CHECKING:
     import asyncio
-    from types import CodeType, FrameType
+    from types import FrameType
 
 
 def call_site() -> str:
@@ -73,16 +70,6 @@ def calling_frame() -> FrameType:
             break  # the frames further out only started the simulation
         frame = frame.f_back
     return library or frame
-
-
-def defined_at(function: Any) -> str:
-    """Return text such as ` at shop.py:41` for a function of the user, or "" if it is unknown."""
-    while isinstance(function, partial):
-        function = function.func
-    code: CodeType | None = getattr(unwrap(function), "__code__", None)
-    if code is None or not is_user_file(code.co_filename):
-        return ""
-    return f" at {Path(code.co_filename).name}:{code.co_firstlineno}"
 
 
 def waits_at(task: asyncio.Task[Any]) -> str:

@@ -127,11 +127,13 @@ class Campaign(NamedTuple):
     Attributes:
         closing: Cleanups that run after the last run, before the patches are undone.
         warned_lines: The source lines for which we have already warned about a discarded program.
+        thread: The id of the thread that has begun the runs.
     """
 
     patches: Patches
     closing: ExitStack
     warned_lines: set[tuple[str, int]]
+    thread: int
 
 
 _installed: list[Campaign] = []
@@ -153,15 +155,22 @@ def guarded() -> Generator[None]:
     A call from another thread waits until this block has ended.
 
     Raises:
-        RuntimeError: If Python has changed a private name that the simulator needs.
+        RuntimeError: If Python has changed a private name that the simulator needs, or if the
+            caller is a simulated thread, which would wait for ever.
     """
+    if is_simulated() and _installed and current_campaign().thread != threading.get_ident():
+        raise RuntimeError(
+            "a thread of a simulation cannot start another simulation; remove "
+            "@pytest.mark.explore from a test that calls simulate, explore, crash_sweep or "
+            "world.run itself"
+        )
     with _campaigns, ExitStack() as undo:
         if not _installed:
             check_asyncio()
             patches = Patches()
             undo.callback(patches.undo)
             _install(patches)
-            _installed.append(Campaign(patches, undo, set()))
+            _installed.append(Campaign(patches, undo, set(), threading.get_ident()))
             undo.callback(_installed.pop)
             undo.callback(random.setstate, random.getstate())
         yield

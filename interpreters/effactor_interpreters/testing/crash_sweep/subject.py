@@ -11,10 +11,9 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, final
 from effactor._internal.quoting import quoted
 from effactor.programs._call import is_async
 from effactor.programs._program import Block
-from effactor.programs._structure import is_program
+from effactor.programs._structure import defined_at, is_program
 from effactor_interpreters.durable.interpreter import Durable
 from effactor_interpreters.simulation.reports.explain import SWEEP
-from effactor_interpreters.simulation.sandbox.call_sites import defined_at
 from effactor_interpreters.simulation.scenario.truth_values import is_true
 from effactor_interpreters.storage.django_databases import is_in_django_tests
 
