@@ -188,6 +188,7 @@ IGNORED_RESULTS = [
     (ignores(maps()), "return pure(1).map(lambda", MAPPED),
     (ignores(maps().named("a").or_else(pure(1))), "return pure(1).map(lambda", MAPPED),
     (maps().then(pure(1)), "return pure(1).map(lambda", MAPPED),
+    (ignores(maps().ensure(pure(1))), "return pure(1).map(lambda", MAPPED),
     (pure(1).ensure(maps()), "return pure(1).map(lambda", MAPPED),
     (maps_to_an_operation(), "yield from pure(1).map(free_sleep)", MAPPED),
 ]
@@ -415,4 +416,4 @@ def test_a_handler_may_print_its_operation(interpreter: Interpreter, handler: An
 
 def test_a_function_of_run_free_may_print_its_operation() -> None:
     uuid: AnyProgram = free_uuid()
-    assert simulation(lambda sim: run_free(uuid, {type(uuid): describes})) == "got Uuid()"
+    assert simulation(lambda: run_free(uuid, {type(uuid): describes})) == "got Uuid()"

@@ -113,6 +113,13 @@ def test_the_report_of_a_false_condition_mentions_only_none(check: str, value: o
     assert ("was None" in str(error)) == (value is None)
 
 
+def test_the_report_blames_no_missing_return_if_the_condition_was_once_false() -> None:
+    values = iter([False])
+    error = error_of("eventually", lambda: next(values, None))
+    assert isinstance(error, Violation)
+    assert "was None" not in str(error)
+
+
 def test_a_condition_may_be_none_before_it_becomes_true() -> None:
     def scenario(sim: Simulation) -> None:
         found: dict[str, int] = {}
