@@ -527,6 +527,18 @@ class Program(structure.ProgramNode, ResultLikeProgram[A_co, E_co, F_co]):
             'get its result first, as in "if (yield from program):"'
         )
 
+    if not TYPE_CHECKING:  # or type checkers would accept these operators
+
+        def _refuse_operator(self, _other: object) -> Never:
+            raise TypeError(
+                "a Program has no value before it runs, so it cannot be computed with or compared: "
+                'get its result first, as in "result = yield from program"'
+            )
+
+        __add__ = __radd__ = __sub__ = __rsub__ = _refuse_operator
+        __mul__ = __rmul__ = __truediv__ = __rtruediv__ = _refuse_operator
+        __lt__ = __le__ = __gt__ = __ge__ = _refuse_operator
+
     # `sys._getframe` is documented. We need it as long as we inspect the stack:
     # https://docs.python.org/3/library/sys.html#sys._getframe
     @override

@@ -105,6 +105,15 @@ def test_a_workflow_that_returns_a_program_is_refused(run: Callable[[AnyProgram]
 
 
 @pytest.mark.parametrize("run", RUNNERS)
+@pytest.mark.parametrize("wrap", [Program.attempt, Program.exit, lambda p: p.attempt().exit()])
+def test_attempt_and_exit_do_not_hide_that_result(
+    run: Callable[[AnyProgram], Any], wrap: Callable[[AnyProgram], AnyProgram]
+) -> None:
+    with pytest.raises(TypeError, match=NAMES_THE_WORKFLOW):
+        run(wrap(returns_its_last_step()))
+
+
+@pytest.mark.parametrize("run", RUNNERS)
 def test_the_result_after_again_is_checked_too(run: Callable[[AnyProgram], Any]) -> None:
     with pytest.raises(TypeError, match=RETURNS_A_PROGRAM):
         run(pure(Again(returns_its_last_step())))

@@ -72,6 +72,36 @@ def test_skip():
     assert re.search(r"^ +KeyError: 'seat'$", output, re.MULTILINE)
 
 
+def test_a_false_ok_without_assert_is_a_warning(session: Session) -> None:
+    body = """
+def test_verdict(): explore(broken, 1).ok
+def test_run(): simulate(broken).ok
+def test_passing(): explore(nap(), 1).ok; simulate(nap()).ok
+def test_checked(): assert not explore(broken, 1).ok and not simulate(broken).ok
+"""
+    failed, output = outcome_of(session, body)
+    assert not failed
+    warned = re.findall(r'test_(\w+): .ok is False at test_it.py:\d+.* write "assert"', output)
+    assert warned == ["verdict", "run"]
+
+
+def test_a_false_result_of_a_world_that_the_test_drops_is_a_warning(session: Session) -> None:
+    body = """
+@few
+@given(worlds())
+def test_dropped(world): world.run(lambda sim: False)
+@few
+@given(worlds())
+def test_others(world):
+    assert world.run(lambda sim: False) is False
+    world.run(lambda sim: None)
+    world.run(pure(False))
+"""
+    failed, output = outcome_of(session, body)
+    assert not failed
+    assert re.findall(r"test_(\w+): the scenario has returned False", output) == ["dropped"]
+
+
 def test_a_failed_run_whose_error_is_never_read_is_a_warning(session: Session) -> None:
     body = """
 def test_simulate(): simulate(broken)

@@ -19,17 +19,16 @@ from effactor.actors._errors import Deadlock
 from effactor.programs._again import in_rounds
 from effactor.programs._effects import Effect
 from effactor.programs._errors import Livelock
-from effactor.programs._exits import Succeeded
 from effactor.programs._names import name_of
 from effactor.programs._program import AnyProgram, Handle, Program
-from effactor.programs._structure import is_program, on_build, require_program
+from effactor.programs._structure import on_build, require_program
 from effactor.traces._record import Branch, Kind, TraceRecord, describe_record
 from effactor.traces._trace import Trace
 from effactor_interpreters.current_test import report_or_warn
 from effactor_interpreters.dry_run.answers import Answers
 from effactor_interpreters.dry_run.errors import MissingAnswer
 from effactor_interpreters.dry_run.operations import Operations
-from effactor_interpreters.fibers.discarded_programs import DiscardWatcher, unrun_result
+from effactor_interpreters.fibers.discarded_programs import DiscardWatcher, check_result
 from effactor_interpreters.fibers.fiber import Fiber
 from effactor_interpreters.fibers.outcomes import FUEL, MAX_NAMES, Abandoned
 from effactor_interpreters.fibers.parallel import BranchGroup, group_of, number_of
@@ -118,8 +117,7 @@ def dry_run(
     except Abandoned as abandoned:
         error = abandoned.error
     else:
-        if isinstance(outcome, Succeeded) and is_program(outcome.value):
-            raise unrun_result(outcome.value, program)
+        check_result(outcome, program)
         unused = stubs.warnings(_where())
         report_or_warn(unused, unused.refuted)
         recorder.record("end", recorder.path, recorder.path, outcome)

@@ -35,6 +35,10 @@ from functools import lru_cache
 from os.path import basename
 from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, cast, final
 
+from returns.result import Success
+
+from effactor._internal.quoting import class_of
+from effactor.programs._exits import Succeeded
 from effactor.programs._names import name_of
 from effactor.programs._operation import Operation
 from effactor.programs._program import Always, Block, FlatMap, Map
@@ -157,6 +161,11 @@ def _usage_in(frame: FrameType) -> _Usage:
     # `f_lasti` points at the call or its inline caches, so this finds the next instruction.
     index = bisect_right(offsets, frame.f_lasti)
     return usages[index] if index < len(usages) else "used"
+
+
+def drops_result(frame: FrameType) -> bool:
+    """Return whether the call or the attribute that *frame* is evaluating is a whole statement."""
+    return _usage_in(frame) == "popped"
 
 
 @final
@@ -316,6 +325,16 @@ def text_of_program(program: Program[Any, Any, Any]) -> str:
     if isinstance(program, Operation):
         return program.describe()
     return name_of(program)
+
+
+def check_result(result: object, workflow: object) -> None:
+    """Raise TypeError if *workflow* has returned a program, also under `attempt` or `exit`."""
+    if class_of(result) is Succeeded:
+        check_result(cast("Succeeded[object]", result).value, workflow)
+    elif class_of(result) is Success:
+        check_result(cast("Success[object]", result).unwrap(), workflow)
+    elif is_program(result):
+        raise unrun_result(result, workflow)
 
 
 def unrun_result(result: Program[Any, Any, Any], workflow: object = None) -> TypeError:

@@ -25,9 +25,9 @@ from effactor.programs._errors import Failed
 from effactor.programs._exits import Died, Exit, FailedWith, Succeeded
 from effactor.programs._operation import Operation
 from effactor.programs._program import AnyProgram, Handle, Program
-from effactor.programs._structure import is_program, require_program
+from effactor.programs._structure import require_program
 from effactor_interpreters.fibers.coordination import COORDINATION, Contents
-from effactor_interpreters.fibers.discarded_programs import unrun_result
+from effactor_interpreters.fibers.discarded_programs import check_result
 from effactor_interpreters.fibers.effects import perform_effect
 from effactor_interpreters.fibers.exception_notes import note_ask_location
 from effactor_interpreters.fibers.fiber import Fiber
@@ -265,6 +265,5 @@ def run_free(
     result = answer_of(owner.run(Fiber(ignoring_fiber_argument(operations), owner), program))
     if type(result) is Again:
         result = run_free(in_rounds(result.program), handlers)
-    if is_program(result):
-        raise unrun_result(result, program)
+    check_result(result, program)
     return cast("A", result)

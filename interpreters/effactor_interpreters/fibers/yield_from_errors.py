@@ -21,6 +21,7 @@ from __future__ import annotations
 import dis
 import re
 from inspect import isawaitable
+from os.path import basename
 from types import GeneratorType
 from typing import TYPE_CHECKING, Any, Final
 
@@ -34,6 +35,7 @@ from effactor.programs._structure import (
     advice_for,
     is_program,
 )
+from effactor_interpreters.fibers.exception_notes import note
 
 if TYPE_CHECKING:
     from types import FrameType, TracebackType
@@ -59,7 +61,8 @@ def not_a_program(value: object) -> TypeError:
     """Build the error for a fiber that was asked to run *value*, which is not a `Program`."""
     advice = advice_for(value) or (
         'in a function with @program, write "yield from program"; functions given to bind, '
-        "recover_with, catch, traverse, bracket and similar functions must return a Program"
+        "recover_with, catch, traverse, bracket and similar functions must return a Program, so "
+        "write pure(value) there, or map in place of bind"
     )
     return TypeError(f"expected a Program, got {quoted(value)}; {advice}")
 
@@ -91,11 +94,26 @@ def explain(error: BaseException) -> BaseException:
 
     The traceback of *error* must begin at the interpreter frame that resumed the user's generator.
     """
+    explain_missing_attribute(error)
     replacement = _replacement_for(error)
     if replacement is None:
         return error
     replacement.__cause__ = error
     return replacement.with_traceback(error.__traceback__)
+
+
+def explain_missing_attribute(error: BaseException) -> None:
+    """Add advice if code has taken a generator for a program, or a program for its result."""
+    if type(error) is not AttributeError or error.name is None:
+        return
+    owner = error.obj
+    if is_program(owner):
+        advice = f'for an attribute of its result, write "(yield from program).{error.name}"'
+        note(error, f"this object is a Program, which has not run yet; {advice}")
+    elif isinstance(owner, GeneratorType) and hasattr(Program, error.name):
+        code = owner.gi_code
+        place = f"{basename(code.co_filename)}:{code.co_firstlineno}"  # noqa: PTH119 - pathlib loads slowly
+        note(error, f"{code.co_name} at {place} returns a generator; put @program above it")
 
 
 def _replacement_for(error: BaseException) -> TypeError | None:

@@ -11,6 +11,7 @@ https://github.com/HypothesisWorks/hypothesis
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Callable, Coroutine, Generator, Iterable, Sequence
 from contextlib import contextmanager
 from math import fsum
@@ -28,6 +29,7 @@ from effactor._internal.typevars import A
 from effactor.faults._budget import Faults
 from effactor.programs._program import Program
 from effactor_interpreters.current_test import Complaint, complain_later, report_warnings
+from effactor_interpreters.fibers.discarded_programs import drops_result
 from effactor_interpreters.simulation.choices.conditions import (
     DEFAULT_CONDITIONS,
     JITTER,
@@ -195,6 +197,11 @@ class World:
         final = getattr(_build_context(), "is_final", False)
         if run.error is None:
             self._ran.append(run.token)
+            # `sys._getframe` is documented: https://docs.python.org/3/library/sys.html#sys._getframe
+            caller = sys._getframe(1)  # noqa: SLF001  # pyright: ignore[reportPrivateUsage]
+            if run.value is False and not isinstance(scenario, Program) and drops_result(caller):
+                ignored = f"the scenario has returned False, and {call_site()} ignores that"
+                report_warnings([f'{ignored}; write "assert" in place of its "return"'])
             if final:
                 note(f"\n{scenario_name(scenario)}: no failure in the schedule of {run.token}\n")
             return run.value

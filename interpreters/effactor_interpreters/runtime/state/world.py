@@ -255,6 +255,9 @@ class World(Protocol):
     def record_unknown_actor(self, what: str, problem: str) -> None:
         """Record a tell or a stop (*what*) that was sent to a path that no actor has ever had."""
 
+    def record_awaited_signal(self, run: str, name: str) -> None:
+        """Record that a durable run begins to wait for a signal."""
+
     def record_failed_hook(self, cell: Cell, hook: str, error: BaseException) -> None:
         """Record an exception of a hook that no caller receives."""
 

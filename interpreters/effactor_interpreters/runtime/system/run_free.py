@@ -5,14 +5,16 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
+from returns.result import Success
+
 from effactor.actors._errors import ActorStopped
 from effactor.programs._again import Again, in_rounds
-from effactor.programs._exits import FailedWith
+from effactor.programs._exits import FailedWith, Succeeded
 from effactor.programs._program import Program
 from effactor.programs._step_keys import current_call, current_scope, unstored_work
 from effactor.programs._structure import require_program
 from effactor_interpreters.fibers.context_variables import using_values
-from effactor_interpreters.fibers.discarded_programs import unrun_result
+from effactor_interpreters.fibers.discarded_programs import check_result
 from effactor_interpreters.runtime.lifecycle.join import call_when_stopped
 from effactor_interpreters.runtime.lifecycle.shutdown_gate import check_accepts_outside_work
 from effactor_interpreters.runtime.state.loop_checks import check_on_loop
@@ -48,8 +50,10 @@ async def run_free(system: System, program: Program[Any, Any]) -> Any:
         # `in_rounds`, which handles any further `Again` in a loop. The first program runs
         # unwrapped, so that ordinary programs don't pay for the loop.
         return await run_free(system, in_rounds(result.program))
-    if isinstance(result, Program):
-        raise unrun_result(result, program)  # pyright: ignore[reportUnknownArgumentType]
+    value: object = result
+    # For most results, this condition saves the calls of `check_result`.
+    if type(value) is Success or type(value) is Succeeded or isinstance(value, Program):
+        check_result(result, program)
     return result
 
 

@@ -17,7 +17,10 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
+from effactor._internal.fields import brief
+from effactor.actors._errors import Deadlock
 from effactor.programs._errors import Livelock
+from effactor_interpreters.fibers.exception_notes import note
 from effactor_interpreters.fibers.source_lines import (
     frames_of,
     is_user_file,
@@ -28,6 +31,7 @@ from effactor_interpreters.fibers.synchronous import SECOND
 from effactor_interpreters.runtime.lifecycle.shutdown import DEFAULT_TIMEOUT, shutdown_of
 from effactor_interpreters.runtime.lifecycle.start_and_stop import middlewares_of
 from effactor_interpreters.simulation.errors import EscapedEffect
+from effactor_interpreters.simulation.events.events import MessageArrival
 from effactor_interpreters.simulation.sandbox.time_and_random import was_global_random_used
 
 if TYPE_CHECKING:
@@ -111,6 +115,20 @@ def _sleepers(world: SimulatedWorld, paths: set[str]) -> Iterator[tuple[str, str
             line = line_in_blocks(run.fiber.frames)
             if line and run.path in paths:
                 yield "program", line
+
+
+def note_what_is_awaited(world: SimulatedWorld, failure: AssertionError | Deadlock) -> None:
+    """Name the signals of a deadlock, or a told message that an `assert` has not waited for."""
+    if isinstance(failure, Deadlock):
+        for run, name in world.record.awaited_signals.items():
+            note(failure, f"the latest signal that the run {run!r} has waited for is {name!r}")
+    # An error with notes comes from a handler or a step, and not from the test.
+    elif type(failure) is AssertionError and not hasattr(failure, "__notes__"):
+        for event in world.options.pending():
+            if isinstance(event, MessageArrival) and event.kind == "tell":
+                waiting = f"{event.target} had not yet received {brief(event.subject)}"
+                note(failure, f"{waiting}; to wait for that, call sim.settle() before the assert")
+                return
 
 
 def has_stop_hooks(system: System) -> bool:
