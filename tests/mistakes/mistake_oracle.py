@@ -36,6 +36,7 @@ from pathlib import Path
 from typing import Final, Literal, NamedTuple, get_args
 
 import pytest
+from hypothesis import Phase, settings
 from mistake_kinds import KINDS, Mutant, in_tests, mutants_of
 from mistaken_applications import APPLICATIONS, Application, Bug, Files
 
@@ -260,6 +261,9 @@ def main() -> None:
     parser.add_argument("--json", type=Path, help="write all results to this file")
     options = parser.parse_args()
     os.environ["PYTEST_DISABLE_PLUGIN_AUTOLOAD"] = "1"
+    # Hypothesis would take many seconds to shrink and to annotate a failure.
+    settings.register_profile("mistakes", phases=[Phase.generate], derandomize=True, database=None)
+    settings.load_profile("mistakes")
 
     applications = [each for each in APPLICATIONS if options.application in each.name]
     mutants = [mutant for each in applications for mutant in mutants_of(each)]

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import asyncio
+
 import pytest
 
 from effactor import Actor, Do, free_ask, free_signal, free_tell, program
@@ -9,7 +11,8 @@ from effactor.interpreters import Durable, Simulation, simulate
 
 
 class Mailer(Actor[str]):
-    def on_receive(self, message: str) -> None:
+    async def on_receive(self, message: str) -> None:
+        await asyncio.sleep(1)
         assert message != "spam"
 
 
@@ -28,6 +31,15 @@ def test_an_assert_that_overtakes_a_told_message_names_settle(settles: bool) -> 
 
     advice = "/mailer had not yet received 'hello'; to wait for that, call sim.settle()"
     assert (advice in notes_of(simulate(scenario).error)) is not settles
+
+
+def test_an_assert_that_overtakes_a_running_handler_names_settle() -> None:
+    def scenario(sim: Simulation) -> None:
+        sim.run(free_tell(sim.spawn(Mailer, "mailer"), "hello"))
+        sim.advance(0.5)
+        raise AssertionError
+
+    assert "/mailer had not yet finished a handler; to wait" in notes_of(simulate(scenario).error)
 
 
 def test_the_assert_of_a_handler_does_not_name_settle() -> None:

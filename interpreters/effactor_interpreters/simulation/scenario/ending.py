@@ -118,17 +118,23 @@ def _sleepers(world: SimulatedWorld, paths: set[str]) -> Iterator[tuple[str, str
 
 
 def note_what_is_awaited(world: SimulatedWorld, failure: AssertionError | Deadlock) -> None:
-    """Name the signals of a deadlock, or a told message that an `assert` has not waited for."""
+    """Name the signals of a deadlock, or an actor's work that an `assert` has not waited for."""
     if isinstance(failure, Deadlock):
         for run, name in world.record.awaited_signals.items():
             note(failure, f"the latest signal that the run {run!r} has waited for is {name!r}")
     # An error with notes comes from a handler or a step, and not from the test.
     elif type(failure) is AssertionError and not hasattr(failure, "__notes__"):
-        for event in world.options.pending():
-            if isinstance(event, MessageArrival) and event.kind == "tell":
-                waiting = f"{event.target} had not yet received {brief(event.subject)}"
-                note(failure, f"{waiting}; to wait for that, call sim.settle() before the assert")
-                return
+        work = next(_work_of_actors(world), None)
+        if work is not None:
+            note(failure, f"{work}; to wait for that, call sim.settle() before the assert")
+
+
+def _work_of_actors(world: SimulatedWorld) -> Iterator[str]:
+    for event in world.options.pending():
+        if isinstance(event, MessageArrival) and event.kind == "tell":
+            yield f"{event.target} had not yet received {brief(event.subject)}"
+    for cell in _busy_actors(world):
+        yield f"{cell.ref.path} had not yet finished a handler"
 
 
 def has_stop_hooks(system: System) -> bool:

@@ -40,7 +40,7 @@ def test_the_discount_applies_once_to_an_order():
     assert trace.outcome == Succeeded(None)
 
 
-@settings(max_examples=3, deadline=None, derandomize=True, database=None)
+@settings(max_examples=3, deadline=None)
 @given(customers=st.integers(2, 3), world=worlds())
 def test_the_last_copy_is_sold_once(customers, world):
     def scenario(sim):
