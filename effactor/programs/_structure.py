@@ -210,7 +210,9 @@ def refuse_text_in_watched_body(program: object, caller: FrameType) -> None:
     if frame is None or not _module_of(frame).startswith(f"{_INTERPRETERS}fibers."):
         return
     variables = frame.f_locals
-    is_given_by_engine = any(value is program for value in variables.values())
+    # The engine's own loop calls no handler. It holds a program only as an earlier step's result.
+    is_engine_loop = frame.f_code.co_qualname == "Fiber.start"
+    is_given_by_engine = not is_engine_loop and any(each is program for each in variables.values())
     # A handler with `@program` runs later, and then looks like any other do-block of its fiber.
     if is_given_by_engine or getattr(variables.get("self"), "has_operation_handlers", False):
         return

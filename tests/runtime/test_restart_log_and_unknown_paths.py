@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
+from contextlib import suppress
 from typing import Any
 
 import pytest
@@ -12,6 +13,7 @@ from worlds import Live, LiveQueued, World
 
 from effactor import Actor, ActorRef, ActorSystem, free_ask, free_stop, free_tell, gather, program
 from effactor.actors import AllForOneStrategy, Directive, OneForOneStrategy, virtual
+from effactor.errors import ActorStopped
 from effactor.interpreters import Simulation, explore
 
 in_production = pytest.mark.parametrize("world", [Live(), LiveQueued()], ids=["live", "queued"])
@@ -170,3 +172,20 @@ def test_the_warning_names_the_actor_that_has_sent_the_message(way: str) -> None
 
     [warning] = explore(scenario, 3, seed=SEED).warnings
     assert warning.startswith("the tell from Clerk, at ")
+
+
+@pytest.mark.parametrize(
+    ("path", "is_hidden", "warns"),
+    [("/stok", True, True), ("/stok", False, False), ("/mailer", True, False)],
+    ids=["hidden typo", "raised in the test", "optional actor"],
+)
+def test_a_fallback_does_not_hide_a_typo_in_a_path(path: str, is_hidden: bool, warns: bool) -> None:
+    def scenario(sim: Simulation) -> None:
+        sim.spawn(Stock, "stock")
+        ask = free_ask(ActorRef.at(path), "tea")
+        with suppress(ActorStopped):
+            sim.run(ask.attempt() if is_hidden else ask)
+
+    verdict = explore(scenario, 3, seed=SEED)
+    assert verdict.ok
+    assert ["did you mean /stock?" in each for each in verdict.warnings] == [True] * warns

@@ -118,8 +118,9 @@ def dry_run(
         error = abandoned.error
     else:
         check_result(outcome, program)
-        unused = stubs.warnings(_where())
-        report_or_warn(unused, unused.refuted)
+        warnings = stubs.warnings(_where())
+        warnings.add(operations.warnings)
+        report_or_warn(warnings, warnings.refuted)
         recorder.record("end", recorder.path, recorder.path, outcome)
         return Trace(tuple(recorder.records), outcome)
     finally:

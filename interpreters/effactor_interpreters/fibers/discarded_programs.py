@@ -32,6 +32,7 @@ import sys
 import warnings
 from bisect import bisect_right
 from functools import lru_cache
+from inspect import CO_GENERATOR
 from os.path import basename
 from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, cast, final
 
@@ -70,6 +71,10 @@ _PASS_RESULT_ON: Final = frozenset(
 )
 
 _IN_A_STATEMENT: Final = 'write "yield from" before it'
+_IN_A_FUNCTION: Final = (
+    'write "yield from" before it in a function with @program; elsewhere return it, or pass it to '
+    "sim.run or run_free"
+)
 _IN_A_RETURN: Final = 'write "return (yield from ...)"'
 _IN_MAP: Final = "write bind in place of map"
 _ON_PURPOSE: Final = 'to ignore that result on purpose, write "_ = yield from ..." in the caller'
@@ -247,7 +252,8 @@ class DiscardWatcher:
         if not is_program(node) or (usage == "never read" and not self._checks_variables):
             return
         code = frame.f_code
-        self._candidate = Discard(node, code.co_filename, frame.f_lineno, code.co_name)
+        advice = _IN_A_STATEMENT if code.co_flags & CO_GENERATOR else _IN_A_FUNCTION
+        self._candidate = Discard(node, code.co_filename, frame.f_lineno, code.co_name, advice)
         self._storing_frame = frame if usage == "never read" else None
 
     def check_candidate(self) -> None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import sys
 import sysconfig
 from functools import cache
 from gc import get_referents
@@ -15,6 +16,7 @@ import effactor_interpreters
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
+    from effactor_interpreters.fibers.fiber import Fiber
     from effactor_interpreters.fibers.frames import Frame
 
 
@@ -95,3 +97,24 @@ def line_in_blocks(frames: Frame) -> str:
             if own:
                 return line_of(own[-1])
     return ""
+
+
+def line_of_operation() -> str:
+    """Return the user's line that has caused the current operation or call, or "".
+
+    A do-block is suspended while its operation runs, so it is not on Python's stack. A running
+    fiber keeps its do-blocks in a local variable.
+    """
+    # `sys._getframe` is documented: https://docs.python.org/3/library/sys.html#sys._getframe
+    frame: FrameType | None = sys._getframe(1)  # noqa: SLF001  # pyright: ignore[reportPrivateUsage]
+    while frame is not None and not is_user_file(frame.f_code.co_filename):
+        if frame.f_code.co_qualname == "Fiber.start":
+            fiber: Fiber = frame.f_locals["self"]
+            line = line_in_blocks(frame.f_locals["frames"])
+            while not line and fiber.parent is not None:
+                fiber = fiber.parent
+                line = line_in_blocks(fiber.frames)
+            if line:
+                return line
+        frame = frame.f_back
+    return "" if frame is None else line_of(frame)

@@ -8,10 +8,14 @@ from __future__ import annotations
 
 import inspect
 import typing
+from collections.abc import Mapping, Sequence
+from functools import lru_cache
+from types import FunctionType, MethodType
 
 from effactor._internal.quoting import quoted
 from effactor.actors._handler import handler_mark_of
 from effactor.programs._structure import function_name
+from effactor_interpreters.fibers.source_lines import line_of_operation
 
 
 def name_of_key(key: object) -> str:
@@ -34,6 +38,38 @@ def refuse_exception_class(subject: str, stub: object) -> None:
 def unused_answer(where: str, name: str, advice: str) -> str:
     """Return the warning about an answer for the key *name*, which was given at *where*."""
     return f"no run has used the answer for {name} of {where}; {advice}, or delete the answer"
+
+
+def warnings_about_arguments(
+    function: object, args: Sequence[object], kwargs: Mapping[str, object]
+) -> list[str]:
+    """Return a warning if *function*, which a test does not really call, would refuse this call."""
+    plain = function
+    if isinstance(function, MethodType):
+        plain = function.__func__
+        args = (function.__self__, *args)
+    # A decorator may supply arguments, or state a signature that is not its own.
+    if not isinstance(plain, FunctionType) or vars(plain):
+        return []
+    problem = _problem_with_arguments(plain, len(args), tuple(kwargs))
+    if not problem:
+        return []
+    warning = (
+        f"the call of {function_name(plain)} at {line_of_operation()} would raise TypeError in "
+        f"production: {problem}; pass the arguments that the function takes"
+    )
+    return [warning]
+
+
+@lru_cache(maxsize=256)
+def _problem_with_arguments(function: FunctionType, count: int, names: tuple[str, ...]) -> str:
+    try:
+        inspect.signature(function).bind(*[None] * count, **dict.fromkeys(names))
+    except TypeError as error:
+        return str(error)
+    except NameError:
+        pass  # from Python 3.14 on, `signature` evaluates annotations, whose names may be missing
+    return ""
 
 
 def why_never_called(key: object, *, for_messages: str, for_operations: str) -> str | None:

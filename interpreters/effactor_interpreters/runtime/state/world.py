@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from datetime import datetime
     from random import Random
 
-    from effactor.actors._errors import Deadlock, HandlerFailed
+    from effactor.actors._errors import ActorStopped, Deadlock, HandlerFailed
     from effactor.actors._ref import HowToStop
     from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.runtime.state.envelope import MessageEnvelope
@@ -252,8 +252,8 @@ class World(Protocol):
     def record_dead_letter(self, message: object, target: str, lost: str) -> None:
         """Record a dead letter. The arguments are the same as for `System.dead_letter`."""
 
-    def record_unknown_actor(self, what: str, problem: str) -> None:
-        """Record a tell or a stop (*what*) that was sent to a path that no actor has ever had."""
+    def record_unknown_actor(self, what: str, path: str, error: ActorStopped) -> None:
+        """Record a tell, ask or stop (*what*) to a path that no actor has ever had."""
 
     def record_awaited_signal(self, run: str, name: str) -> None:
         """Record that a durable run begins to wait for a signal."""

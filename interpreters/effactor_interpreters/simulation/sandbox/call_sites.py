@@ -11,13 +11,11 @@ import traceback
 from typing import TYPE_CHECKING, Any
 
 from effactor.traces._steps import SourceLine
-from effactor_interpreters.fibers.fiber import Fiber
 from effactor_interpreters.fibers.source_lines import (
     OWN_FOLDERS,
     frames_of,
     is_stdlib_or_effactor,
     is_user_file,
-    line_in_blocks,
     line_of,
 )
 
@@ -34,26 +32,6 @@ def call_site() -> str:
         installed library.
     """
     return line_of(calling_frame())
-
-
-def sending_site() -> str:
-    """Like `call_site`, but for an operation of a program, return the line of its do-block.
-
-    A do-block is suspended while its operation runs, so it is not on Python's stack. A running
-    fiber keeps its do-blocks in a local variable.
-    """
-    frame: FrameType | None = sys._getframe(1)  # noqa: SLF001  # pyright: ignore[reportPrivateUsage]
-    while frame is not None and not is_user_file(frame.f_code.co_filename):
-        if frame.f_code is Fiber.start.__code__:
-            fiber: Fiber = frame.f_locals["self"]
-            line = line_in_blocks(frame.f_locals["frames"])
-            while not line and fiber.parent is not None:
-                fiber = fiber.parent
-                line = line_in_blocks(fiber.frames)
-            if line:
-                return line
-        frame = frame.f_back
-    return call_site()
 
 
 def calling_frame() -> FrameType:

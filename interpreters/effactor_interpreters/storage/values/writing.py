@@ -8,7 +8,7 @@ import math
 import re
 from enum import Enum
 from functools import lru_cache
-from types import FunctionType, ModuleType
+from types import CoroutineType, FunctionType, ModuleType
 from typing import TYPE_CHECKING, Any, Final, final
 
 from effactor._internal.declared import NO_DEFAULT
@@ -258,6 +258,8 @@ def unsupported_type_message(cls: type[Any]) -> str:
             'a program cannot be stored; to get its result, write "yield from" before it, also '
             'in "return (yield from ...)"'
         )
+    if cls is CoroutineType:
+        return 'a coroutine has not run yet; write "await" before the call that returns it'
     name = cls.__name__
     registration = f"ActorSystem(codec=Codec().with_({name}, encode=..., decode=...))"
     return (
