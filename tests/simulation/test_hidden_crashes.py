@@ -33,7 +33,8 @@ from effactor import (
 from effactor.actors import Directive, OneForOneStrategy, pool, virtual
 from effactor.agents import AgentActor, Task
 from effactor.errors import BranchesFailed, CleanupFailed
-from effactor.interpreters import Durable, Simulation, simulate
+from effactor.interpreters import Durable, RedisMailbox, Simulation, simulate
+from effactor.middleware import SkipRepeats
 
 
 class SoldOut(Exception):
@@ -431,6 +432,22 @@ def test_a_test_that_catches_the_report_of_none_still_fails() -> None:
             sim.run(free_ask(sim.spawn(Forgetful), Total()))
 
     assert type(error_of(scenario)) is TypeError
+
+
+@pytest.mark.parametrize(
+    "mailbox", [None, RedisMailbox("redis://localhost")], ids=["memory", "redis"]
+)
+@pytest.mark.parametrize("is_skipped", [True, False])
+@pytest.mark.parametrize("send", [free_ask, free_tell])
+def test_none_counts_only_from_a_handler_to_an_asker(
+    mailbox: Any, is_skipped: bool, send: Any
+) -> None:
+    def scenario(sim: Simulation) -> None:
+        skip = SkipRepeats(lambda _: is_skipped)
+        sim.run(send(sim.spawn(Forgetful, "sums", mailbox=mailbox, middlewares=[skip]), Total()))
+        sim.settle()
+
+    assert (error_of(scenario) is None) == (is_skipped or send is free_tell)
 
 
 def test_nothing_else_about_a_reply_is_checked() -> None:

@@ -113,6 +113,7 @@ async def _call_handler(envelope: MessageEnvelope, message: object) -> Any:
         raise RuntimeError(f"next_fn: on_receive has already returned; {_AWAIT}")
     cell = envelope.handled_by
     envelope.next_call = HANDLER_RUNS
+    envelope.has_passed_middlewares = True
     try:
         answer = call_handler(cell, envelope, message)
         if type(answer) is COROUTINE:

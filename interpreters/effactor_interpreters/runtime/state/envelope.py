@@ -137,6 +137,7 @@ class MessageEnvelope:
     # Fields used while the message is being handled.
     stream: ItemSink | None = None  # set if the sender wants a streamed reply
     refused: AskFailed | None = None  # set if middleware dropped the message or no handler matched
+    has_passed_middlewares: bool = False  # whether the innermost middleware has called the handler
 
     # Fields inherited from the message that the sender was handling.
     inherited_token: CancellationToken | None = None

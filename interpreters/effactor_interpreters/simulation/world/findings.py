@@ -436,8 +436,6 @@ def _required_reply(message_type: type[Any]) -> str:
 
 def _handler_of(cell: Cell, message: object) -> str:
     """Name the handler of *message* and its line, or else only the actor."""
-    if cell.is_elsewhere:
-        return cell.full_path
     router = cell.own_router
     worker = cell if router is None else next(iter(router.routees), cell)
     places: list[str] = []
