@@ -435,7 +435,7 @@ def test_a_test_that_catches_the_report_of_none_still_fails() -> None:
 
 
 @pytest.mark.parametrize(
-    "mailbox", [None, RedisMailbox("redis://localhost")], ids=["memory", "redis"]
+    "mailbox", [None, RedisMailbox("redis://localhost", "sums")], ids=["memory", "redis"]
 )
 @pytest.mark.parametrize("is_skipped", [True, False])
 @pytest.mark.parametrize("send", [free_ask, free_tell])
