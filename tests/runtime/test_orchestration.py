@@ -618,6 +618,7 @@ def test_an_interrupted_orchestration_leaves_no_child_and_no_ask_without_a_reply
 @pytest.mark.search
 def test_a_crash_in_the_middle_leaves_nothing() -> None:
     def scenario(sim: Simulation) -> None:
+        sim.allow(ValueError)  # one of the subtasks raises it on purpose
         boss = sim.spawn(Orchestrator, "boss")
         sim.spawn(Quick, "helper")
         fiber = sim.run(boss.free_ask(Go("sequence")).attempt().timeout(0.5).attempt().map(str))

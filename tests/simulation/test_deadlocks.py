@@ -223,7 +223,8 @@ def test_who_is_told_of_a_deadlock_may_deal_with_it() -> None:
 
     def heard(sim: Simulation) -> None:
         me: ActorRef[Go] = sim.spawn(lambda: Peer(lambda: me, forgives=False), "me")
-        assert "waits for" in repr(sim.run(free_ask(me, Go()).exit()))
+        with pytest.raises(Deadlock, match="waits for"):
+            sim.run(free_ask(me, Go()))
 
     assert explore(forgiven, strategy="exhaustive").exhausted  # they do not fail in turn for ever
     assert explore(heard, strategy="exhaustive").ok
@@ -234,7 +235,8 @@ def test_who_hears_of_a_circle_of_two_may_leave_the_other_to_fail_unheard() -> N
     """Live, `a` gets the `Deadlock`, and `b` fails when nobody waits for it any more."""
 
     def scenario(sim: Simulation) -> None:
-        assert "waits for" in repr(sim.run(free_ask(peers(sim)[0], Go()).exit()))
+        with pytest.raises(Deadlock, match="waits for"):
+            sim.run(free_ask(peers(sim)[0], Go()))
 
     failure = explore(scenario, strategy="exhaustive").failure
     assert failure is not None

@@ -210,6 +210,7 @@ def test_no_leaks_names_the_actors_that_programs_left() -> None:
 def test_no_failures_finds_what_nobody_was_told_of() -> None:
     def scenario(sim: Simulation, tell: bool) -> None:
         ref = written(sim)
+        sim.allow(ValueError)
         sim.no_failures()
         sim.run((free_tell(ref, Break()) if tell else free_ask(ref, Break())).exit())
 
