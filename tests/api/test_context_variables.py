@@ -19,6 +19,7 @@ NOT_INTERNAL: Final = {
     "hits",
     "pools of reset",
     "redact",
+    "remarks",
     # It is task-bound.
     "replaced_by_event",
 }

@@ -279,7 +279,7 @@ def test_another_tracer_continues_afterwards() -> None:
     before = sys.gettrace()
     sys.settrace(trace)
     try:
-        explore(lost_update)
+        assert not explore(lost_update).ok
         assert sys.gettrace() is trace
     finally:
         sys.settrace(before)
