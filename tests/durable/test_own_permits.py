@@ -61,7 +61,12 @@ async def test_a_nested_wait_has_one_warning_and_a_reason_until_it_ends(engine: 
     with logged() as warnings:
         async with engine.process(sit_down_twice) as durable:
             await durable.start(sit_down_twice(), id=engine.id)
-            await waits(durable, engine.id, AT_DESK)
+
+            # If one branch had not queued yet, the next process would queue it and warn as well.
+            async def have_both_queued() -> bool:
+                return (await durable.status(engine.id)).waits.count(AT_DESK) == 2
+
+            await until(have_both_queued)
         async with engine.process(sit_down_twice) as durable:
             status = await durable.status(engine.id)
             [listed] = await durable.runs()
