@@ -20,6 +20,7 @@ from simulation.interchange.steps import (
     BothInTasks,
     ForEachItem,
     Kind,
+    Raise,
     Scenario,
     Sleep,
     StartTask,
@@ -101,6 +102,7 @@ _GATHERS_IN_A_TASK: Final = StartTask((BothInTasks((Sleep(0),)),))
 _STREAM_OF_STREAMS: Final = ForEachItem((ForEachItem(is_async=True),), is_async=True, concurrency=2)
 _SLEEPS_TWICE: Final = (Sleep(1), Sleep(0))
 _ASKS_IN_A_CIRCLE: Final = Ask("b", Work((Ask("a"),), "async"))
+_CRASHES: Final = Work((Raise(is_declared=False),))
 ONCE_MISSED: Final = {
     "an ask first handles an earlier message, which stops the asker": Scenario(
         (
@@ -146,6 +148,16 @@ ONCE_MISSED: Final = {
     ),
     "a turn comes between the end of a task and its callback": Scenario(
         (Work((ForEachItem((_STREAM_OF_STREAMS,), concurrency=2),)),)
+    ),
+    "the batch ends between an actor's own restart and its restart with a sibling": Scenario(
+        (
+            Work((Ask("a"), Ask("b", _CRASHES))),
+            Work((Tell("b", _CRASHES), Ask("a", _CRASHES))),
+            Work((TellChild(),)),
+        ),
+        a=Kind(has_waiting_hooks=True),
+        b=Kind(has_waiting_hooks=True),
+        is_all_for_one=True,
     ),
     "a spawn is interrupted after its actor has started": Scenario(
         (Work((Both("race", (Sleep(0),), (TellChild(kind=Kind(has_hooks=True)),)),)),)

@@ -247,6 +247,10 @@ def batch(cell: Cell, inbox: Any) -> Steps[None]:
             elif isinstance(item, SystemMessage):
                 message = item.about
                 answer = yield from system.wiring.reactions[type(item)](cell, item)
+                if type(item) is FailureNotice and system.world.is_simulated:
+                    # In production, this may be the supervision of an ask, after which the time of
+                    # the batch can be up. So let the simulator choose when the next item comes.
+                    return
             else:
                 _find_handler(cell, inbox, item, reply)
                 continue
