@@ -377,12 +377,15 @@ def test_a_reply_of_none_does_not_hide_the_error_of_a_hook_in_the_final_stop() -
     assert type(simulate(scenario).error) is KeyError
 
 
-@pytest.mark.parametrize("problem", ["hangs", "escapes"])
+@pytest.mark.parametrize("problem", ["hangs", "spins", "polls", "escapes"])
 def test_a_hook_that_cannot_finish_in_the_final_stop_is_named(problem: str) -> None:
     class Stuck(Log):
         async def on_stopped(self) -> None:
             if problem == "hangs":
                 await asyncio.Event().wait()
+            elif problem in {"spins", "polls"}:
+                while True:  # noqa: ASYNC110
+                    await asyncio.sleep(0 if problem == "spins" else 0.0001)
             else:
                 socket.socket(socket.AF_INET, socket.SOCK_DGRAM).sendto(b"bye", ("192.0.2.1", 9))
 
@@ -455,6 +458,15 @@ async def test_a_system_of_a_fixture(sim, used_in_teardown):
 async def test_a_typo_in_a_system_of_the_test(sim):
     await ActorSystem().spawn(lambda: Flushes(None))
 
+class Poller(Actor[str]):
+    async def on_receive(self, message):
+        while True:
+            await asyncio.sleep(0.001)
+
+@pytest.mark.explore(max_steps=200)
+def test_a_handler_that_polls_quickly_is_no_livelock(sim, monkeypatch):
+    sim.run(free_tell(sim.spawn(Poller), "go"))
+
 def test_a_typo(sim, monkeypatch):
     sim.spawn(lambda: Flushes(None))
 """
@@ -462,5 +474,5 @@ def test_a_typo(sim, monkeypatch):
 
 def test_fixtures_without_sim_outlive_the_actors(session: Any) -> None:
     result = session(WITH_FIXTURES, "--effactor-schedules=5")
-    result.assert_outcomes(passed=7, failed=2)
+    result.assert_outcomes(passed=8, failed=2)
     result.stdout.fnmatch_lines(["*AttributeError*write*"])
