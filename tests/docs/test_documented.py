@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import re
-from importlib.metadata import version
 from pathlib import Path
+
+from releases import VERSION
 
 ROOT = Path(__file__).parents[2]
 PAGES = [ROOT / "README.md", *sorted((ROOT / "docs").rglob("*.md"))]
@@ -21,7 +22,7 @@ def test_examples_import_only_from_public_modules() -> None:
 
 def test_the_citation_names_the_version() -> None:
     citation = (ROOT / "CITATION.cff").read_text(encoding="utf-8")
-    assert f"\nversion: {version('effactor')}\n" in citation
+    assert f"\nversion: {VERSION}\n" in citation
 
 
 def test_every_link_has_a_text() -> None:

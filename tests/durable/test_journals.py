@@ -10,18 +10,18 @@ import asyncio
 import json
 import sqlite3
 from contextlib import closing
-from importlib.metadata import version
 from pathlib import Path
 
 import pytest
 from released_runs import JOURNALS, durable_of, load, second_life
+from releases import RELEASE
 
 from effactor import ActorSystem
 from effactor.errors import RunStuck
 
 
 def test_this_release_has_a_journal() -> None:
-    assert (JOURNALS / f"{version('effactor')}.sql").exists(), "run tests/support/write_journal.py"
+    assert (JOURNALS / f"{RELEASE}.sql").exists(), "run tests/support/write_journal.py"
 
 
 async def stuck_runs(path: Path) -> dict[str, RunStuck]:

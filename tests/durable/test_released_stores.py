@@ -10,7 +10,6 @@ import asyncio
 import json
 import sqlite3
 from contextlib import closing
-from importlib.metadata import version
 from pathlib import Path
 from typing import Any, Final
 from unittest.mock import Mock
@@ -29,6 +28,7 @@ from released_features import (
 )
 from released_runs import JOURNALS, dump, load
 from released_stores import RELEASES, histories_of, states_of
+from releases import RELEASE
 from stored_names import declared_records, declared_words, found_in_sqlite, found_on_temporal
 from temporal_servers import replay_histories
 
@@ -38,7 +38,7 @@ from effactor_interpreters.durable.interpreter import observe
 from effactor_interpreters.durable.state_machine import Machine
 from effactor_interpreters.durable.step_codec import StepCodec
 
-THIS_RELEASE: Final = JOURNALS / version("effactor")
+THIS_RELEASE: Final = JOURNALS / RELEASE
 NOT_IN_JOURNALS: Final[dict[str, set[str]]] = {
     "kinds of needs": {"address"},  # it needs Redis
     # On Temporal, these need a worker that dies, or whose code does not fit.

@@ -6,7 +6,6 @@ import asyncio
 import json
 from copy import deepcopy
 from datetime import UTC, datetime
-from importlib.metadata import version
 from typing import Any
 from unittest.mock import AsyncMock, Mock
 
@@ -14,6 +13,7 @@ import pytest
 from released_messages import CODEC, DEAD_LETTER, ITEMS, RECORDING, TIME, Sale, run_tables, samples
 from released_runs import JOURNALS, Charge, DeclinedError, Item
 from released_stores import RELEASES
+from releases import RELEASE
 
 from effactor import SendOptions
 from effactor.errors import BadToken, RunTooNew
@@ -33,7 +33,7 @@ def stored(request: pytest.FixtureRequest) -> Any:
 
 
 def test_this_release_still_writes_its_samples() -> None:
-    saved = json.loads((JOURNALS / version("effactor") / "messages.json").read_bytes())
+    saved = json.loads((JOURNALS / RELEASE / "messages.json").read_bytes())
     assert samples() == saved
     assert decode(saved["token"], "shop") == RECORDING
 

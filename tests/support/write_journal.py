@@ -6,19 +6,16 @@ import logging
 import sqlite3
 import tempfile
 from contextlib import closing
-from importlib.metadata import version
 from pathlib import Path
-from typing import Final
 
 from postgres_node import new_postgres
 from released_features import Stores, begin, finish
 from released_messages import samples
 from released_runs import JOURNALS, dump, first_life, load, second_life
 from released_stores import dump_histories, in_the_past, without_this_machine
+from releases import RELEASE
 from stored_names import declared_records, declared_words
 from temporal_node import new_temporal
-
-RELEASE: Final = version("effactor")
 
 
 def write(name: str, content: object) -> None:
