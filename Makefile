@@ -18,6 +18,10 @@ UNMARKED := -m "not search and not process and not campaign"
 
 # Tools and tests find each other, and the command `effactor`, in the environment.
 export PATH := $(CURDIR)/$(VENV)/bin:$(PATH)
+# Apple's make ignores that PATH for a simple command, which it starts without a shell. It does so
+# if SHELL is /bin/sh, /bin/bash or another path that it knows. See `_is_posix_shell` in
+# https://github.com/apple-oss-distributions/gnumake/blob/gnumake-136/job.c
+SHELL := sh
 # Compiled modules are kept, whatever the environment says: the tests start many processes.
 export PYTHONDONTWRITEBYTECODE :=
 
