@@ -17,7 +17,7 @@ WAITING := --numprocesses $$(($$(getconf _NPROCESSORS_ONLN) + 2))
 UNMARKED := -m "not search and not process and not campaign"
 
 # Tools and tests find each other, and the command `effactor`, in the environment.
-export PATH := $(CURDIR)/$(VENV)/bin:$(PATH)
+export PATH := $(CURDIR)/$(VENV)/bin:$(PATH):$(CURDIR)/.venv/share/bin
 # Apple's make ignores that PATH for a simple command, which it starts without a shell. It does so
 # if SHELL is /bin/sh, /bin/bash or another path that it knows. See `_is_posix_shell` in
 # https://github.com/apple-oss-distributions/gnumake/blob/gnumake-136/job.c
@@ -68,8 +68,22 @@ test-floors: venv servers ## test each extra with the oldest releases that pypro
 test-newest: venv servers ## test the newest releases of the libraries whose private names effactor uses
 	.ci/test-newest $(PYTEST_ARGS)
 
+# DIST=dist keeps the files in that folder.
+DIST :=
 test-dist: venv ## build the wheel and the sdist, and try each in an empty environment
-	python .ci/distributions.py
+	$(INSTALL) --group release
+	python .ci/distributions.py $(DIST)
+
+# The workflow of a release passes its TAG, and publishes the files that this leaves in dist.
+TAG :=
+release-check: venv ## check that this commit can be published, and build its files into dist
+	$(INSTALL) -e . --group release
+	python .ci/release.py $(TAG)
+	$(MAKE) test-dist DIST=dist
+
+lint-workflows: ## check the workflows of the hosted CI with actionlint
+	@.ci/conda-program actionlint actionlint=1.7.12
+	actionlint
 
 lint: venv ## check style, formatting and the import rules
 	$(INSTALL) -e . --group lint
@@ -236,11 +250,11 @@ venv: ## make the environment, with the pinned uv
 	@.ci/environment $(PYTHON) $(VENV) $(UV_VERSION)
 
 lock: venv ## write constraints.txt; UPGRADE=--upgrade takes the newest releases
-	$(UV) pip compile --quiet --universal --python-version 3.11 --all-extras --group dev \
+	$(UV) pip compile --quiet --universal --python-version 3.11 --all-extras --group dev --group release \
 		--no-header --no-annotate $(UPGRADE) pyproject.toml -o constraints.txt
 
 clean: ## remove the environments and all generated files
-	rm -rf .venv .venv-* build docs/_build docs/notebooks .coverage .coverage.* .hypothesis \
+	rm -rf .venv .venv-* build dist docs/_build docs/notebooks .coverage .coverage.* .hypothesis \
 		.import_linter_cache .mypy_cache .pytest_cache .ruff_cache
 
 # -- Servers: each is installed, and none is started. The tests start private ones.
@@ -259,10 +273,8 @@ postgres: ## Postgres, likewise
 pgbouncer: postgres ## PgBouncer, likewise
 	@.ci/debian-package pgbouncer
 
-# Only the download by Temporal's SDK needs the environment.
-temporal: ## Temporal's development server: from conda-forge, or as its SDK downloads it
-	@$(PYTHON) tests/support/temporal_node.py 2>/dev/null || \
-		{ $(MAKE) setup && python tests/support/temporal_node.py; }
+temporal: ## Temporal's development server, with micromamba unless it is there
+	@.ci/conda-program temporal temporalio-cli=1.7.0
 
 # In .venv whatever VENV is: tests/support/kafka_node.py looks there.
 KAFKA := .venv/share/kafka

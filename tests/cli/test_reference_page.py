@@ -23,7 +23,7 @@ HEAD = """\
 # Command line
 
 The command `effactor` runs, simulates and draws programs from a shell. It needs
-`pip install '.[cli]'`, see [installation](../start/install.md).
+`pip install 'effactor[cli]'`, see [installation](../start/install.md).
 """
 
 

@@ -2,8 +2,7 @@
 
     python tests/support/temporal_node.py COMMAND...
 
-runs a command with EFFACTOR_TEMPORAL=HOST:PORT, and ends the server after it. Without a command it
-only gets the program, as `make temporal` does.
+runs a command with EFFACTOR_TEMPORAL=HOST:PORT, and ends the server after it.
 """
 
 from __future__ import annotations
@@ -17,7 +16,7 @@ import subprocess
 import sys
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
-from tempfile import TemporaryDirectory, TemporaryFile
+from tempfile import TemporaryFile
 from time import monotonic, sleep
 from typing import TYPE_CHECKING, Final
 from uuid import uuid4
@@ -25,7 +24,8 @@ from uuid import uuid4
 if TYPE_CHECKING:
     from collections.abc import Generator
 
-FOLDER: Final = Path(__file__).parents[2] / ".venv" / "share" / "temporal"
+# Where `make temporal` puts the program, if it is not on PATH.
+_INSTALLED: Final = Path(__file__).parents[2] / ".venv" / "share" / "bin" / "temporal"
 _SETTINGS: Final = (
     # One partition of each queue: a task does not wait for a poller that is at another.
     "matching.numTaskqueueReadPartitions=1",
@@ -40,38 +40,11 @@ _SETTINGS: Final = (
 )
 
 
-def _program() -> str | None:
-    """Find the server's program."""
-    return shutil.which("temporal") or next(map(str, FOLDER.glob("temporal-cli-*")), None)
-
-
-def install() -> None:
-    """Get the program, unless it is there: from conda-forge, or else as Temporal's SDK does."""
-    FOLDER.mkdir(parents=True, exist_ok=True)
-    micromamba = shutil.which("micromamba")
-    if _program() is None and micromamba is not None:
-        # The program gets its place only when it is complete, so an interruption does no harm.
-        with TemporaryDirectory(dir=FOLDER) as temporary:
-            prefix = Path(temporary, "conda")
-            command = [micromamba, "create", "-qy", "-p", str(prefix), "-c", "conda-forge"]
-            if subprocess.call([*command, "temporalio-cli"]) == 0:
-                (prefix / "bin/temporal").rename(FOLDER / "temporal-cli-conda")
-    if _program() is None:
-        asyncio.run(_download())
-
-
-async def _download() -> None:
-    from temporalio.testing import WorkflowEnvironment
-
-    server = await WorkflowEnvironment.start_local(download_dest_dir=str(FOLDER))  # pyright: ignore[reportUnknownMemberType]
-    await server.shutdown()
-
-
 class TemporalNode:
     """A server with the namespace "default". `address` is HOST:PORT."""
 
     def __init__(self) -> None:
-        program = _program()
+        program = shutil.which("temporal") or shutil.which(_INSTALLED)
         if program is None:
             raise FileNotFoundError("Temporal's server is not installed: run `make temporal`")
         with ExitStack() as stack:
@@ -138,8 +111,6 @@ def new_temporal() -> Generator[TemporalNode]:
 
 
 if __name__ == "__main__":
-    install()
-    if sys.argv[1:]:
-        with new_temporal() as server:
-            environment = {**os.environ, "EFFACTOR_TEMPORAL": server.address}
-            sys.exit(subprocess.call(sys.argv[1:], env=environment))
+    with new_temporal() as server:
+        environment = {**os.environ, "EFFACTOR_TEMPORAL": server.address}
+        sys.exit(subprocess.call(sys.argv[1:], env=environment))

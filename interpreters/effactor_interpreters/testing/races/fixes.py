@@ -23,6 +23,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from decimal import Decimal
 from typing import Final, NamedTuple
 
+from effactor._internal.addresses import link_to_guide
 from effactor_interpreters.testing.races.findings import Finding
 from effactor_interpreters.testing.races.operations import changes_between
 from effactor_interpreters.testing.races.outcomes import Outcome, Row, SerialRun, Table
@@ -34,8 +35,6 @@ from effactor_interpreters.testing.races.statements import (
     words_of_exact_match,
     written_tables,
 )
-
-GUIDE: Final = "https://effactor.example/docs/testing/fix-races.html"
 
 
 class Remedy(NamedTuple):
@@ -141,7 +140,7 @@ def fix_for(evidence: Evidence, examples: Mapping[Remedy, str]) -> Fix | None:
     text = remedy.advice.format(examples.get(remedy, default))
     if evidence.is_on_sqlite and remedy in {CALCULATE, LOCK, LOCK_ROW}:
         text += _NO_ROW_LOCKS
-    return Fix(text, f"{GUIDE}#{remedy.section}")
+    return Fix(text, link_to_guide("testing/fix-races", remedy.section))
 
 
 def remedy_for(evidence: Evidence) -> Remedy | None:
