@@ -77,6 +77,7 @@ test-dist: venv ## build the wheel and the sdist, and try each in an empty envir
 # The workflow of a release passes its TAG, and publishes the files that this leaves in dist.
 TAG :=
 release-check: venv ## check that this commit can be published, and build its files into dist
+	rm -rf dist
 	$(INSTALL) -e . --group release
 	python .ci/release.py $(TAG)
 	$(MAKE) test-dist DIST=dist

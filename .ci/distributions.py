@@ -1,7 +1,8 @@
 """Build the sdist and the wheel, check their files, and try each in an empty environment.
 
 `make test-dist` calls it. `smoke.py` is what runs in the environments. In a third one, the wheel
-runs the examples of the README.
+runs the examples of the README. If all of that passes, the files are copied into the folder that
+the argument names, if there is one.
 """
 
 # ruff: noqa: S603 - it starts uv, pip and git
@@ -114,6 +115,7 @@ def main(folder: Path) -> None:
     run(UV, "build", "--build-constraints", CONSTRAINTS, "--out-dir", "dist", ROOT, cwd=folder)
     [sdist], [wheel] = folder.glob("dist/*.tar.gz"), folder.glob("dist/*.whl")
     check_files(sdist, wheel)
+    run(sys.executable, "-m", "twine", "check", "--strict", sdist, wheel, cwd=folder)
     shutil.copy(ROOT / ".ci/smoke.py", folder)
     # Users need no uv: pip installs the sdist, as it does a checkout.
     pip = (sys.executable, "-m", "pip", "--python", "sdist/bin/python", "install", "--no-compile")
@@ -134,3 +136,7 @@ def main(folder: Path) -> None:
 if __name__ == "__main__":
     with tempfile.TemporaryDirectory() as temporary:
         main(Path(temporary))
+        if sys.argv[1:]:
+            shutil.copytree(
+                Path(temporary, "dist"), sys.argv[1], ignore=shutil.ignore_patterns(".*")
+            )

@@ -6,6 +6,7 @@ on:
   pull_request:
   schedule:
     - cron: "17 3 * * 1"
+  workflow_call: # by the release
 
 permissions:
   contents: read
@@ -20,11 +21,23 @@ jobs:
     runs-on: ubuntu-latest
     container:
       image: python:3.11-bookworm
-      # Ray runs in a network namespace, which the tests make. --init reaps the killed processes.
-      options: --init --privileged
+      # --init reaps the killed processes. Ray runs in a network namespace, which only a privileged
+      # container can make: in the part `hosts`, and in the weekly campaign of `versions`.
+      options: >-
+        --init
+        ${{ (matrix.part == 'hosts' || (matrix.part == 'versions' && github.event_name == 'schedule')) && '--privileged' || '' }}
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
+        with:
+          persist-credentials: false
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - name: Install micromamba, which brings Temporal, actionlint and other versions of Python
+        run: |
+          curl --fail --location --silent --show-error --output /usr/local/bin/micromamba \
+            https://github.com/mamba-org/micromamba-releases/releases/download/2.3.2-0/micromamba-linux-64
+          echo "ffc3cb8d52d4d6b354bdbb979c407719c485392b74e462cbd50811aa88e58f85  /usr/local/bin/micromamba" |
+            sha256sum --check
+          chmod +x /usr/local/bin/micromamba
       - if: github.event_name != 'schedule'
         run: .ci/run ${{ matrix.part }}
       - if: github.event_name == 'schedule' && matrix.part != 'check'

@@ -9,7 +9,15 @@ from __future__ import annotations
 from urllib.parse import urlsplit
 
 # The names that RFC 2606 reserves for examples: https://www.rfc-editor.org/rfc/rfc2606
-_RESERVED_NAMES = ("example", "invalid", "localhost", "test", "example.com", "example.net", "example.org")
+_RESERVED_NAMES = (
+    "example",
+    "invalid",
+    "localhost",
+    "test",
+    "example.com",
+    "example.net",
+    "example.org",
+)
 
 
 def is_placeholder(address: str) -> bool:

@@ -40,8 +40,8 @@ def collected(*arguments: str) -> list[str]:
 
 def collected_by_make(*arguments: str) -> list[str]:
     """List the ids of the tests that a target of the Makefile runs."""
-    # Without processes and servers: a dry run would still call the shell, and install Temporal.
-    done = run("make", "--dry-run", "WAITING=", "SERVERS=", *arguments)
+    # Without the number of processes, which only the shell can calculate.
+    done = run("make", "--dry-run", "WAITING=", *arguments)
     commands = done.stdout.replace("\\\n", "").splitlines()
     [pytest_command] = [command for command in commands if command.startswith("pytest ")]
     return collected(*shlex.split(pytest_command)[1:])
@@ -77,7 +77,7 @@ case "$1" in --version) echo "Python 3.11.0" ;; "$FAILING") exit 1 ;; esac
 TARGETS_OF_PARTS: Final = {
     "check": ["setup", "check", "test"],
     "docs": ["setup", "docs", "test-marked PART=docs", "demo"],
-    "versions": ["venv", "test-python", "test-dist"],
+    "versions": ["venv", "test-python", "test-dist", "lint-workflows"],
     **{part: ["setup", f"test-marked PART={part}"] for part in PARTS if part != "docs"},
     "": [
         "setup",
@@ -87,6 +87,7 @@ TARGETS_OF_PARTS: Final = {
         "test-marked PART=",
         "demo",
         "test-dist",
+        "lint-workflows",
         "test-python",
     ],
 }
