@@ -3,6 +3,8 @@
 `make test-dist` calls it. `smoke.py` is what runs in the environments. In a third one, the wheel
 runs the examples of the README. If all of that passes, the files are copied into the folder that
 the argument names, if there is one.
+
+With the option `--readme`, only the examples of the README run. That works on macOS and Windows.
 """
 
 # ruff: noqa: S603 - it starts uv, pip and git
@@ -22,10 +24,13 @@ from doctest import ELLIPSIS, NORMALIZE_WHITESPACE, OutputChecker
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[1]
-UV = ROOT / ".venv/bin/uv"
+IS_WINDOWS = sys.platform == "win32"
+SCRIPTS = "Scripts" if IS_WINDOWS else "bin"
+UV = ROOT / ".venv" / SCRIPTS / "uv"
 CONSTRAINTS = ROOT / "constraints.txt"
 # Nothing may be found in the checkout.
 ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.startswith("PYTHON")}
+ENVIRONMENT["PYTHONIOENCODING"] = "utf-8"  # otherwise Windows would print the trees in ASCII
 # A block of the README, or a command in its text that installs something.
 README_PART = re.compile(
     r"(?ms)^```(?P<language>\w+)\n(?P<block>.*?)^```$|`pip install (?P<packages>[^`]+)`"
@@ -51,7 +56,7 @@ asyncio.run(payouts.main())
 def run(*command: str | Path, cwd: Path, may_fail: bool = False) -> str:
     """Run a command and return its output; if it fails and may not, show the output and end."""
     done = subprocess.run(
-        command, cwd=cwd, env=ENVIRONMENT, capture_output=True, text=True, check=False
+        command, cwd=cwd, env=ENVIRONMENT, capture_output=True, encoding="utf-8", check=False
     )
     if done.returncode and not may_fail:
         sys.exit(f"failed: {' '.join(map(str, command))}\n{done.stdout}{done.stderr}")
@@ -83,7 +88,7 @@ def follow_readme(wheel: Path, folder: Path) -> None:
     """Run the examples from top to bottom, each with only what the README has installed so far."""
     folder.mkdir()
     run(sys.executable, "-m", "venv", "--without-pip", "venv", cwd=folder)
-    python = folder / "venv/bin/python"
+    python = folder / "venv" / SCRIPTS / ("python.exe" if IS_WINDOWS else "python")
     install = (UV, "pip", "install", "--python", python, "--constraint", CONSTRAINTS)
     run(*install, wheel, cwd=folder)
     printed = ""
@@ -100,6 +105,8 @@ def follow_readme(wheel: Path, folder: Path) -> None:
             print(f"README: {file.name} ran")
         elif part["language"] == "output":
             check_output(part["block"], printed)
+        elif part["language"] == "console" and IS_WINDOWS and "--races" in first_line:
+            print(f"README: {first_line} is left out, because Windows has no fork")
         elif part["language"] == "console":
             program, *arguments = shlex.split(first_line.removeprefix("$ "))
             # pytest fails if it finds the race that it is meant to find.
@@ -107,6 +114,13 @@ def follow_readme(wheel: Path, folder: Path) -> None:
             check_output(rest, printed)
             print(f"README: {first_line} ran")
     check_output("paid\n", run(python, "-c", PAY_OUT, cwd=folder))
+
+
+def try_readme(folder: Path) -> None:
+    """Build only the wheel, and run the examples of the README with it."""
+    run(UV, "build", "--wheel", "-b", CONSTRAINTS, "--out-dir", "dist", ROOT, cwd=folder)
+    [wheel] = folder.glob("dist/*.whl")
+    follow_readme(wheel, folder / "readme")
 
 
 def main(folder: Path) -> None:
@@ -135,6 +149,9 @@ def main(folder: Path) -> None:
 
 if __name__ == "__main__":
     with tempfile.TemporaryDirectory() as temporary:
+        if sys.argv[1:] == ["--readme"]:
+            try_readme(Path(temporary))
+            sys.exit()
         main(Path(temporary))
         if sys.argv[1:]:
             shutil.copytree(

@@ -42,3 +42,31 @@ jobs:
         run: .ci/run ${{ matrix.part }}
       - if: github.event_name == 'schedule' && matrix.part != 'check'
         run: make campaign-${{ matrix.part }}
+
+  macos:
+    runs-on: macos-latest
+    steps:
+      - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
+        with:
+          persist-credentials: false
+      - uses: actions/setup-python@a309ff8b426b58ec0e2a45f0f869d46889d02405 # v6.2.0
+        with:
+          python-version: "3.12"
+      - run: make demo
+      - run: .venv/bin/python .ci/distributions.py --readme
+
+  windows:
+    runs-on: windows-latest
+    defaults:
+      run:
+        shell: bash
+    steps:
+      - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
+        with:
+          persist-credentials: false
+      - uses: actions/setup-python@a309ff8b426b58ec0e2a45f0f869d46889d02405 # v6.2.0
+        with:
+          python-version: "3.12"
+      - run: python -m venv .venv
+      - run: .venv/Scripts/python -m pip install "uv==$(sed -n 's/^UV_VERSION := //p' Makefile | tr -d '\r')"
+      - run: .venv/Scripts/python .ci/distributions.py --readme

@@ -3,6 +3,7 @@
 * `arguments`: checks of counts, durations and types; "did you mean"; the error for a missing extra
 * `addresses`: links to the documentation, for messages
 * `quoting`: how a value is shortened and redacted in errors, logs and reports; passwords in URLs
+* `output_encoding`: escapes the characters of a trace or report that stdout cannot encode
 * `annotated_text`: strings that also keep the values from which they were formatted
 * `errors`: `EffactorError`, the base class of the errors of all packages
 * `declared`: how dataclasses, attrs, pydantic, msgspec and named tuples declare their fields
@@ -11,6 +12,7 @@
 * `canonical`: formats a value identically in every process, for trace digests
 * `exception_parts`: takes an exception apart, and rebuilds it without its constructor
 * `standard_types`: helpers to serialize paths, time zones, `Result` values and the like
+* `unix_time`: converts a Unix timestamp to a `datetime`, also where Windows cannot
 * `subclasses`: how stores and topics encode subclasses of builtin types such as `str` and `int`
 * `type_hints`, `typevars`: reading annotations and comparing types; shared type variables
 * `module_names`: the public name under which a class or function is stored, even from `__main__`

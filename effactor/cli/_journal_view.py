@@ -5,11 +5,12 @@ from __future__ import annotations
 import re
 from collections.abc import Container, Iterator
 from contextlib import suppress
-from datetime import UTC, datetime
+from datetime import datetime
 from typing import Final, Literal, NamedTuple
 
 from typing_extensions import override
 
+from effactor._internal.unix_time import utc_datetime
 from effactor.errors import Undecodable
 from effactor.traces import Trace, TraceRecord
 from effactor_interpreters.durable.damage import is_time, reaction_in
@@ -75,7 +76,7 @@ def _permit_text(usable_at: float | None) -> str:
         return "granted"
     if not is_time(usable_at):
         return "granted, with a damaged time"
-    return f"granted, usable from {datetime.fromtimestamp(usable_at, UTC):%F %T} UTC"
+    return f"granted, usable from {utc_datetime(usable_at):%F %T} UTC"
 
 
 def _step_names(events: list[JournalEvent]) -> Iterator[str]:
@@ -138,7 +139,7 @@ def _line(at: float, kind: str, key: str, what: str, value: str) -> JournalLine:
     # or they would be repeated for every failed attempt of a step.
     summary = value if kind == "end" else value.partition("\n")[0]
     text = f"{what} -> {summary}" if value else what
-    return JournalLine(datetime.fromtimestamp(at, UTC), kind, key, text, value)
+    return JournalLine(utc_datetime(at), kind, key, text, value)
 
 
 def trace_of_journal(run: str, events: list[JournalEvent], notes: list[str]) -> Trace:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from itertools import count, pairwise
 from typing import Any, Final, NamedTuple
 
+from effactor._internal.output_encoding import encodable, mermaid_escape
 from effactor.flow._flow import Flow, require_flow
 from effactor.flow._shapes import (
     BoxShape,
@@ -42,7 +43,8 @@ def to_mermaid(flow: Flow[Any, Any]) -> str:
     row = shapes_of(require_flow("to_mermaid", "flow", flow))
     writer = _ChartWriter()
     writer.write_row(row)
-    return "\n".join(["flowchart LR", *writer.lines, *writer.arrows])
+    source = "\n".join(["flowchart LR", *writer.lines, *writer.arrows])
+    return encodable(source, mermaid_escape)
 
 
 class _ShapeEnds(NamedTuple):

@@ -135,5 +135,5 @@ def _zone_named(zone: str) -> tzinfo:
     except (KeyError, OSError, ValueError):
         raise ValueError(
             f"free_cron: zone must be a name such as 'Europe/Berlin', got {quoted(zone)}; on a "
-            "machine that knows no zones, pip install tzdata"
+            "machine that knows no zones, such as Windows, pip install tzdata"
         ) from None

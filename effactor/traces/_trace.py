@@ -9,6 +9,7 @@ from typing import Any
 from typing_extensions import override
 
 import effactor.traces._formats as formats
+from effactor._internal.output_encoding import encodable, html_escape, mermaid_escape
 from effactor.programs._exits import Exit, Succeeded
 from effactor.traces._record import TraceRecord
 from effactor.traces._sequence import trace_html
@@ -49,9 +50,9 @@ class Trace:
         """Write the trace as a tree.
 
         Returns:
-            A line for each record.
+            A line for each record. Characters that `sys.stdout` cannot encode are replaced.
         """
-        return to_text(self.records)
+        return encodable(to_text(self.records))
 
     def to_mermaid(self) -> str:
         """Draw the trace as a Mermaid sequence diagram.
@@ -64,7 +65,7 @@ class Trace:
             shortened, and a diagram that is too large for Mermaid is cut. `to_json` is always
             complete.
         """
-        return formats.to_mermaid(self.records)
+        return encodable(formats.to_mermaid(self.records), mermaid_escape)
 
     def to_json(self) -> str:
         """Write the trace as JSON.
@@ -82,7 +83,7 @@ class Trace:
             An element for any page. It needs no script and no network. Long values are
             shortened, and at most 200 records are drawn.
         """
-        return trace_html(self.records)
+        return encodable(trace_html(self.records), html_escape)
 
     def _repr_mimebundle_(self, **_options: object) -> dict[str, str]:
         """Show the diagram in a notebook."""

@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+import faulthandler
 import fcntl
 import os
+import resource
 import signal
 import socket
+import sys
 from collections.abc import Callable
 from contextlib import closing
 from pathlib import Path
@@ -32,6 +35,52 @@ def test_a_child_that_hangs_and_ignores_signals_is_killed() -> None:
             next(messages)
     with pytest.raises(ProcessLookupError):
         os.kill(pid, 0)
+
+
+def failure_of(end: Callable[[], None]) -> str:
+    with closing(ChildProcess[None, None](lambda *_: end(), TIMEOUT)) as child:
+        with pytest.raises(ChildFailed) as first:
+            list(child.run(None))
+        with pytest.raises(ChildFailed) as second:
+            list(child.run(None))
+    assert str(second.value) == str(first.value)
+    return str(first.value)
+
+
+@pytest.mark.parametrize("platform", ["linux", "darwin"])
+@pytest.mark.parametrize("name", ["SIGKILL", "SIGSEGV", "SIGABRT"])
+def test_the_signal_that_killed_a_child_is_named_and_only_macos_gets_advice(
+    monkeypatch: pytest.MonkeyPatch, platform: str, name: str
+) -> None:
+    def crash() -> None:
+        faulthandler.disable()
+        resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
+        signal.raise_signal(signal.Signals[name])
+
+    monkeypatch.setattr(sys, "platform", platform)
+    failure = failure_of(crash)
+    assert f"has died: it was killed by {name}" in failure
+    assert ("OBJC_DISABLE_INITIALIZE_FORK_SAFETY=YES" in failure) == (platform == "darwin")
+
+
+def test_a_child_that_exits_is_reported_with_its_status_and_without_advice(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr(sys, "platform", "darwin")
+    assert failure_of(lambda: os._exit(3)).endswith("has died: it exited with status 3")
+
+
+def test_a_child_that_lives_on_without_its_pipe_is_not_called_dead() -> None:
+    def close_pipe(*_: object) -> None:
+        os.closerange(3, 4096)
+        signal.pause()
+
+    with closing(ChildProcess[None, None](close_pipe, TIMEOUT)) as child:
+        child._pipe.send(None)
+        assert child._pipe.poll(TIMEOUT)
+        child._timeout = 0.01
+        with pytest.raises(ChildFailed, match="no longer answers"):
+            list(child.run(None))
 
 
 def test_a_child_cannot_write_to_a_socket_of_its_parent() -> None:

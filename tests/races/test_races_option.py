@@ -278,7 +278,7 @@ def test_a_forked_process_harms_no_later_test_and_no_repetition_hides_a_race(fla
     [
         ("closing", "made outside of this run"),
         ("creating", "was created, changed or dropped"),
-        ("dying/{name}", "has died"),
+        ("dying/{name}", "has died: it was killed by SIGKILL"),
         ("after-dying", "has died"),
         ("memory", "it changed no row"),
         ("uncommitted", "a transaction that is still open"),

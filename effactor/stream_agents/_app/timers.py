@@ -84,7 +84,8 @@ def _zone_of(timezone: tzinfo | str) -> tzinfo:
     except (KeyError, OSError, TypeError, ValueError):
         raise ValueError(
             "app.crontab: timezone must be a tzinfo or a name such as 'Europe/Paris', got "
-            f"{quoted(timezone)}"
+            f"{quoted(timezone)}; on a machine that knows no zones, such as Windows, pip install "
+            "tzdata"
         ) from None
 
 

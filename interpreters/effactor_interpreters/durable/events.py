@@ -10,9 +10,9 @@ from __future__ import annotations
 import json
 import re
 from dataclasses import dataclass, field
-from datetime import UTC, datetime
 from typing import Final, Literal, NamedTuple, Self, final
 
+from effactor._internal.unix_time import utc_datetime
 from effactor.programs._signals import RESERVED_PREFIX
 from effactor_interpreters.storage.records import record_from
 from effactor_interpreters.storage.values import from_json
@@ -339,5 +339,5 @@ class RunWait(NamedTuple):
         """Return the description of the wait. For a timer, append the due time."""
         if self.due is None:
             return self.text
-        due = datetime.fromtimestamp(min(self.due, LATEST_TIME), UTC)
+        due = utc_datetime(min(self.due, LATEST_TIME))
         return f"{self.text}, due {due:%Y-%m-%d %H:%M:%S} UTC"

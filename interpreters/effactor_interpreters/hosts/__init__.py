@@ -28,5 +28,6 @@ Between them:
 The engines, with their options and defaults. Their interface is in runtime/state/hosts.py.
 
 * `processes`, `socket_pipe`: `ProcessHosts`, which starts child processes; the sockets to them
+* `exit_status`: describes how a child process has ended
 * `ray`: `RayHosts`
 """

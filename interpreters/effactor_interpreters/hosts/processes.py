@@ -25,6 +25,7 @@ from effactor._internal.arguments import Duration
 from effactor._internal.private_names import PYTHON, Defined, PrivateNames
 from effactor._internal.quoting import quoted
 from effactor_interpreters.hosts import host_main
+from effactor_interpreters.hosts.exit_status import describe_exit
 from effactor_interpreters.hosts.socket_pipe import SocketEnds, SocketPipe, socket_ends
 from effactor_interpreters.runtime.state.hosts import Hosts, LinkPacket, Placement, RunningHost
 from effactor_interpreters.runtime.state.system import System
@@ -95,6 +96,11 @@ class ProcessHosts(Hosts):
     @override
     async def start(self) -> RunningHost:
         """Start one process. The system calls this."""
+        if sys.platform == "win32":
+            raise RuntimeError(
+                'ProcessHosts and dispatcher="process" do not work on Windows; use '
+                'dispatcher="thread", or run the program in WSL or in a Linux container'
+            )
         if host_main.IMPORTING_MAIN.is_set():
             # We are a host importing a main script that lacks a `__main__` guard. Exit instead of
             # starting hosts recursively. The parent explains the problem to the user.
@@ -199,7 +205,7 @@ class _ChildProcess:
         while (status := self._process.poll()) is None:  # noqa: ASYNC110 - no event is portable
             await asyncio.sleep(_POLL_INTERVAL)
         self.kill()
-        return _describe_exit(status)
+        return describe_exit(status)
 
     async def start_failure(self) -> Exception:
         """Create the exception for a host that exited before reporting that it had started."""
@@ -212,14 +218,3 @@ class _ChildProcess:
             f"ProcessHosts: a host {how} while it imported the main script; unless it printed an "
             'error, start the system below `if __name__ == "__main__":`'
         )
-
-
-def _describe_exit(status: int) -> str:
-    if status >= 0:
-        return f"exited with status {status}"
-    if -status == signal.SIGKILL:
-        return "was killed by SIGKILL, which the kernel also sends when it is out of memory"
-    try:
-        return f"was killed by {signal.Signals(-status).name}"
-    except ValueError:  # real-time signals have no names
-        return f"was killed by signal {-status}"

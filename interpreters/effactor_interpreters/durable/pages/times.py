@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from datetime import UTC, datetime
 from typing import Final, NamedTuple
 
+from effactor._internal.unix_time import utc_datetime
 from effactor_interpreters.durable.damage import EARLIEST_TIME
 from effactor_interpreters.durable.events import LATEST_TIME
 
@@ -45,4 +45,4 @@ def relative_text(at: float, now: float) -> str:
 def utc_text(at: float, layout: str = "%Y-%m-%d %H:%M:%S") -> str:
     """Format a Unix timestamp in UTC."""
     possible = min(max(at, EARLIEST_TIME), LATEST_TIME)
-    return format(datetime.fromtimestamp(possible, UTC), layout)
+    return format(utc_datetime(possible), layout)

@@ -29,6 +29,7 @@ import asyncio
 import os
 import select
 import socket
+import sys
 import tempfile
 from contextlib import closing, suppress
 from functools import partial
@@ -150,6 +151,9 @@ class _Relays:
     """All relays of one run, and the listening Unix sockets that libpq connects to."""
 
     def __init__(self, connections: OpenConnections) -> None:
+        if sys.platform == "win32":
+            advice = "on Windows, use the driver asyncpg, or run pytest in WSL or a Linux container"
+            raise escape("psycopg, which needs a Unix socket here,", advice)
         with moved_to(None):
             self._folder = tempfile.TemporaryDirectory(prefix="effactor")
         self._listeners: dict[ServerAddress, socket.socket] = {}

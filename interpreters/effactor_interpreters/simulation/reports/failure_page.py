@@ -16,6 +16,7 @@ from effactor.traces._sequence import (
     duration,
     runs_html,
 )
+from effactor.traces._tree import to_text
 from effactor_interpreters.simulation.errors import Violation
 from effactor_interpreters.simulation.reports import explain
 from effactor_interpreters.simulation.reports.diagram import with_readable_names
@@ -132,7 +133,7 @@ def failure_element(runs: ComparedRuns) -> str:
         f'<p class="key">Time runs downwards.{key}</p>' if runs.passing else "",
         f'<h2>Replay</h2><pre class="command">{safe_html(explain.command(failure))}</pre>',
         _details("How it was found", how),
-        _details(f"{count} {len(trace):,} events", trace.to_text()),
+        _details(f"{count} {len(trace):,} events", to_text(trace.records)),
     ]
     return element("".join(parts))
 

@@ -21,6 +21,7 @@ import gc
 import os
 import signal
 import stat
+import sys
 import threading
 import traceback
 import warnings
@@ -28,15 +29,18 @@ from collections.abc import Callable, Generator, Iterator
 from contextlib import contextmanager, redirect_stderr, redirect_stdout, suppress
 from functools import partial
 from itertools import count
+from math import ceil
 from multiprocessing import Pipe
 
 # Bind these functions now, because a test may have mocked them when we need to stop a child.
 from os import kill, waitpid
+from time import sleep
 from typing import TYPE_CHECKING, Any, Final, Generic, TypeVar
 from weakref import WeakValueDictionary
 
 from typing_extensions import override
 
+from effactor_interpreters.hosts.exit_status import describe_exit
 from effactor_interpreters.testing.races.blocked_sockets import real_sockets
 
 if TYPE_CHECKING:
@@ -51,6 +55,19 @@ _GRACE_SHARE = 0.05
 A grandchild has a shorter timeout, and therefore a shorter grace period. So the child has time to
 kill the grandchild before we kill the child.
 """
+
+_POLL_INTERVAL = 0.005
+"""Seconds between checks of whether a child that has closed its pipe has exited."""
+
+# These libraries detect a fork, and end the process on purpose. See the warning at
+# https://docs.python.org/3/library/os.html#os.fork and, for the three variables,
+# https://docs.python.org/3/library/urllib.request.html
+# https://github.com/rails/rails/issues/38560
+_MACOS_ADVICE = (
+    "on macOS, a known cause is that system libraries crash in a forked process, for example when "
+    "they look up proxies or Kerberos credentials; start pytest with no_proxy='*' "
+    "PGGSSENCMODE=disable OBJC_DISABLE_INITIALIZE_FORK_SAFETY=YES, or in a Linux container"
+)
 
 _FILES = frozenset((stat.S_IFREG, stat.S_IFDIR, stat.S_IFCHR))
 
@@ -104,6 +121,7 @@ class ChildProcess(Generic[Given, Message]):
         self, work: Callable[[Given, Callable[[Message], None]], None], timeout: float
     ) -> None:
         self._timeout = timeout
+        self._exit_status: int | None = None
         with real_sockets():
             self._pipe, theirs = Pipe()
         with theirs, uninterrupted(), warnings.catch_warnings():
@@ -141,15 +159,43 @@ class ChildProcess(Generic[Given, Message]):
                 else:
                     return
         except (EOFError, OSError):
-            raise ChildFailed("the process that sent requests again has died") from None
+            raise ChildFailed(self._describe_end()) from None
         seconds = f"{self._timeout:g} s"
         raise ChildFailed(f"a request that was sent again did not end within {seconds}")
+
+    def _describe_end(self) -> str:
+        """Say how the child has ended, after its pipe has broken."""
+        subject = "the process that sent requests again"
+        status = self._wait_for_exit()
+        if status is None:
+            return f"{subject} no longer answers"
+        text = f"{subject} has died: it {describe_exit(status)}"
+        if status < 0 and sys.platform == "darwin":
+            return f"{text}; {_MACOS_ADVICE}"
+        return text
+
+    def _wait_for_exit(self) -> int | None:
+        """Return the child's exit status, or None if it still runs after the grace period."""
+        for _ in range(ceil(self._timeout * _GRACE_SHARE / _POLL_INTERVAL)):
+            if self._exit_status is not None:
+                break
+            pid, status = waitpid(self._pid, os.WNOHANG)
+            if pid:
+                self._exit_status = os.waitstatus_to_exitcode(status)
+            else:
+                sleep(_POLL_INTERVAL)
+        return self._exit_status
 
     def close(self) -> None:
         """Terminate the child process, and wait until it has exited.
 
         The child gets a short grace period to stop its own child and close its connections.
         """
+        if self._exit_status is None:  # otherwise another process may have its id by now
+            self._terminate()
+        self._pipe.close()
+
+    def _terminate(self) -> None:
         kill(self._pid, signal.SIGTERM)
         # Reading fails once the child has exited, which may happen in the middle of a message.
         with suppress(EOFError, OSError):
@@ -157,7 +203,6 @@ class ChildProcess(Generic[Given, Message]):
                 self._pipe.recv_bytes()
         kill(self._pid, signal.SIGKILL)
         waitpid(self._pid, 0)
-        self._pipe.close()
 
 
 def _serve(pipe: Connection, work: Callable[[Given, Callable[[Message], None]], None]) -> None:
