@@ -69,7 +69,6 @@ MAILBOXES = (None, MemoryMailbox(1), MemoryMailbox(order="priority"))
 async def test_a_cancelled_ask_that_waits_in_the_mailbox_is_never_handled(
     system: ActorSystem,
 ) -> None:
-    """O24: in the original, a message that is still queued is handled all the same."""
     for mailbox in MAILBOXES:
         LOG.clear()
         ref = await system.spawn(Worker, mailbox=mailbox)
@@ -286,7 +285,6 @@ async def test_a_finished_ask_leaves_nothing_on_its_token(system: ActorSystem) -
 
 
 def test_callbacks_may_use_their_own_token() -> None:
-    """O24: the original's deadlock the thread."""
     token = CancellationToken()
     said: list[str] = []
 

@@ -94,7 +94,6 @@ class Passes(Actor[Any]):
 
 
 async def test_the_sender_is_the_actor_or_run_that_sent_it(system: ActorSystem) -> None:
-    """W40: the original has a field for the sender, and nobody sets it."""
     looks = await system.spawn(Looks, "looks")
     passes = await system.spawn(Passes, "passes")
     for how in ("ask", "program", "branches", "nowait", "tell"):
@@ -255,7 +254,6 @@ class Sleeper(Actor[Any]):
 
 
 async def test_a_timed_out_ask_that_is_still_queued_is_never_handled(system: ActorSystem) -> None:
-    """W12: in the original it is handled, though nobody waits any more."""
     ref = await system.spawn(Sleeper)
     first = asyncio.ensure_future(ref.ask(5.0))
     await asyncio.sleep(1)

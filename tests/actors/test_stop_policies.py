@@ -121,7 +121,6 @@ def test_a_one_time_actor_replies_first_and_stops_then(world: World) -> None:
 
 
 def test_a_one_time_actor_whose_message_fails_stops_and_is_not_restarted(world: World) -> None:
-    """W17: the original's is restarted and leaks."""
 
     async def body(system: ActorSystem) -> None:
         for ask in (True, False):
@@ -434,3 +433,7 @@ def test_policies_are_values() -> None:
     for wrong_type in ("5", True, None):
         with pytest.raises(TypeError, match="must be a number of seconds"):
             AfterIdle(wrong_type)  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
+
+
+def test_there_are_two_stop_modes() -> None:
+    assert set(StopMode) == {StopMode.NEVER, StopMode.ONE_TIME}

@@ -7,7 +7,7 @@ from collections import Counter
 from typing import Any
 
 import pytest
-from worlds import in_one_world
+from worlds import World, in_one_world
 
 from effactor import ActorSystem
 from effactor.agents import AgentActor, AgentSystem
@@ -151,3 +151,10 @@ def test_a_written_mixture_names_its_steps_by_the_public_module() -> None:
     assert written["flow"][0] == {"pure": "effactor.moa:directed"}
     assert written["flow"][-2:] == [{"map": "effactor.moa:output"}, {"map": "effactor.moa:result"}]
     assert from_dict(written, Registry(Says=Says)) == mixture
+
+
+async def test_a_layer_and_a_run_take_their_arguments_by_keyword(world: World) -> None:
+    layer = moa_layer(proposers=[Says, Hangs, Says], aggregator=Joins, min_success=2, timeout=3.0)
+    mixtures = MoASystem()
+    assert await mixtures.run(moa_tree([layer]), input="tea") == "tea!; tea!"
+    await mixtures.shutdown()

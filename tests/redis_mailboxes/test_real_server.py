@@ -638,6 +638,16 @@ async def test_the_options_of_a_client_do_not_matter(redis_server: RedisServer) 
     await client.aclose()
 
 
+async def test_a_connection_pool_may_name_the_server(redis_server: RedisServer) -> None:
+    connections: Any = redis.asyncio.ConnectionPool.from_url(  # pyright: ignore[reportUnknownMemberType]
+        f"{redis_server.url}/2"
+    )
+    async with ActorSystem() as system:
+        ref = await system.spawn(Worker, mailbox=RedisMailbox(connections, new_key(), maxlen=50))
+        assert await ref.ask(Job("a")) == "A"
+    await connections.aclose()
+
+
 # ------------------------------------------------------------ the registry
 
 

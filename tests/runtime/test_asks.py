@@ -40,6 +40,7 @@ from effactor.errors import (
     HandlerFailed,
     Unhandled,
 )
+from effactor.interpreters import dry_run
 
 
 @dataclass(frozen=True)
@@ -521,41 +522,41 @@ def test_run_free_in_a_handler_runs_as_that_actor(world: World) -> None:
     assert world.run(body) == ("/inner", "/self#1")
 
 
-class Shouted(Actor):
-    """The worker of the example below."""
+class Turnstile(Actor):
+    """Answers with the number of messages that it has received."""
 
     def __init__(self) -> None:
         self.heard: list[Any] = []
 
-    async def on_receive(self, message: Any) -> Any:
+    async def on_receive(self, message: Any) -> int:
         self.heard.append(message)
-        return message
+        return len(self.heard)
 
 
-def test_the_chained_form_of_a_workflow(world: World) -> None:
-    """Ask, change the answer, tell it, stop: each step depends on the one before."""
+def close_for_the_night(gate: ActorRef) -> Any:
+    report = gate.free_ask("count").map("{} passed".format)
+    return report.flatMap(gate.free_tell).flatMap(lambda _: gate.free_stop())
 
-    def workflow(ref: ActorRef) -> Any:
-        return (
-            ref.free_ask("hello")
-            .map(lambda r: r.upper())
-            .flatMap(lambda r: ref.free_tell(r))  # noqa: PLW0108 - as users write it
-            .flatMap(lambda _: ref.free_stop())
-        )
 
-    instances: list[Shouted] = []
-
-    def make() -> Shouted:
-        instances.append(Shouted())
-        return instances[-1]
+def test_the_programs_of_a_ref_are_chained(world: World) -> None:
+    turnstile = Turnstile()
 
     async def body(system: ActorSystem) -> Any:
-        worker_ref = await system.spawn(make, "worker")
-        result = await system.run_free(workflow(worker_ref))
-        await worker_ref.join()
-        return result, instances[0].heard
+        gate = await system.spawn(lambda: turnstile, "gate")
+        result = await system.run_free(close_for_the_night(gate))
+        await gate.join()
+        return result
 
-    assert world.run(body) == (None, ["hello", "HELLO"])
+    assert world.run(body) is None
+    assert turnstile.heard == ["count", "1 passed"]
+
+
+def test_the_chained_programs_of_a_ref_need_no_system() -> None:
+    trace = dry_run(close_for_the_night(ActorRef.at("/gate")), answers={str: 12})
+    steps = [record for record in trace.records if record.kind in {"ask", "tell", "stop"}]
+    assert [step.kind for step in steps] == ["ask", "tell", "stop"]
+    assert {step.target for step in steps} == {"/gate"}
+    assert [step.subject for step in steps[:2]] == ["count", "12 passed"]
 
 
 class PydanticInc(pydantic.BaseModel, Message[int]):
@@ -585,3 +586,15 @@ async def test_messages_of_pydantic_and_attrs(system: ActorSystem) -> None:
     assert free == 2
     assert await ref.ask(AttrsInc(1)) == 3
     assert await ref.ask(PydanticInc(value=3)) == 4
+
+
+async def test_a_program_asks_after_a_stream_of_replies_has_ended(system: ActorSystem) -> None:
+    class Countdown(Actor[int]):
+        async def on_receive(self, message: int) -> Any:
+            for left in range(message, 0, -1):
+                yield left
+
+    countdown = await system.spawn(Countdown)
+    gate: ActorRef = await system.spawn(Turnstile)
+    assert [left async for left in countdown.ask_stream(2)] == [2, 1]
+    assert await system.run_free(gate.free_tell("go").then(gate.free_ask("count"))) == 2

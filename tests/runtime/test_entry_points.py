@@ -8,12 +8,15 @@ from typing import Any
 
 import pytest
 from common import Slow, log
+from pydantic import BaseModel
 from worlds import World, in_one_world
 
 from effactor import (
     Actor,
     ActorRef,
     ActorSystem,
+    AfterIdle,
+    AfterMessage,
     MemoryMailbox,
     Message,
     StopMode,
@@ -120,6 +123,16 @@ async def test_a_path_is_as_good_as_a_ref(system: ActorSystem) -> None:
     assert await system.ask("/sim/counter", Add(1)) == 6
     assert await system.ask(ref, Add(1), timeout=1) == 7
     assert await system.ask(ActorRef[Add].at("/counter"), Add(1)) == 8
+
+
+async def test_the_path_of_a_child_may_begin_with_the_name_of_the_system(world: World) -> None:
+    async with ActorSystem("bank") as bank:
+        parent = await bank.spawn(Counter, "branch")
+        await parent.ask("spawn")
+        child = await bank.get_actor("/bank/branch/child")
+        assert child.path == "/branch/child"
+        assert await child.ask(Add(2)) == 2
+        assert await bank.ask("/bank/branch/child", Add(3)) == 5
 
 
 async def test_an_unknown_path_names_the_nearest(system: ActorSystem) -> None:
@@ -245,6 +258,20 @@ async def test_a_temporary_actor_is_constructed_once(system: ActorSystem) -> Non
     assert log.count("made") == 1
 
 
+@pytest.mark.parametrize("policy", [AfterMessage(Add(1)), AfterIdle(seconds=0.5)], ids=repr)
+async def test_a_temporary_actor_may_have_any_policy_that_stops_it(
+    system: ActorSystem, policy: StopPolicy
+) -> None:
+    class Temporary(Counter):
+        def stop_policy(self) -> StopPolicy:
+            return policy
+
+    asker = await system.spawn(Asker)
+    await asker.ask(("tell", Temporary, Add(1)))
+    await asyncio.sleep(1)
+    assert log == ["made", "started", "stopped"]
+
+
 async def test_a_temporary_actor_that_would_never_stop_is_refused_and_leaves_nothing(
     system: ActorSystem,
 ) -> None:
@@ -290,6 +317,32 @@ async def test_started_instances_have_refs_of_their_own(world: World) -> None:
     for n, ref in enumerate(refs):
         assert await ref.ask(Add(n)) == n
         await ref.stop()
+
+
+class Drain(BaseModel):
+    litres: int
+
+
+async def test_a_started_instance_handles_dataclasses_and_pydantic_models(world: World) -> None:
+    class Tank(Actor[Add | Drain]):
+        def __init__(self) -> None:
+            super().__init__()
+            self.level = 0
+
+        @handler
+        async def fill(self, message: Add) -> int:
+            self.level += message.amount
+            return self.level
+
+        @handler
+        async def drain(self, message: Drain) -> None:
+            self.level -= message.litres
+
+    tank = await Tank().start()
+    await tank.tell(Add(40))
+    assert await tank.ask(Drain(litres=15)) is None
+    assert await tank.ask(Add(1)) == 26
+    await tank.stop()
 
 
 async def test_an_instance_starts_only_once(system: ActorSystem) -> None:

@@ -307,7 +307,7 @@ def test_a_crash_tells_of_stops_and_of_no_failure() -> None:
 async def test_spans_link_asks_to_existing_refs(
     system: ActorSystem, kind: Any, options: Any
 ) -> None:
-    """W30: the span travels with the message, not with a context variable."""
+    """The span travels with the message, not with a context variable."""
     a: ActorRef[Any] = await system.spawn(kind, "a", **options)
     b: ActorRef[Any] = await system.spawn(kind, "b", **options)
     c: ActorRef[Any] = await system.spawn(kind, "c")
@@ -710,7 +710,6 @@ async def test_wrong_listeners_and_kinds_are_refused(system: ActorSystem) -> Non
 
 
 async def test_a_stream_of_events_forgets_the_oldest_and_counts_them(system: ActorSystem) -> None:
-    """W40: nothing is kept without bound."""
     ref = await system.spawn(Worker)
     async with system.events.stream(Sent, capacity=3) as stream:
         for n in range(10):

@@ -116,7 +116,6 @@ async def test_a_full_mailbox_makes_senders_wait_and_loses_nothing(system: Actor
 
 
 async def test_an_ask_waits_for_room_like_a_tell(system: ActorSystem) -> None:
-    """W35: the original refuses asks where tells wait."""
     ref = await system.spawn(Worker, mailbox=MemoryMailbox(1))
     first = await busy_for(ref, 1.0)
     asked = [asyncio.ensure_future(ref.ask(Job(n))) for n in range(5)]
@@ -131,7 +130,6 @@ async def _later(promise: Any) -> Any:
 
 
 async def test_a_rejecting_mailbox_says_so_to_whoever_sends(system: ActorSystem) -> None:
-    """W35: to reject is not to drop."""
     ref = await system.spawn(Worker, "w", mailbox=MemoryMailbox(1, "reject"))
     first = await busy_for(ref, 1.0)
     await ref.tell(Job(1))
@@ -200,7 +198,6 @@ async def test_a_timer_whose_message_finds_no_room_leaves_a_dead_letter(
 
 
 async def test_a_fast_mailbox_never_evicts(system: ActorSystem) -> None:
-    """W7: the original's mailbox loses 744 of 1000 messages."""
     ref = await system.spawn(Worker, mailbox=FastMailbox())
     for n in range(1000):
         await ref.tell(Job(n))
@@ -214,7 +211,6 @@ async def test_a_fast_mailbox_never_evicts(system: ActorSystem) -> None:
 async def test_senders_that_wait_for_room_learn_that_the_actor_stopped(
     system: ActorSystem, mode: Any
 ) -> None:
-    """W5: in the original they wait for ever, or their messages vanish."""
 
     class Producer(Actor[Any]):
         def __init__(self, ref: ActorRef[Any]) -> None:
@@ -257,7 +253,6 @@ async def test_senders_that_wait_for_room_learn_that_the_actor_stopped(
 async def test_a_graceful_stop_handles_all_that_was_sent_however_full_the_mailbox_is(
     system: ActorSystem,
 ) -> None:
-    """W6: the original kills the actor if its mailbox happens to be full."""
     for capacity in (3, 10, None):
         ref = await system.spawn(Worker, mailbox=MemoryMailbox(capacity))
         first = await busy_for(ref, 1.0)
@@ -390,7 +385,6 @@ async def test_room_made_by_an_abandoned_ask_goes_to_who_has_waited_longest(
 
 
 async def test_actors_that_wait_for_room_of_each_other_are_a_deadlock(system: ActorSystem) -> None:
-    """W33, for mailboxes."""
 
     @dataclass(frozen=True)
     class Fill(Message[str]):
@@ -511,7 +505,6 @@ async def test_a_full_mailbox_by_priority_drops_the_oldest_of_the_least_urgent(
 
 
 async def test_an_urgent_ask_that_timed_out_is_never_handled(system: ActorSystem) -> None:
-    """W12: in the original, abandoned asks run all the same."""
     for capacity in (None, 2):
         for mailbox in (MemoryMailbox(capacity), MemoryMailbox(capacity, order="priority")):
             ref = await system.spawn(Worker, mailbox=mailbox)
@@ -740,7 +733,6 @@ class Shelves(Mailbox):
 def test_an_inbox_that_fails_for_a_moment_ends_nobody(
     world: World, caplog: pytest.LogCaptureFixture
 ) -> None:
-    """W28: in the original, one failure of the mailbox kills the actor."""
 
     async def body(system: ActorSystem) -> None:
         shelf = Shelf()
@@ -1144,7 +1136,6 @@ def test_items_may_arrive_on_another_thread() -> None:
 
 @pytest.mark.search
 def test_idle_actors_with_threaded_mailboxes_own_no_threads() -> None:
-    """W16: in the original each mailbox holds a thread, and 40 of them starve the others."""
 
     async def body(system: ActorSystem) -> None:
         before = threading.active_count()
@@ -1278,3 +1269,22 @@ async def test_a_tell_that_has_waited_for_room_at_a_server_learns_of_its_deliver
             with pytest.raises(ConnectionError, match="out of reach"):
                 await ref.tell(last)
         assert not system.dead_letters
+
+
+@pytest.mark.parametrize("mailbox", [MemoryMailbox(), FastMailbox(), ThreadedMailbox()], ids=repr)
+async def test_each_kind_of_mailbox_keeps_the_order_of_a_sender(
+    system: ActorSystem, mailbox: Mailbox
+) -> None:
+    class Collects(Actor[int]):
+        def __init__(self) -> None:
+            self.numbers: list[int] = []
+
+        async def on_receive(self, message: int) -> list[int]:
+            self.numbers.append(message)
+            return self.numbers
+
+    assert isinstance(mailbox, Mailbox)
+    ref = await system.spawn(Collects, mailbox=mailbox)
+    for number in range(3):
+        await ref.tell(number)
+    assert await ref.ask(3) == [0, 1, 2, 3]

@@ -182,7 +182,7 @@ async def crash(ref: Any, error: BaseException | None = None) -> None:
         await ref.ask(message)
 
 
-# ---------------------------------------------------------------- known weaknesses of others
+# ---------------------------------------------------------------- edge cases
 
 
 @pytest.mark.parametrize("directive", [Directive.RESTART, Directive.ESCALATE])
@@ -613,6 +613,10 @@ def test_a_strategy_that_makes_no_sense_is_refused(
 ) -> None:
     with pytest.raises(kind, match=f"{cls.__name__}: .*{text}"):
         cls(**bad)
+
+
+def test_a_directive_has_its_name_in_lower_case_as_its_value() -> None:
+    assert [directive.value for directive in Directive] == ["resume", "restart", "stop", "escalate"]
 
 
 def test_strategies_are_values() -> None:
@@ -1518,3 +1522,42 @@ def test_messages_do_not_overtake_each_other_in_a_restart() -> None:
 
     verdict = explore(scenario, schedules=50)
     assert verdict.ok, verdict.failure and verdict.failure.explain()
+
+
+@pytest.mark.parametrize(
+    ("kind", "load_of_sibling"), [(OneForOneStrategy, 6), (AllForOneStrategy, 1)]
+)
+async def test_children_without_hooks_restart_as_their_parent_says_until_the_limit(
+    system: ActorSystem, kind: Callable[..., SupervisorStrategy], load_of_sibling: int
+) -> None:
+    class Fuse(Actor[int]):
+        load = 0
+
+        async def on_receive(self, message: int) -> int:
+            self.load += message
+            if self.load > 16:
+                raise OverflowError(self.load)
+            return self.load
+
+    class FuseBox(Actor[str]):
+        def supervisor_strategy(self) -> SupervisorStrategy:
+            return kind(max_restarts=2, within_seconds=30)
+
+        async def on_receive(self, message: str) -> ActorRef[int]:
+            return await self.context.spawn(Fuse, message)
+
+    box = await system.spawn(FuseBox)
+    oven = await box.ask("oven")
+    lamps = await box.ask("lamps")
+    assert await lamps.ask(5) == 5
+    for _ in range(2):
+        with pytest.raises(OverflowError):
+            await oven.ask(20)
+        assert await oven.ask(1) == 1
+    await asyncio.sleep(1)
+    assert await lamps.ask(1) == load_of_sibling
+    with pytest.raises(OverflowError):
+        await oven.ask(20)
+    await oven.join()
+    with pytest.raises(ActorStopped):
+        await oven.ask(1)

@@ -121,7 +121,6 @@ async def test_the_first_message_starts_the_actor_and_idleness_stops_it(
 
 
 async def test_concurrent_first_messages_build_exactly_one_instance(system: ActorSystem) -> None:
-    # O18: an async builder and three first messages built three instances in that system.
     registry = VirtualActorRegistry(system)
     asks = (registry.ask(Session, "a", number) for number in range(100))
     replies = await asyncio.gather(*asks)
@@ -328,7 +327,6 @@ async def test_a_program_fails_with_what_keeps_a_virtual_actor_from_starting(
 
 
 async def test_two_classes_may_use_the_same_id(system: ActorSystem) -> None:
-    # W19: the second class deleted the first one's actor, which outlived the shutdown.
     registry = VirtualActorRegistry(system)
     await registry.tell(Session, "same", 1)
     await registry.tell(Other, "same", 2)
@@ -378,7 +376,6 @@ async def test_another_class_of_the_same_name_is_refused_while_the_first_is_acti
 async def test_what_comes_while_the_actor_stops_waits_for_the_next_instance(
     system: ActorSystem,
 ) -> None:
-    # W19: the next instance started while this one still saved, and lost the update.
     registry = VirtualActorRegistry(system)
     await registry.ask(Session, "s", 1)
     stopping = asyncio.create_task(registry.deactivate(Session, "s"))
@@ -468,7 +465,6 @@ async def test_messages_behind_the_one_that_stops_the_actor_go_to_the_next_incar
 
 
 async def test_no_ask_fails_at_the_idle_boundary(system: ActorSystem) -> None:
-    # W19: 145 of 2000 asks failed in that system.
     class Brief(Actor[int]):
         def stop_policy(self) -> StopPolicy:
             return AfterIdle(seconds=1)
@@ -811,6 +807,33 @@ async def test_idle_seconds_are_the_policy_of_classes_without_one(system: ActorS
         await forever.ask(Endless, "e", "x")
         await asyncio.sleep(1000)
         assert forever.active_count == 1
+
+
+async def test_a_shutdown_saves_the_actors_and_deletes_only_their_keys_from_a_store(
+    world: World,
+) -> None:
+    kind = f"{Session.__module__}.Session"
+    keys = {f"{kind}/elsewhere"}
+
+    class InSet(RegistryStore):
+        async def put(self, key: str) -> None:
+            keys.add(key)
+
+        async def delete(self, key: str) -> None:
+            keys.remove(key)
+
+        async def list_all(self) -> list[str]:
+            return list(keys)
+
+    system = ActorSystem("depot")
+    registry = VirtualActorRegistry(system, store=InSet())
+    await registry.ask(Session, "here", 1)
+    assert keys == {f"{kind}/elsewhere", f"{kind}/here"}
+    assert [known.id for known in await registry.known_ids()] == ["here", "elsewhere"]
+    await registry.tell(Session, "late", 2)
+    await system.shutdown()
+    assert database == {"here": [1], "late": [2]}
+    assert keys == {f"{kind}/elsewhere"}
 
 
 async def test_an_actor_that_never_started_does_not_save(system: ActorSystem) -> None:

@@ -24,38 +24,38 @@ if TYPE_CHECKING:
     from effactor import ActorSystem
 
 
-class Add(Record):
-    a: int
-    b: int
+class Bill(Record):
+    food: int
+    tip: int
 
 
-def adding(app: App) -> Any:
-    """An agent that adds, but does not reply for zero, and fails for less."""
+def billing(app: App) -> Any:
+    """An agent that totals bills, but does not reply for zero, and fails for less."""
 
-    @app.agent(app.topic("adding", value_type=Add), name="adder")
-    async def add(stream: StreamT[Add]) -> AsyncIterator[int]:
-        async for value in stream.filter(lambda value: value.a != 99):
-            if value.a < 0:
-                raise ValueError(value.a)
-            if value.a:
-                yield value.a + value.b
+    @app.agent(app.topic("bills", value_type=Bill), name="cashier")
+    async def till(stream: StreamT[Bill]) -> AsyncIterator[int]:
+        async for value in stream.filter(lambda value: value.food != 99):
+            if value.food < 0:
+                raise ValueError(value.food)
+            if value.food:
+                yield value.food + value.tip
                 yield -1  # only the first one is a reply
 
-    return add
+    return till
 
 
 def test_an_ask_ends_with_the_first_value_or_the_reason_for_none(world: World) -> None:
     async def asked(_: ActorSystem) -> list[Any]:
         app = App("sums")
-        add = adding(app)
+        till = billing(app)
         async with app:
             return [
-                await add.ask(Add(4, 4)),
+                await till.ask(Bill(7, 1)),
                 *[
-                    await asyncio.gather(add.ask(Add(a, 0)), return_exceptions=True)
+                    await asyncio.gather(till.ask(Bill(a, 0)), return_exceptions=True)
                     for a in (0, 99, -1)
                 ],
-                await add.ask(Add(1, 1)),  # it has been called again
+                await till.ask(Bill(1, 1)),  # it has been called again
             ]
 
     first, [without], [filtered], [failed], last = world.run(asked)
@@ -115,38 +115,38 @@ def test_an_ask_that_nobody_can_hear_fails_at_once(world: World) -> None:
         others = App("sums", broker=MemoryBroker())
         for app in (App("sums"), others):
             with pytest.raises(ActorStopped) as failed:
-                await adding(app).ask(Add(1, 1))
+                await billing(app).ask(Bill(1, 1))
             told.append(str(failed.value))
         await others.stop()
         return told
 
     alone, no_worker = world.run(body)
     assert "sums has not started" in alone
-    assert "adder does not run in any worker" in no_worker
+    assert "cashier does not run in any worker" in no_worker
 
 
 def test_a_client_in_another_system_asks_a_worker(world: World) -> None:
     async def body(_: ActorSystem) -> Any:
         broker = MemoryBroker(encode=True)
         worker, client, wrong = (App("sums", broker=broker) for _ in range(3))
-        adding(worker)
+        billing(worker)
 
         @worker.agent(name="twin")
-        async def twin(stream: StreamT[int]) -> AsyncIterator[Add]:
+        async def twin(stream: StreamT[int]) -> AsyncIterator[Bill]:
             async for value in stream:
-                yield Add(value, value)
+                yield Bill(value, value)
 
-        @wrong.agent(wrong.topic("adding", value_type=str), name="adder")
-        async def adder(stream: StreamT[str]) -> AsyncIterator[int]:
+        @wrong.agent(wrong.topic("bills", value_type=str), name="cashier")
+        async def cashier(stream: StreamT[str]) -> AsyncIterator[int]:
             async for value in stream:
                 yield len(value)
 
         async with worker:
             with pytest.raises(MessageDropped, match="Expected `object`, got `str`"):
-                await adder.ask("text")
-            with pytest.raises(TypeError, match="topic 'adding' has messages of"):
-                await worker.agents["adder"].ask("text")
-            answers = await adding(client).ask(Add(2, 3)), await client_of(twin, client).ask(1)
+                await cashier.ask("text")
+            with pytest.raises(TypeError, match="topic 'bills' has messages of"):
+                await worker.agents["cashier"].ask("text")
+            answers = await billing(client).ask(Bill(2, 3)), await client_of(twin, client).ask(1)
             await wrong.stop()
             asked_with = client.connected().system
             await client.start()
@@ -154,7 +154,7 @@ def test_a_client_in_another_system_asks_a_worker(world: World) -> None:
             await client.stop()
             return answers
 
-    assert world.run(body) == (5, Add(1, 1))
+    assert world.run(body) == (5, Bill(1, 1))
 
 
 async def test_a_reply_that_cannot_travel_is_an_error(world: World) -> None:
@@ -163,7 +163,7 @@ async def test_a_reply_that_cannot_travel_is_an_error(world: World) -> None:
     @app.agent(name="bad")
     async def bad(stream: StreamT[int]) -> AsyncIterator[Any]:
         async for _ in stream:
-            yield Add(1, 1)
+            yield Bill(1, 1)
 
     async with app:
         with pytest.raises(RuntimeError, match="its type is not declared"):
@@ -255,17 +255,17 @@ def test_the_reply_is_expected_before_the_request_is_sent(world: World) -> None:
 
     async def body(_: ActorSystem) -> Any:
         app = App("fast")
-        add = adding(app)
+        till = billing(app)
         async with app:
             broker: Any = app.connected().system.groups.broker
             publish = broker.publish
 
             def and_wait(*message: Any) -> Any:
                 publish(*message)
-                return asyncio.sleep(1) if message[0].name == "adding" else None
+                return asyncio.sleep(1) if message[0].name == "bills" else None
 
             broker.publish = and_wait
-            return await add.ask(Add(1, 2))
+            return await till.ask(Bill(1, 2))
 
     assert world.run(body) == 3
 
@@ -275,9 +275,9 @@ def test_the_reply_is_expected_before_the_request_is_sent(world: World) -> None:
 def test_a_join_has_any_length_and_the_order_of_its_values(world: World) -> None:
     async def body(_: ActorSystem) -> Any:
         app = App("many")
-        add = adding(app)
+        till = billing(app)
         async with app:
-            return await add.join(Add(1, b) for b in range(1500))
+            return await till.join(Bill(1, b) for b in range(1500))
 
     assert world.run(body) == list(range(1, 1501))
 
@@ -311,15 +311,15 @@ def test_replies_come_as_they_are_ready_from_values_without_end(world: World) ->
 def test_asks_are_programs_too(world: World) -> None:
     async def body(system: ActorSystem) -> Any:
         app = App("programs")
-        add = adding(app)
+        till = billing(app)
         async with app:
-            fails = await system.run_free(add.free_ask(Add(-1, 0)).attempt())
-            await system.run_free(add.free_cast(Add(1, 1)))
-            values = [Add(1, 1), Add(1, 2)]
+            fails = await system.run_free(till.free_ask(Bill(-1, 0)).attempt())
+            await system.run_free(till.free_cast(Bill(1, 1)))
+            values = [Bill(1, 1), Bill(1, 2)]
             return (
                 fails.failure(),
-                await system.run_free(add.free_join(values)),
-                await system.run_free(add.free_map(values).fold(int.__add__, 0)),
+                await system.run_free(till.free_join(values)),
+                await system.run_free(till.free_map(values).fold(int.__add__, 0)),
             )
 
     failed, joined, summed = world.run(body)
@@ -349,16 +349,16 @@ def test_an_ask_ends_though_the_broker_has_not_taken_it(world: World) -> None:
 
     async def body(_: ActorSystem) -> Any:
         app = App("slow")
-        add = adding(app)
+        till = billing(app)
         await app.start()
-        in_a_second(app, "adding")
+        in_a_second(app, "bills")
         clock = asyncio.get_running_loop().time
         began = clock()
         with pytest.raises(AskTimeout):
-            await add.ask(Add(1, 1), timeout=0.1)
+            await till.ask(Bill(1, 1), timeout=0.1)
         assert clock() - began < 0.5
-        assert await add.ask(Add(1, 1)) == 2
-        stopped = asyncio.create_task(add.ask(Add(1, 1)))
+        assert await till.ask(Bill(1, 1)) == 2
+        stopped = asyncio.create_task(till.ask(Bill(1, 1)))
         await asyncio.sleep(0.1)
         await app.stop(timeout=0.1)
         assert clock() - began < 3
@@ -374,16 +374,16 @@ def test_a_reply_that_cannot_be_sent_is_a_dead_letter(world: World, *, slow: boo
 
     async def body(_: ActorSystem) -> Any:
         app = App("sums", reply_topics=[Prefix("no ")])
-        add = adding(app)
+        till = billing(app)
         async with app:
             if slow:
                 in_a_second(app, "no topic")
             with pytest.raises(ValueError, match="topic: name must be"):
-                await add.send(value=Add(1, 1), reply_to="no topic")
+                await till.send(value=Bill(1, 1), reply_to="no topic")
             for a in (1, -1, 0):  # as others may do
-                envelope = TopicEnvelope(Add(a, 1), reply_to="no topic")
-                await app.connected().actor_system.publish(add.topic.parts[0], envelope)
-            result = await add.ask(Add(1, 1))
+                envelope = TopicEnvelope(Bill(a, 1), reply_to="no topic")
+                await app.connected().actor_system.publish(till.topic.parts[0], envelope)
+            result = await till.ask(Bill(1, 1))
             await asyncio.sleep(2)
             return result, [
                 str(dead_letter) for dead_letter in app.connected().actor_system.dead_letters
@@ -417,8 +417,8 @@ def test_a_reply_that_cannot_be_sent_is_a_dead_letter(world: World, *, slow: boo
                 "bank-totals-changelog",
                 "sums-tables",
                 "sums-leader",
-                "sums-adding.by-a",
-                "sums-adding.join",
+                "sums-bills.by-a",
+                "sums-bills.join",
                 "orders.dead-letters",
             )
         ),
@@ -428,20 +428,20 @@ async def test_a_reply_goes_only_where_its_app_allows_it(
     world: World, name: str, allowed: list[str | Prefix], refusal: str | None
 ) -> None:
     app = App("sums", reply_topics=allowed)
-    add = adding(app)
+    till = billing(app)
     app.topic("defined", "sums-leader")
     replies: list[object] = []
 
     async def listen(system: ActorSystem) -> None:
-        async for reply in system.messages(topic(name, object, codec=add.topic.parts[0].codec)):
+        async for reply in system.messages(topic(name, object, codec=till.topic.parts[0].codec)):
             replies.append(reply)  # noqa: PERF401 - one by one
 
     async with app:
         system = app.connected().actor_system
         listening = asyncio.create_task(listen(system))
         await asyncio.sleep(1)
-        await system.publish(add.topic.parts[0], TopicEnvelope(Add(1, 1), reply_to=name))
-        assert await add.ask(Add(1, 2)) == 3
+        await system.publish(till.topic.parts[0], TopicEnvelope(Bill(1, 1), reply_to=name))
+        assert await till.ask(Bill(1, 2)) == 3
         await asyncio.sleep(1)
         if refusal is None:
             assert len(replies) == 1
@@ -451,7 +451,7 @@ async def test_a_reply_goes_only_where_its_app_allows_it(
             (dead_letter,) = system.dead_letters
             assert refusal in str(dead_letter)
             with pytest.raises(ValueError, match=re.escape(refusal)):
-                await add.ask(Add(1, 1), reply_to=name)
+                await till.ask(Bill(1, 1), reply_to=name)
     await listening
 
 
@@ -475,13 +475,13 @@ def test_no_event_of_others_disturbs_those_who_wait_for_replies(world: World) ->
 
     async def body(_: ActorSystem) -> Any:
         app = App("sums")
-        add = adding(app)
-        shared = app.topic("shared", value_type=Add)
+        till = billing(app)
+        shared = app.topic("shared", value_type=Bill)
         async with app:
-            in_a_second(app, "adding")
-            ask = asyncio.create_task(add.ask(Add(1, 2), reply_to=shared, correlation_id="7"))
+            in_a_second(app, "bills")
+            ask = asyncio.create_task(till.ask(Bill(1, 2), reply_to=shared, correlation_id="7"))
             await asyncio.sleep(0.1)
-            await shared.send(value=Add(1, 1))
+            await shared.send(value=Bill(1, 1))
             broker = app.connected().system.groups.broker
             for data in (b"{}", b"7", b'{"type":"int","value":0,"correlation_id":["7"]}'):
                 for name in ("effactor:Envelope", "shop:Order"):

@@ -52,7 +52,6 @@ PARTS: Final = {
             "tests/brokers",
             "tests/middleware",
             "tests/redis_mailboxes",
-            "tests/seeds",
             "tests/stream_agents",
             "tests/streams",
             "tests/topics",

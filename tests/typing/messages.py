@@ -73,9 +73,9 @@ Look()  # type: ignore[call-arg]  # pyright: ignore[reportCallIssue]
 free_ask(mixed, 1.5)  # type: ignore[arg-type]  # pyright: ignore[reportCallIssue, reportArgumentType]
 free_ask(mixed, Get())  # type: ignore[arg-type]  # pyright: ignore[reportCallIssue, reportArgumentType]
 
-# The example that the seed's users know.
-shouted = free_ask(anyone, "hello").map(str.upper).flatMap(lambda s: free_ask(anyone, s))
-assert_type(shouted, Program[Any, AskFailed])
+# `flatMap` is typed as `flat_map` is.
+chained = free_ask(anyone, "price").map(str.strip).flatMap(lambda s: free_ask(anyone, s))
+assert_type(chained, Program[Any, AskFailed])
 
 
 class Shop(Actor[Look | Order | Point | str | None]):

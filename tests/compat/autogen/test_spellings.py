@@ -104,7 +104,7 @@ async def test_a_base_agent_handles_all_messages_in_one_method_that_may_overlap(
     await runtime.close()
 
 
-async def test_the_keywords_of_the_seed_mean_the_same() -> None:
+async def test_the_other_keywords_for_a_topic_mean_the_same() -> None:
     channel = TopicId("a", "default")
     calls: list[tuple[Any, dict[str, Any], object]] = [
         (TopicId, {"topic": "a", "source": "default"}, channel),

@@ -15,7 +15,7 @@ from effactor.interpreters import Simulation, explore
 MESSAGE = AgentMessage("created", {"id": 7}, correlation_id="c")
 
 
-class Audit:
+class Archive:
     """Its methods subscribe."""
 
     def __init__(self) -> None:
@@ -32,7 +32,7 @@ class Audit:
         raise ValueError("no disk")
 
     async def finds_nothing(self, message: AgentMessage) -> None:
-        raise NotFoundError("Task", message.payload["id"])
+        raise NotFoundError("Seat", message.payload["id"])
 
     async def refuses(self, message: AgentMessage) -> AgentResponse:
         return AgentResponse.error("FULL", "no room")
@@ -64,11 +64,11 @@ async def test_one_failing_subscriber_starves_no_other_and_is_logged(
     failing: str, caplog: pytest.LogCaptureFixture
 ) -> None:
     """The guide's bus drops the exception."""
-    audit = Audit()
-    await a_bus(audit.hears, getattr(audit, failing), audit.hears).publish("created", MESSAGE)
-    assert audit.heard == ["created"] * 2
+    archive = Archive()
+    await a_bus(archive.hears, getattr(archive, failing), archive.hears).publish("created", MESSAGE)
+    assert archive.heard == ["created"] * 2
     (record,) = caplog.records
-    assert f"Audit.{failing}" in record.message
+    assert f"Archive.{failing}" in record.message
     assert "'created'" in record.message
     assert record.exc_info is not None
 
@@ -77,7 +77,7 @@ async def test_one_failing_subscriber_starves_no_other_and_is_logged(
 def test_in_a_simulation_it_is_a_finding() -> None:
     class Publisher(Actor[str]):
         async def on_receive(self, message: str) -> None:
-            await a_bus(Audit().raises).publish(message, MESSAGE)
+            await a_bus(Archive().raises).publish(message, MESSAGE)
 
     async def publishes(sim: Simulation) -> None:
         await (await sim.system.spawn(Publisher)).ask("created")
@@ -89,7 +89,7 @@ def test_in_a_simulation_it_is_a_finding() -> None:
     failure = explore(publishes, 5).failure
     assert failure is not None
     assert isinstance(failure.error, ValueError)
-    assert "Audit.raises" in failure.explain()
+    assert "Archive.raises" in failure.explain()
     assert explore(allows, 5).ok
 
 
@@ -98,9 +98,9 @@ async def test_responses_come_in_the_order_of_subscription_and_failures_are_some
     world: World,
 ) -> None:
     """The guide's bus drops failures, so that nobody knows whose response is which."""
-    audit = Audit()
-    bus = a_bus(audit.hears, *(getattr(audit, name) for name in FAILURES), audit.hangs)
-    bus.subscribe("created", audit.responds)
+    archive = Archive()
+    bus = a_bus(archive.hears, *(getattr(archive, name) for name in FAILURES), archive.hangs)
+    bus.subscribe("created", archive.responds)
     responses = await bus.publish_and_wait("created", MESSAGE, timeout=1)
     assert {response.correlation_id for response in responses} == {"c"}
     assert [response.error_code or response.data for response in responses] == [
@@ -114,38 +114,38 @@ async def test_responses_come_in_the_order_of_subscription_and_failures_are_some
     ]
     assert responses[1].error_message == "ValueError: no disk"
     assert isinstance(responses[1].cause, ValueError)
-    assert audit.heard == ["created", "cancelled"]
+    assert archive.heard == ["created", "cancelled"]
 
 
 async def test_one_may_subscribe_twice_and_unsubscribe_once() -> None:
-    audit = Audit()
-    bus = a_bus(audit.responds, audit.responds)
+    archive = Archive()
+    bus = a_bus(archive.responds, archive.responds)
     for left in (1, 0, 0):
-        bus.unsubscribe("created", audit.responds)
+        bus.unsubscribe("created", archive.responds)
         assert len(await bus.publish_and_wait("created", MESSAGE)) == left
 
 
 async def test_types_without_subscribers_take_no_memory() -> None:
     """The guide's bus keeps each type that it was ever asked about."""
-    bus = a_bus(Audit().hears)
+    bus = a_bus(Archive().hears)
     bus.unsubscribe("another", print)  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
     await bus.publish("a third", MESSAGE)
     assert list(bus._subscribers) == ["created"]  # pyright: ignore[reportPrivateUsage]
 
 
 async def test_a_subscriber_may_unsubscribe_while_it_is_called() -> None:
-    audit = Audit()
+    archive = Archive()
 
     async def once(message: AgentMessage) -> None:
         bus.unsubscribe("created", once)
         raise ValueError
 
-    bus = a_bus(once, audit.hears)
+    bus = a_bus(once, archive.hears)
     failed, heard = await bus.publish_and_wait("created", MESSAGE)
     assert failed.error_code is not None
     assert heard.error_code is None
     await bus.publish("created", MESSAGE)
-    assert len(audit.heard) == 2
+    assert len(archive.heard) == 2
 
 
 @pytest.mark.search
@@ -177,4 +177,4 @@ async def test_what_is_no_message_and_no_handler_is_refused() -> None:
     with pytest.raises(TypeError, match=r"message must be an AgentMessage, got \{'id': 7\}"):
         await bus.publish("created", {"id": 7})
     with pytest.raises(TypeError, match="handler must be a function, got"):
-        bus.subscribe("created", Audit())
+        bus.subscribe("created", Archive())

@@ -42,7 +42,7 @@ class Worker(BaseAsyncAgent):
             return AgentResponse.error("UNKNOWN_ACTION", f"{self.name} cannot {message.action}")
         match message.action:
             case "find":
-                raise NotFoundError("Task", 7)
+                raise NotFoundError("Seat", 7)
             case "fail":
                 raise TimeoutError("of the database")
             case "stop":

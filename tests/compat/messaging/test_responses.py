@@ -22,9 +22,9 @@ def test_a_message_names_itself_and_its_conversation() -> None:
 
 
 def test_an_error_becomes_a_response() -> None:
-    error = NotFoundError("Task", 7)
+    error = NotFoundError("Seat", 7)
     assert isinstance(error, AgentError)
-    expected = AgentResponse.error("NOT_FOUND", "there is no Task with the id 7", "c")
+    expected = AgentResponse.error("NOT_FOUND", "there is no Seat with the id 7", "c")
     assert error.to_response("c") == expected
 
 
@@ -40,8 +40,8 @@ def test_they_survive_pickle(value: object) -> None:
 @pytest.mark.parametrize(
     ("error", "text"),
     [
-        (NotFoundError("Task", 7), "NOT_FOUND: there is no Task with the id 7"),
-        (NotFoundError(kind="Task", id=7), "NOT_FOUND: there is no Task with the id 7"),
+        (NotFoundError("Seat", 7), "NOT_FOUND: there is no Seat with the id 7"),
+        (NotFoundError(kind="Seat", id=7), "NOT_FOUND: there is no Seat with the id 7"),
         (AgentError(code="FULL", message="no room"), "FULL: no room"),
     ],
 )

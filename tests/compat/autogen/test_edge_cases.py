@@ -1,4 +1,4 @@
-"""Faults that another engine of this kind has, and this one must not: each docstring names one."""
+"""Edge cases of the engine: stops, cancellations, failing builders and simultaneous messages."""
 
 from __future__ import annotations
 
@@ -34,7 +34,6 @@ NEWS = MessageChannel("news", "k")
 
 
 async def test_stop_when_idle_ends_though_a_recipient_is_unknown(world: World) -> None:
-    """The fault: the stop never ends."""
     engine = await engine_with([], "one")
     engine.start()
     with pytest.raises(LookupError):
@@ -45,7 +44,6 @@ async def test_stop_when_idle_ends_though_a_recipient_is_unknown(world: World) -
 
 
 async def test_a_stop_answers_all_who_wait_for_a_reply(world: World) -> None:
-    """The fault: senders whose messages run or wait are never answered."""
 
     class Asking(RoutedAgent):
         @message_handler
@@ -68,7 +66,6 @@ async def test_a_stop_answers_all_who_wait_for_a_reply(world: World) -> None:
 
 
 async def test_a_handler_may_publish_during_a_stop(world: World) -> None:
-    """The fault: publishing raises an error in the handler."""
 
     class Publishing(RoutedAgent):
         @message_handler
@@ -90,7 +87,6 @@ async def test_a_handler_may_publish_during_a_stop(world: World) -> None:
 
 
 async def test_a_stop_within_a_handler_is_refused(world: World) -> None:
-    """The fault: the stop never ends."""
 
     class Stopping(RoutedAgent):
         @message_handler
@@ -110,7 +106,6 @@ async def test_a_stop_within_a_handler_is_refused(world: World) -> None:
 async def test_stop_when_idle_waits_for_the_others_if_a_handler_fails(
     world: World, kind: type[Quick]
 ) -> None:
-    """The fault: the first failure ends the wait."""
     seen: list[Any] = []
     engine = await engine_with(seen, "one")
     await kind.register(engine, "failing", lambda: kind([]))
@@ -127,7 +122,6 @@ async def test_stop_when_idle_waits_for_the_others_if_a_handler_fails(
 def test_an_agent_that_cannot_be_built_keeps_no_message_from_others(
     world: World, awaits: bool
 ) -> None:
-    """The fault: one failing builder keeps the message from all subscribers."""
     attempts = 0
 
     async def slowly() -> Recorder:
@@ -165,7 +159,6 @@ def test_an_agent_that_cannot_be_built_keeps_no_message_from_others(
 
 
 def test_concurrent_first_messages_build_one_agent(world: World) -> None:
-    """The fault: each message builds one."""
     built = 0
 
     async def build() -> Recorder:
@@ -192,7 +185,6 @@ def test_concurrent_first_messages_build_one_agent(world: World) -> None:
 
 
 async def test_overlapping_subscriptions_deliver_once(world: World) -> None:
-    """The fault: the agent gets the message once for each subscription."""
     seen: list[Any] = []
     engine = await engine_with(seen, "one")
     await engine.subscribe(TopicSubscription("news", "one"))
@@ -222,7 +214,6 @@ class Adding(Middleware):
 async def test_each_middleware_gets_what_the_one_before_made_or_drops_it(
     world: World, kind: type[Quick]
 ) -> None:
-    """The fault: each gets the original message; who sent a dropped one waits for ever."""
     engine = LocalAgentEngine(middlewares=[Adding("b"), Adding("c")])
     await kind.register(engine, "one", lambda: kind([]))
     engine.start()
@@ -234,7 +225,6 @@ async def test_each_middleware_gets_what_the_one_before_made_or_drops_it(
 
 
 async def test_a_message_cancelled_before_its_turn_is_not_handled(world: World) -> None:
-    """The fault: it is handled all the same."""
     seen: list[Any] = []
     engine = await engine_with(seen, "one")
     token = CancellationToken()
@@ -256,7 +246,6 @@ async def test_a_message_cancelled_before_its_turn_is_not_handled(world: World) 
 
 
 async def test_a_handler_may_raise_another_error_when_it_is_cancelled(world: World) -> None:
-    """The fault: the engine never stops after that."""
 
     class Turning(RoutedAgent):
         @message_handler
@@ -283,7 +272,6 @@ async def test_a_handler_may_raise_another_error_when_it_is_cancelled(world: Wor
 
 
 async def test_a_callback_may_use_its_token(world: World) -> None:
-    """The fault: the thread waits for ever for a lock that it holds."""
     token = CancellationToken()
     called = list[bool]()
     token.add_callback(lambda: called.append(token.is_cancelled()))
@@ -295,7 +283,6 @@ async def test_a_callback_may_use_its_token(world: World) -> None:
 
 
 async def test_unused_channels_and_idle_agents_are_forgotten(world: World) -> None:
-    """The fault: they are kept for ever."""
     closed: list[AgentId] = []
 
     class Closing(Quick):
@@ -321,7 +308,6 @@ async def test_unused_channels_and_idle_agents_are_forgotten(world: World) -> No
 def test_an_error_of_a_published_message_is_logged(
     world: World, caplog: pytest.LogCaptureFixture
 ) -> None:
-    """The fault: the error is lost."""
 
     async def body() -> None:
         engine = await engine_with([], "one")
@@ -336,7 +322,6 @@ def test_an_error_of_a_published_message_is_logged(
 
 
 async def test_a_builder_may_return_an_object_of_a_subclass(world: World) -> None:
-    """The fault: only objects of the very class are taken."""
 
     class Special(Recorder):
         pass
