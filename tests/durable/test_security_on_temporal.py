@@ -122,14 +122,16 @@ async def test_foreign_signals_that_cannot_be_decoded_are_set_aside(
     handle = (await connected(shop.where)).get_workflow_handle(shop.id)
     broken = Payload(metadata={"encoding": b"json/plain", "effactor": b"[["}, data=b"\xff{")
     await shop.suspend(paying)
-    for value in b"7", RawValue(broken), RawValue(Payload()), {"$shared": "eval"}:
+    for value in b"7", RawValue(broken), RawValue(Payload()), {"$shared": "eval"}, {"$ref": "a"}:
         await handle.signal("go", value)
     await handle.signal("go", 5)
     async with shop.outsider(paying) as other:
         await until(other.runs)
         assert await other.check() == {}
     assert await shop.finish(paying) == 5
-    assert caplog.text.count("has set aside the signal 'go'") == 4
+    assert caplog.text.count("has set aside the signal 'go'") == 5
+    assert 'whose only key begins with "$"' in caplog.text
+    assert "a later release" not in caplog.text
 
 
 async def test_our_own_signal_is_not_set_aside_by_code_that_cannot_decode_it(shop: Engine) -> None:

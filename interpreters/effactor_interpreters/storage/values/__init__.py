@@ -11,6 +11,8 @@ object with one key, which begins with `$`:
 - `{"$extension":[...]}`, what a `ValueExtension` has put in the place of a value;
 - `{"$hidden":...}`, around a field that must never be displayed.
 
+A later release may add tags, without a colon. `loads` reports such a value as written by it.
+
 The modules:
 
 * `values`: `Values`, the entry point, with `dumps`, `loads`, `digest`; refuses a value that is too
@@ -49,7 +51,15 @@ from __future__ import annotations
 
 from effactor_interpreters.storage.values.digests import is_same_digest
 from effactor_interpreters.storage.values.display import shown
-from effactor_interpreters.storage.values.values import STORED_VALUE, Values, from_json
+from effactor_interpreters.storage.values.values import STORED_VALUE, Values, from_json, is_too_new
 from effactor_interpreters.storage.values.vocabulary import ValueExtension
 
-__all__ = ["STORED_VALUE", "ValueExtension", "Values", "from_json", "is_same_digest", "shown"]
+__all__ = [
+    "STORED_VALUE",
+    "ValueExtension",
+    "Values",
+    "from_json",
+    "is_same_digest",
+    "is_too_new",
+    "shown",
+]

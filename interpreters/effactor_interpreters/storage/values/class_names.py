@@ -16,7 +16,7 @@ from __future__ import annotations
 
 import re
 import sys
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from functools import lru_cache
 from importlib import import_module
 from types import ModuleType
@@ -90,6 +90,10 @@ class ClassNames:
         if cls is None:
             former = name.partition("=")[0]
             way_out = f"import its module, or add ActorSystem(renames={{{former!r}: NewClass}})"
+            if is_effactor_module(name.partition(":")[0]):
+                way_out = (
+                    "import its module, or upgrade if a later release of effactor has written it"
+                )
             raise MissingClass(f"no class {name} is loaded; {way_out}")
         return cls
 
@@ -144,7 +148,7 @@ def _variables(scope: object) -> Mapping[str, object]:
 
 def _loaded_class(name: str) -> Any:
     module, _, path = name.rpartition(":")
-    if _PUBLIC_MODULE.fullmatch(module) and path in getattr(import_module(module), "__all__", ()):
+    if _PUBLIC_MODULE.fullmatch(module) and path in _exported_names(module):
         getattr(sys.modules[module], path)
     homes = [module or "builtins"]
     if module == importable_module("__main__"):
@@ -156,6 +160,16 @@ def _loaded_class(name: str) -> Any:
         if issubclass(type(found), type):
             return found
     return _private_class(module, path) if is_effactor_module(module) else None
+
+
+def _exported_names(module: str) -> Collection[str]:
+    """Import a public module of effactor, and list its names. A later release has more modules."""
+    try:
+        return getattr(import_module(module), "__all__", ())
+    except ModuleNotFoundError as error:
+        if not is_effactor_module(error.name or ""):
+            raise  # an extra is not installed
+        return ()
 
 
 def _private_class(package: str, name: str) -> object:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import builtins
 from enum import Enum, auto
 from functools import cached_property
 from typing import TYPE_CHECKING, Any, Final, final
@@ -14,6 +15,7 @@ from effactor_interpreters.storage.values.layouts import layout_of
 from effactor_interpreters.storage.values.objects import member_of, read_object
 from effactor_interpreters.storage.values.refusal import (
     RefusedPart,
+    UnknownTag,
     expect,
     expect_list,
     refusal_of,
@@ -136,9 +138,13 @@ class ValueReader:
         if key == "$registered":
             name, data, _repr = expect_list(content, 3)
             return self.read_registered(self._conversion(expect(name, str)), data)
-        if key == "$extension" and self.vocabulary.extension is not None:
+        if key == "$extension":
+            if self.vocabulary.extension is None:
+                raise RefusedPart("only a step can refer to a function, a class or a topic")
             parts = self.read_list(expect_list(content))
             return self._checked_reference(self.vocabulary.extension.from_parts(parts))
+        if not _names_a_class(key[1:], content):
+            raise UnknownTag(key)
         return self.inside_object._read_instance(key[1:], content)  # noqa: SLF001 - the same class
 
     def _read_hidden(self, data: object) -> object:
@@ -191,3 +197,18 @@ class ValueReader:
             return models.wrapper_of(cls, self.read(state["!value"]))
         except Exception as error:
             raise refusal_of(error).hidden() from None
+
+
+def _names_a_class(name: str, content: Any) -> bool:
+    """Tell the name of a class from a tag of `forms`, which a later release may have added.
+
+    A class is stored with its module, unless it is a builtin exception. So a tag such as `$slice`
+    is no class, although a builtin has that name.
+    """
+    if ":" in name:
+        return True
+    # A later Python has more builtin exceptions, so we also recognize an exception by its state.
+    if class_of(content) is dict and ("!args" in content or "!exceptions" in content):
+        return True
+    builtin: object = vars(builtins).get(name)
+    return isinstance(builtin, type) and issubclass(builtin, BaseException)

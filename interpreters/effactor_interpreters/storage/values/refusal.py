@@ -65,6 +65,16 @@ class MissingClass(RefusedPart):
     """A stored class name was not found in any loaded module."""
 
 
+class UnknownTag(RefusedPart):
+    """A stored value has a tag that a later release of effactor has added."""
+
+    def __init__(self, tag: str) -> None:
+        super().__init__(
+            f"a later release of effactor has written it, with the tag {quoted(tag)}, which this "
+            "release does not know; upgrade effactor"
+        )
+
+
 def refusal_of(error: Exception) -> RefusedPart:
     """Convert any exception to a `RefusedPart`.
 
