@@ -1,25 +1,30 @@
-"""A rehearsal: "0.2" is built from today's code, and is rolled out, rolled back and rolled out."""
+"""The previous release checks today's stores, and we rehearse the next release.
+
+For the rehearsal, "0.2" is built from today's code: with the mistakes that the check must notice,
+and without them. The correct one is also rolled out, rolled back and rolled out again.
+"""
 
 from __future__ import annotations
 
 import asyncio
 import os
+import re
 import shutil
 import sys
 from collections.abc import AsyncGenerator
 from contextlib import AsyncExitStack, asynccontextmanager
 from pathlib import Path
 from subprocess import PIPE
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 import pytest
 import upgraded_shop
+from cross_release import FITS, TOO_NEW, complaints_in, previous_code, python_path_of, verdicts_of
 from lives import waits
+from releases import JOURNALS, MIGRATIONS, RELEASE, ROOT, Checkout, ScratchRepository
 from upgraded_shop import durable_of, order
 from waiting import eventually
 
-import effactor
-import effactor_interpreters
 from effactor import ActorSystem
 from effactor.errors import RunTooNew
 from effactor_interpreters.durable.formats import FORMAT
@@ -30,54 +35,182 @@ if TYPE_CHECKING:
 pytestmark = pytest.mark.process
 
 NEXT: Final = FORMAT + 1
-NEW_EVENT: Final = "        event = JournalEvent(self.next_number, at, kind,"
-EDITS: Final = [
+
+
+class Edit(NamedTuple):
+    """Replaces a text that occurs once in a file."""
+
+    file: str
+    old: str
+    new: str
+
+
+DURABLE: Final = "interpreters/effactor_interpreters/durable"
+EVENTS: Final = f"{DURABLE}/events.py"
+FEATURES: Final = "tests/support/released_features.py"
+FEED: Final = "        event = JournalEvent(self.next_number, at, kind,"
+LAST_SIGNAL: Final = '            await durable.signal("patched", "begin")\n'
+NEW_EVENT: Final = [
     # A new kind of event, which comes before each signal with the value "gift".
-    ("events.py", '    "stopped",\n', '    "stopped",\n    "gift",\n'),
-    (
-        "state_machine.py",
+    Edit(EVENTS, '    "stopped",\n', '    "stopped",\n    "gift",\n'),
+    Edit(
+        f"{DURABLE}/state_machine.py",
         'case "set aside" | "continued":',
         'case "set aside" | "continued" | "gift":',
     ),
-    (
-        "state_machine.py",
-        NEW_EVENT,
-        f"""        if body == '"gift"': self._feed_new(at, "gift")\n{NEW_EVENT}""",
+    Edit(
+        f"{DURABLE}/state_machine.py",
+        FEED,
+        f"""        if body == '"gift"': self._feed_new(at, "gift")\n{FEED}""",
     ),
-    ("formats.py", f"\nFORMAT: Final = {FORMAT}", f"\nFORMAT: Final = {NEXT}"),
-    ("formats.py", "int]] = {", f'int]] = {{"gift": {NEXT}, '),
+    # An old program gets that event, and so does a new one.
+    Edit(
+        FEATURES,
+        "PROGRAMS: Final[list[Any]] = [",
+        '@program\ndef wrapped():\n    yield from free_signal("wrapping")\n'
+        '    yield from free_signal("go")\nPROGRAMS: Final[list[Any]] = [wrapped,',
+    ),
+    Edit(
+        FEATURES,
+        LAST_SIGNAL,
+        f"""{LAST_SIGNAL}
+            await durable.start(waiting(), id="old program")
+            await durable.signal("old program", "go", "gift")
+            await durable.result("old program")
+            await durable.start(wrapped(), id="new program")
+            await durable.signal("new program", "wrapping", "gift")
+            await _until(durable, "new program", "'go'")
+            await durable.signal("patched", "wrapping", "gift")
+""",
+    ),
+]
+ITS_FORMAT: Final = [
+    Edit(f"{DURABLE}/formats.py", f"\nFORMAT: Final = {FORMAT}", f"\nFORMAT: Final = {NEXT}"),
+    Edit(f"{DURABLE}/formats.py", "int]] = {", f'int]] = {{"gift": {NEXT}, '),
+]
+NEW_FIELDS: Final = [
     # A new field in a record with names, and in a record with an order. All runs get both.
-    (
-        "events.py",
+    Edit(
+        EVENTS,
         "    rejected_results: int = 0\n",
         '    rejected_results: int = 0\n    release: str = "0.2"\n',
     ),
-    ("events.py", '    child: str = ""\n', '    child: str = ""\n    release: str = "0.2"\n'),
-    # The column of the migration.
-    ("sql/journal.py", "SET state = $2,", "SET ended_by = '0.2', state = $2,"),
+    Edit(EVENTS, '    child: str = ""\n', '    child: str = ""\n    release: str = "0.2"\n'),
 ]
-MIGRATION: Final = "ALTER TABLE effactor_runs ADD COLUMN ended_by text;\n"
+
+
+def copy_code(folder: Path) -> Path:
+    for part in "effactor", "interpreters", "tests/support":
+        shutil.copytree(ROOT / part, folder / part)
+    shutil.copy(ROOT / "pyproject.toml", folder)
+    return folder
+
+
+def apply(code: Path, edits: list[Edit]) -> None:
+    for edit in edits:
+        file = code / edit.file
+        text = file.read_text(encoding="utf-8")
+        assert text.count(edit.old) == 1, f"adapt this edit to {edit.file}: {edit.old!r}"
+        file.write_text(text.replace(edit.old, edit.new), encoding="utf-8")
+
+
+def add_migration(code: Path, sql: str) -> None:
+    number = len(list((code / MIGRATIONS).glob("*.sql"))) + 1
+    (code / MIGRATIONS / f"{number:04}_next.sql").write_text(sql, encoding="utf-8")
+
+
+def rename_column(code: Path, table: str, old: str, new: str) -> None:
+    for file in (code / "interpreters").rglob("*.py"):
+        text = file.read_text(encoding="utf-8")
+        if old in text:
+            file.write_text(re.sub(rf"\b{old}\b", new, text), encoding="utf-8")
+    add_migration(code, f"ALTER TABLE {table} RENAME COLUMN {old} TO {new};")
+
+
+def rename_field_of_reactions(code: Path, old: str, new: str) -> None:
+    """Store a field under a new name, and still read the old name, as a careful author would."""
+    parse = "            parts = from_json(text)\n"
+    fall_back = f'            if "{new}" in parts: parts["{old}"] = parts.pop("{new}")\n'
+    write = Edit(EVENTS, f'            "{old}": ', f'            "{new}": ')
+    apply(code, [write, Edit(EVENTS, parse, parse + fall_back)])
 
 
 def build_next_release(folder: Path) -> Path:
-    for package in effactor, effactor_interpreters:
-        shutil.copytree(package.__path__[0], folder / package.__name__)
-    root = folder / "effactor_interpreters"
-    for name, old, new in EDITS:
-        file = root / "durable" / name
-        text = file.read_text(encoding="utf-8")
-        assert text.count(old) == 1, f"adapt this edit to {name}: {old!r}"
-        file.write_text(text.replace(old, new), encoding="utf-8")
-    migrations = root / "storage/migrations"
-    number = len(list(migrations.glob("*.sql"))) + 1
-    (migrations / f"{number:04}_ended_by.sql").write_text(MIGRATION, encoding="utf-8")
+    code = copy_code(folder)
+    new_column = Edit(
+        f"{DURABLE}/sql/journal.py", "SET state = $2,", "SET ended_by = '0.2', state = $2,"
+    )
+    apply(code, [*NEW_EVENT, *ITS_FORMAT, *NEW_FIELDS, new_column])
+    add_migration(code, "ALTER TABLE effactor_runs ADD COLUMN ended_by text;")
+    return code
+
+
+# ---------------------------------------------------------------- the previous release checks
+
+
+def test_each_run_fits_the_previous_release_or_is_too_new_for_it(tmp_path: Path) -> None:
+    """If this fails, see "Change a stored record" in CONTRIBUTING.md."""
+    previous = previous_code(Checkout(ROOT), tmp_path / "previous")
+    verdicts = verdicts_of(previous, ROOT, tmp_path / "stores")
+    assert complaints_in(verdicts) == {}
+    assert FITS in verdicts.values()
+
+
+@pytest.fixture(scope="module")
+def released(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """Today's code, tagged in a scratch repository, and installed from that tag."""
+    repository = ScratchRepository(copy_code(tmp_path_factory.mktemp("repository")))
+    shutil.copytree(ROOT / JOURNALS / RELEASE, repository.root / JOURNALS / RELEASE)
+    shutil.copy(ROOT / JOURNALS / f"{RELEASE}.sql", repository.root / JOURNALS)
+    repository.write(".gitignore", "__pycache__\n")
+    repository.publish(RELEASE)
+    repository.commit("99.0.0.dev0")
+    folder = tmp_path_factory.mktemp("released")
+    assert previous_code(repository.checkout, folder) == folder
     return folder
+
+
+def test_the_previous_release_accepts_a_correct_change(released: Path, tmp_path: Path) -> None:
+    verdicts = verdicts_of(released, build_next_release(tmp_path), tmp_path / "stores")
+    assert complaints_in(verdicts) == {}
+    too_new = {run for run, verdict in verdicts.items() if verdict == TOO_NEW}
+    assert too_new == {"service: patched", "service: old program", "service: new program"}
+
+
+def test_the_previous_release_notices_an_event_without_a_format(
+    released: Path, tmp_path: Path
+) -> None:
+    apply(copy_code(tmp_path), NEW_EVENT)
+    complaints = complaints_in(verdicts_of(released, tmp_path, tmp_path / "stores"))
+    assert complaints.keys() == {"service: patched", "service: old program", "service: new program"}
+    assert all("damaged" in complaint for complaint in complaints.values())
+
+
+def test_the_previous_release_notices_a_renamed_column(released: Path, tmp_path: Path) -> None:
+    rename_column(copy_code(tmp_path), "effactor_events", "is_settled", "is_complete")
+    # `check` does not read this column.
+    rename_column(tmp_path, "effactor_limits", "rests_until", "resting_until")
+    complaints = complaints_in(verdicts_of(released, tmp_path, tmp_path / "stores"))
+    assert complaints["service"].startswith("check raises StoreFailed")
+    assert complaints["limits.rests_until in columns"] == "is no longer stored"
+
+
+def test_the_previous_release_notices_a_renamed_field(released: Path, tmp_path: Path) -> None:
+    rename_field_of_reactions(copy_code(tmp_path), "received", "taken")
+    # A replay does not compare this field.
+    rename_field_of_reactions(tmp_path, "attempts", "attempt_numbers")
+    complaints = complaints_in(verdicts_of(released, tmp_path, tmp_path / "stores"))
+    assert "is stuck" in complaints["service: patched"]
+    assert complaints["attempts in Reaction"] == "is no longer stored"
+
+
+# ---------------------------------------------------------------- both releases work
 
 
 @asynccontextmanager
 async def worker(url: str, release: Path | None = None) -> AsyncGenerator[None]:
     """Run a worker of today's code or of another *release*. It must log no warning."""
-    variables = {} if release is None else {"PYTHONPATH": str(release)}
+    variables = {} if release is None else {"PYTHONPATH": python_path_of(release)}
     command = sys.executable, upgraded_shop.__file__, url
     process = await asyncio.create_subprocess_exec(
         *command, stdin=PIPE, stdout=PIPE, stderr=PIPE, env=os.environ | variables

@@ -1,9 +1,13 @@
-"""Write what this release stores to tests/durable/journals. It starts Postgres and Temporal."""
+"""Write what this release stores to tests/durable/journals. It starts Postgres and Temporal.
+
+It refuses to run unless the version is a development version whose release has no tag.
+"""
 
 import asyncio
 import json
 import logging
 import sqlite3
+import sys
 import tempfile
 from contextlib import closing
 from pathlib import Path
@@ -13,7 +17,7 @@ from released_features import Stores, begin, finish
 from released_messages import samples
 from released_runs import JOURNALS, dump, first_life, load, second_life
 from released_stores import dump_histories, in_the_past, without_this_machine
-from releases import RELEASE
+from releases import RELEASE, ROOT, Checkout, UnknownHistory
 from stored_names import declared_records, declared_words
 from temporal_node import new_temporal
 
@@ -56,7 +60,17 @@ def write_temporal(path: Path) -> None:
         write(f"{RELEASE}/temporal.jsonl", asyncio.run(dump_histories(stores.runs, runs)))
 
 
+def refuse_published_version() -> None:
+    try:
+        reason = Checkout(ROOT).why_journals_are_final()
+    except UnknownHistory as error:
+        reason = str(error)
+    if reason:
+        sys.exit(f"write_journal.py has changed nothing, because {reason}")
+
+
 if __name__ == "__main__":
+    refuse_published_version()
     logging.disable()  # runs fail and get stuck on purpose
     write(f"{RELEASE}/names.json", {"records": declared_records(), "words": declared_words()})
     write(f"{RELEASE}/messages.json", samples())

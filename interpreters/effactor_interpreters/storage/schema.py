@@ -13,7 +13,10 @@ To change the tables, add a file with the next number, such as "0002_priorities.
   would otherwise become ambiguous.
 * `check` runs before the migration, so its queries must not need the new file.
 * If earlier releases cannot work with the result, add a line such as `-- format: 7` to the file.
-  They then refuse the store when they start.
+  They then refuse the store when they start. That ends the promise of a rolling upgrade, so the
+  test of the previous release fails.
+
+tests/storage/test_migration_rules.py lists the forms of statement that these rules allow.
 
 Invariants:
 
@@ -72,9 +75,14 @@ def migration_files() -> dict[str, str]:
 @cache
 def all_changes() -> tuple[SchemaChange, ...]:
     """Return the statements of all migrations, in order."""
+    return changes_in(migration_files())
+
+
+def changes_in(migrations: dict[str, str]) -> tuple[SchemaChange, ...]:
+    """Split *migrations*, which maps file names to SQL, into statements."""
     changes: list[SchemaChange] = []
     store_format = FIRST_STORE_FORMAT
-    for name, text in sorted(migration_files().items()):
+    for name, text in sorted(migrations.items()):
         if raised := re.search(r"^-- format: (\d+)$", text, re.MULTILINE):
             store_format = int(raised[1])
         without_comments = re.sub(r"\s*--.*", "", text)
