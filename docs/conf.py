@@ -10,6 +10,7 @@ import sys
 import tomllib
 import typing
 from html import escape
+from importlib import import_module
 from importlib.metadata import version as installed_version
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -306,9 +307,19 @@ def link_to_copies_of_notebooks(_app: Sphinx, _page: str, source: list[str]) -> 
     source[0] = source[0].replace("](../../notebooks/", "](../notebooks/")
 
 
+def load_lazy_names(app: Sphinx) -> None:
+    """Load all names of the public modules, because autodoc finds only those that `dir` lists."""
+    for page in Path(app.srcdir, "reference").glob("*.md"):
+        for name in re.findall(r"automodule:: (\S+)", page.read_text(encoding="utf-8")):
+            module = import_module(name)
+            for public_name in getattr(module, "__all__", ()):
+                getattr(module, public_name)
+
+
 def setup(app: Sphinx) -> None:
     """Register what is above."""
     app.connect("builder-inited", copy_notebooks)
+    app.connect("builder-inited", load_lazy_names)
     app.connect("source-read", link_to_copies_of_notebooks)
     app.connect("missing-reference", link_to_public_name)
     app.connect("autodoc-process-docstring", leave_out_rules)

@@ -20,6 +20,11 @@ def public_names(
     Put the call under `if not TYPE_CHECKING:`. A type checker that sees a module-level
     `__getattr__` accepts every name, including misspelled ones.
 
+    `dir` lists a lazy name only once it is loaded, because some tools read each name that `dir`
+    lists in each imported module, and would thereby import all of effactor. freezegun does that in
+    `_get_module_attributes`: https://github.com/spulec/freezegun/blob/1.5.5/freezegun/api.py
+    At an interactive prompt it lists all names, for completion and `help`.
+
     Args:
         homes: Maps each lazily loaded name to the module that defines it.
         submodules: Submodules to import when they are first accessed as attributes.
@@ -44,7 +49,11 @@ def public_names(
         raise AttributeError(text, name=name, obj=sys.modules[module])
 
     def names() -> list[str]:
-        return sorted({*sys.modules[module].__all__, *submodule_names})
+        public = {*sys.modules[module].__all__, *submodule_names}
+        is_interactive = hasattr(sys, "ps1")
+        if is_interactive:
+            return sorted(public)
+        return sorted(public & vars(sys.modules[module]).keys())
 
     return load, names
 

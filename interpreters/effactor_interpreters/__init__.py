@@ -18,11 +18,3 @@ Each package imports only from the packages listed before it:
 Does not belong here: the values that describe actors, programs and faults; agents, flows and the
 command line (they are in the package `effactor`).
 """
-
-from __future__ import annotations
-
-import logging
-
-# If logging is not configured, Python prints errors and warnings to stderr. Simulated actors often
-# fail on purpose, so this handler keeps their log lines off stderr.
-logging.getLogger("effactor.simulation").addHandler(logging.NullHandler())

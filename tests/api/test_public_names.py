@@ -106,8 +106,8 @@ def test_a_public_module_shows_its_public_names(module: Any) -> None:
     if module is effactor:
         shown += PARTS
     assert len({*shown}) == len(shown)
-    assert [name for name in dir(module) if not name.startswith("_")] == sorted(shown)
     assert all(getattr(module, name) is not None for name in shown)
+    assert [name for name in dir(module) if not name.startswith("_")] == sorted(shown)
     with pytest.raises(AttributeError, match=f"module '{module.__name__}' has no attribute 'no'"):
         _ = module.no
 
@@ -140,6 +140,7 @@ def test_help_needs_no_extra() -> None:
 import inspect, pydoc, sys
 extras = "langchain_core", "msgspec", "opentelemetry", "pydantic_ai", "redis", "yaml"
 sys.modules |= dict.fromkeys(extras)  # as if they were not installed
+sys.ps1 = ">>> "  # as at a prompt
 import effactor.interpreters
 modules = [effactor, *(each for _, each in inspect.getmembers(effactor, inspect.ismodule))]
 for module in modules:
@@ -184,3 +185,40 @@ def test_the_methods_that_the_guides_name_are_listed_and_documented(name: str, k
     methods = [method for method in sorted(named) if hasattr(kind, method)]
     assert [method for method in methods if method not in dir(kind)] == []
     assert [method for method in methods if not inspect.getdoc(getattr(kind, method))] == []
+
+
+@pytest.mark.process
+def test_a_tool_that_reads_all_names_of_all_modules_imports_nothing() -> None:
+    program = """
+import inspect, pickle, sys, unittest, warnings
+import effactor.agents, effactor.errors, effactor.interpreters, effactor.testing
+before = set(sys.modules)
+for name in before:
+    if name.startswith("effactor"):
+        for _, value in inspect.getmembers(sys.modules[name]):  # as freezegun does
+            inspect.isclass(value)
+            hasattr(value, "__wrapped__")
+with unittest.TestCase().assertWarns(UserWarning):
+    warnings.warn("a warning")
+pickle.whichmodule(object(), "nowhere")
+print(sorted(sys.modules.keys() - before))
+from effactor import *
+print(ActorSystem.__name__, "ActorSystem" in dir(effactor))
+"""
+    done = subprocess.run(
+        [sys.executable, "-c", program], capture_output=True, text=True, check=False
+    )
+    assert done.stderr == ""
+    assert done.stdout == "[]\nActorSystem True\n"
+
+
+@pytest.mark.parametrize("is_interactive", [False, True])
+def test_only_a_prompt_lists_names_that_are_not_loaded(
+    monkeypatch: pytest.MonkeyPatch, is_interactive: bool
+) -> None:
+    assert effactor.run_free is not None
+    monkeypatch.delitem(vars(effactor), "run_free")
+    monkeypatch.setattr(sys, "ps1", ">>> ", raising=False)
+    if not is_interactive:
+        monkeypatch.delattr(sys, "ps1")
+    assert ("run_free" in dir(effactor)) == is_interactive

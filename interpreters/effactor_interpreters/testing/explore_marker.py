@@ -24,8 +24,9 @@ from effactor_interpreters.testing.scenarios import (
     set_up_shared,
     shared_async_fixtures,
 )
-from effactor_interpreters.testing.server_options import SERVER_OPTIONS, ServerOptions
+from effactor_interpreters.testing.server_options import ServerOptions
 from effactor_interpreters.testing.shared_loops import SharedLoopWatch
+from effactor_interpreters.testing.stash_keys import SERVER_OPTIONS
 
 if TYPE_CHECKING:
     from effactor_interpreters.testing.session_summary import Finding

@@ -32,9 +32,6 @@ class TimeoutSettings(Protocol):
     def _replace(self, *, timeout: float) -> Self: ...
 
 
-TIMEOUT_SETTINGS: Final = pytest.StashKey[TimeoutSettings]()
-
-
 def _reader(read: Callable[[str], T], what: str, fits: Callable[[T], bool]) -> Callable[[str], T]:
     def checked(text: str) -> T:
         with suppress(ValueError):
@@ -93,6 +90,64 @@ def add_options(parser: pytest.Parser) -> None:
         action="store_true",
         help="delete the saved tokens of tests that pass now",
     )
+    parser.addini(
+        "effactor_accepted_races",
+        "known findings of --races, such as POST /votes poll.count; --races prints these lines",
+        type="linelist",
+    )
+
+
+def has_unknown_races(parser: pytest.Parser, arguments: list[str]) -> bool:
+    """Return whether the arguments have `--races`, and nobody has defined that option so far."""
+    try:
+        _, unknown = parser.parse_known_and_unknown_args(arguments)
+    except pytest.UsageError:
+        return False  # pytest reports the mistake when it parses the arguments itself
+    return any(argument.partition("=")[0] == "--races" for argument in unknown)
+
+
+def add_races_option(parser: pytest.Parser, arguments: list[str]) -> bool:
+    """Register `--races` if this session needs it, and return whether we have done so.
+
+    pytest cannot start if two parties define one option, and a project may have its own `--races`.
+    So call this function after the first `conftest.py` files are loaded. Even then, a further
+    `conftest.py` may define the option, so we leave it out unless the user has asked for it.
+    """
+    if "--help" in arguments or "-h" in arguments:
+        arguments = ["--races=", *arguments]
+    if not has_unknown_races(parser, arguments):
+        return False
+    parser.getgroup("effactor").addoption(
+        "--races",
+        dest="effactor_races",
+        action="append",
+        nargs="?",
+        const="",
+        metavar="URL",
+        help="send each test's requests again in concurrent pairs, and report outcomes that never "
+        "occur sequentially; SQLite needs no URL; for Postgres or Redis, this rewrites the "
+        "database at URL, and restores it; may be given more than once",
+    )
+    return True
+
+
+def races_urls(config: pytest.Config) -> list[str]:
+    """Return the value of each `--races` of the command line, or "" for one without a URL."""
+    return config.getoption("effactor_races", None) or []
+
+
+def given_options(config: pytest.Config) -> list[str]:
+    """Return the names of our options that the command line has."""
+    given = [
+        f"--effactor-{name.replace('_', '-')}"
+        for name in (*_PARSERS, "replay")
+        if config.getoption(f"effactor_{name}") is not None
+    ]
+    if config.getoption("effactor_forget_fixed"):
+        given.append("--effactor-forget-fixed")
+    if races_urls(config):
+        given.append("--races")
+    return given
 
 
 def ini_settings(config: pytest.Config) -> dict[str, Any]:

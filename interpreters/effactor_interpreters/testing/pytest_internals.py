@@ -12,9 +12,7 @@ https://github.com/pytest-dev/pytest/blob/9.2.0/src/_pytest/unittest.py
 
 from __future__ import annotations
 
-from typing import Any, Final
-
-import pytest
+from typing import Final
 
 from effactor._internal.private_names import Defined, PrivateNames, Used
 
@@ -45,13 +43,4 @@ _PYTEST.check()
 from _pytest.fixtures import resolve_fixture_function  # noqa: E402
 from _pytest.unittest import TestCaseFunction  # noqa: E402
 
-__all__ = ["TestCaseFunction", "module_of_fixture", "resolve_fixture_function"]
-
-
-def module_of_fixture(item: pytest.Function, name: str) -> str | None:
-    """Return the name of the module that defines the fixture, or None if the test lacks it."""
-    node: Any = item  # `Any` lets us access private attributes
-    definitions = node._fixtureinfo.name2fixturedefs.get(name)  # noqa: SLF001
-    if not definitions:
-        return None
-    return str(definitions[-1].func.__module__)  # the last definition overrides the others
+__all__ = ["TestCaseFunction", "resolve_fixture_function"]

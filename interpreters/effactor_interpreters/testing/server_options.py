@@ -35,9 +35,6 @@ class ServerOptions:
     reset: Callable[[], object] | None = None
 
 
-SERVER_OPTIONS: Final = pytest.StashKey[ServerOptions]()
-
-
 def add_server_options(parser: pytest.Parser) -> None:
     """Register the ini settings `effactor_servers` and `effactor_reset`."""
     parser.addini(

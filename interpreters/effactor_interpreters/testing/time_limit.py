@@ -30,7 +30,7 @@ from typing import TYPE_CHECKING, Final
 from effactor_interpreters.fibers.source_lines import is_user_file
 from effactor_interpreters.simulation.exploration.interruption import SearchInterrupted
 from effactor_interpreters.simulation.internals.current import is_simulated
-from effactor_interpreters.testing.options import TIMEOUT_SETTINGS
+from effactor_interpreters.testing.stash_keys import TIMEOUT_SETTINGS
 
 if TYPE_CHECKING:
     from collections.abc import Generator

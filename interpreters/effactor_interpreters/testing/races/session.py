@@ -44,7 +44,7 @@ from typing import Any, Final, NoReturn, TypeAlias
 import pytest
 
 from effactor_interpreters.simulation.choices.servers import ServerUrl
-from effactor_interpreters.testing.options import TIMEOUT_SETTINGS, ini_settings
+from effactor_interpreters.testing.options import ini_settings, races_urls
 from effactor_interpreters.testing.races import django_support
 from effactor_interpreters.testing.races.blocked_sockets import remember_real_sockets
 from effactor_interpreters.testing.races.child_process import (
@@ -89,6 +89,7 @@ from effactor_interpreters.testing.races.shared_connections import (
 from effactor_interpreters.testing.races.sqlite_copies import CONNECTOR
 from effactor_interpreters.testing.races.start import HAS_DROPPED_WORKERS
 from effactor_interpreters.testing.races.summary import NO_REQUEST, Summary
+from effactor_interpreters.testing.stash_keys import TIMEOUT_SETTINGS
 
 SCHEDULES: Final = 20
 """How many statement orders we try for each pair, unless `--effactor-schedules` is given."""
@@ -161,7 +162,7 @@ class RaceSession:
         except ValueError as error:
             raise pytest.UsageError(f"effactor_accepted_races: {error}") from None
         try:
-            self._named = NamedDatabases(config.getoption("races") or ())
+            self._named = NamedDatabases(races_urls(config))
         except ValueError as error:
             raise pytest.UsageError(f"--races: {error}") from None
         self._config = config

@@ -92,7 +92,7 @@ class Connector:
         self._copies: dict[str, Path] = {}
         self._with_foreign_keys: frozenset[str] = frozenset()
 
-    def install(self, at_end: Callable[[Callable[[], None]], None]) -> None:
+    def install(self, at_end: Callable[[Callable[[], None]], object]) -> None:
         """Patch `sqlite3.connect`, unless it is already patched.
 
         *at_end* is called to register the cleanup function that removes the patch.

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from contextlib import ExitStack
+from itertools import pairwise
 from typing import Final
 
 import pytest
@@ -12,21 +14,30 @@ from effactor_interpreters.testing.races.sqlite_copies import CONNECTOR
 HAS_DROPPED_WORKERS: Final = pytest.StashKey[bool]()
 
 
-def before_conftests(config: pytest.Config, arguments: list[str]) -> None:
+def before_conftests(config: pytest.Config, arguments: list[str], cleanups: ExitStack) -> None:
     """Prepare `--races` before any `conftest.py` is imported.
 
-    Start tracking SQLite connections. Also rewrite `--races tests/`, so that pytest does not parse
-    the path as the option's URL.
+    Track SQLite connections until *cleanups* is closed. Also correct the paths in which pytest
+    looks for `conftest.py`. It has parsed the arguments without knowing the option, so it may have
+    taken the URL for a path, or missed a path.
     """
     remember_real_sockets()
-    CONNECTOR.install(config.add_cleanup)
+    CONNECTOR.install(cleanups.callback)
+    paths: list[str] = config.known_args_namespace.file_or_dir
+    for argument, following in pairwise(arguments):
+        if argument != "--races" or following.startswith("-"):
+            continue
+        if following in paths:
+            paths.remove(following)
+        if "://" not in following:
+            paths.append(following)
+
+
+def detach_paths(arguments: list[str]) -> None:
+    """Rewrite `--races tests/`, so that pytest does not parse the path as the option's URL."""
     for index, following in enumerate(arguments[1:]):
         if arguments[index] == "--races" and "://" not in following:
             arguments[index] = "--races="
-            if not following.startswith("-"):
-                # pytest has already parsed the arguments once, and missed this path. Add it, so
-                # that pytest looks for `conftest.py` there.
-                config.known_args_namespace.file_or_dir.append(following)
 
 
 def without_workers(config: pytest.Config) -> None:

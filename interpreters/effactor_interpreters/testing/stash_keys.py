@@ -1,0 +1,16 @@
+"""The keys under which several modules of the plugin share data about a test.
+
+They are not beside their types, because those modules must load on pytest 6, which has no stash.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+import pytest
+
+from effactor_interpreters.testing.options import TimeoutSettings
+from effactor_interpreters.testing.server_options import ServerOptions
+
+SERVER_OPTIONS: Final = pytest.StashKey[ServerOptions]()
+TIMEOUT_SETTINGS: Final = pytest.StashKey[TimeoutSettings]()
