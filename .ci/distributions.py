@@ -144,6 +144,7 @@ def main(folder: Path) -> None:
         run(python.with_name("effactor"), "run", "smoke:count", cwd=folder)
         run(python.with_name("pytest"), "--strict-markers", "smoke.py", cwd=folder)
         print(f"{file.name}: {file.stat().st_size // 1024:,} KiB, passed")
+    run(sys.executable, ROOT / ".ci/old_pytest.py", UV, wheel, cwd=folder)
     follow_readme(wheel, folder / "readme")
 
 

@@ -1,6 +1,6 @@
 """Check that the wheel does not disturb a project that has an old pytest, or freezegun.
 
-`distributions.py` calls it with the paths of uv and of the wheel, in an empty folder.
+`distributions.py` calls it with the paths of uv and of the wheel, in a temporary folder.
 """
 
 # ruff: noqa: S603 - it starts uv and pytest
@@ -55,7 +55,7 @@ def main(uv: str, wheel: str) -> None:
         install = [uv, "pip", "install", "--quiet", "--python", "venv"]
         subprocess.run([*install, wheel, "freezegun==1.5.5", *release], check=True)
         expect(["test_project.py"], "2 passed", "1 error", refusal)
-        expect(["--races"], f"--races {refusal}")
+        expect(["test_project.py", "--races"], f"--races {refusal}")
         expect(["test_project.py", "-p", "no:effactor"], "2 passed", "fixture 'sim' not found")
 
 

@@ -153,6 +153,27 @@ def test_another_plugin_may_repeat_a_test_from_within_the_protocol(
     assert run(*OURS).ret == pytest.ExitCode.OK
 
 
+def test_a_frozen_exception_of_a_shared_fixture_reaches_the_test(
+    run: Run, pytester: pytest.Pytester
+) -> None:
+    pytester.makepyfile(
+        """
+        import dataclasses, pytest
+
+        @dataclasses.dataclass(frozen=True)
+        class NoSignal(Exception): pass
+
+        @pytest.fixture(scope="module")
+        def network(): raise NoSignal
+
+        def test_it(request):
+            with pytest.raises(NoSignal):
+                request.getfixturevalue("network")
+        """
+    )
+    run(*OURS).assert_outcomes(passed=1)
+
+
 @pytest.mark.process
 def test_a_session_of_another_project_sees_no_trace_of_effactor(
     pytester: pytest.Pytester, monkeypatch: pytest.MonkeyPatch
@@ -204,7 +225,9 @@ def test_a_session_of_another_project_sees_no_trace_of_effactor(
     pytester.runpytest_subprocess(*OURS, "-Werror", *options).assert_outcomes(passed=7)
 
 
-@pytest.fixture(params=[(pytest, "7.4.4", "8.0"), (pluggy, "1.2.0", "1.3")], ids=["pytest", "pluggy"])
+@pytest.fixture(
+    params=[(pytest, "7.4.4", "8.0"), (pluggy, "1.2.0", "1.3")], ids=["pytest", "pluggy"]
+)
 def advice(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> str:
     """Pretend that pytest or pluggy is too old, and return the end of the expected error."""
     library, version, needed = request.param

@@ -9,7 +9,7 @@ from __future__ import annotations
 import signal
 import sys
 from collections import Counter
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, closing, contextmanager
 from dataclasses import asdict
 from importlib import import_module
 from threading import current_thread, main_thread
@@ -116,7 +116,11 @@ def pytest_fixture_setup(fixturedef: pytest.FixtureDef[object]) -> Generator[Non
     __tracebackhide__ = True
     if fixturedef.scope == "function":
         return (yield)
-    with without_complaints():
+    # `closing` keeps the fixture's exception away from `contextmanager`, which would assign to its
+    # `__traceback__`, and thereby replace an exception that is a frozen dataclass with another:
+    # https://github.com/python/cpython/blob/v3.11.7/Lib/contextlib.py
+    with closing(ExitStack()) as stack:
+        stack.enter_context(without_complaints())
         return (yield)
 
 
