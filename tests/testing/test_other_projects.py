@@ -110,6 +110,13 @@ def test_the_help_shows_our_races_unless_the_project_has_its_own(
     assert "send each test's requests again" not in result.stdout.str()
 
 
+def test_the_url_of_our_races_is_not_taken_for_a_path(run: Run, pytester: pytest.Pytester) -> None:
+    pytester.makeini("[pytest]\ntestpaths = track")
+    pytester.makepyfile(**{"track/conftest": OWN_RACES.replace("--races", "--heats")})
+    result = run(*OURS, "--races", "postgresql://127.0.0.1/track", "--help")
+    assert "--heats" in result.stdout.str()
+
+
 @pytest.mark.parametrize(
     "plugins", [("-p", "phones", *OURS), (*OURS, "-p", "phones")], ids=["earlier", "later"]
 )
