@@ -21,7 +21,7 @@ from pathlib import Path
 import yaml
 from packaging.version import Version
 
-from effactor._internal.addresses import is_placeholder
+from effactor_interpreters.testing.addresses import is_placeholder
 
 # The pages that help a reader before the first release say so with these words.
 BEFORE_THE_FIRST_RELEASE = "on PyPI yet"

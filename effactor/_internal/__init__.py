@@ -1,7 +1,6 @@
 """Helpers that several packages share. Nothing here is public.
 
 * `arguments`: checks of counts, durations and types; "did you mean"; the error for a missing extra
-* `addresses`: links to the documentation, for messages
 * `quoting`: how a value is shortened and redacted in errors, logs and reports; passwords in URLs
 * `output_encoding`: escapes the characters of a trace or report that stdout cannot encode
 * `annotated_text`: strings that also keep the values from which they were formatted

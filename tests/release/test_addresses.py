@@ -10,7 +10,7 @@ from urllib.parse import urlsplit
 
 import pytest
 
-from effactor._internal.addresses import is_placeholder, link_to_guide
+from effactor_interpreters.testing.addresses import is_placeholder, link_to_guide
 
 ROOT: Final = Path(__file__).parents[2]
 IN_THE_REPOSITORY: Final = "in effactor's repository, docs/testing/ci.md#baseline"

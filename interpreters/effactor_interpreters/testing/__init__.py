@@ -23,6 +23,7 @@ Also here:
 
 * `hypothesis_worlds`: `worlds()`, with which Hypothesis draws schedules
 * `laws`: `check_laws`, which checks programs against the laws of the `returns` library
+* `addresses`: links to the documentation, for reports
 * `crash_sweep`: crashes a durable run at each possible point
 * `races`: `explore_races` and `pytest --races`
 

@@ -23,7 +23,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from decimal import Decimal
 from typing import Final, NamedTuple
 
-from effactor._internal.addresses import link_to_guide
+from effactor_interpreters.testing.addresses import link_to_guide
 from effactor_interpreters.testing.races.findings import Finding
 from effactor_interpreters.testing.races.operations import changes_between
 from effactor_interpreters.testing.races.outcomes import Outcome, Row, SerialRun, Table
