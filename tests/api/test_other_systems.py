@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import re
+import subprocess
 import sys
 from collections.abc import Callable
 from contextlib import redirect_stdout
@@ -139,6 +140,27 @@ def test_what_needs_a_unix_socket_is_refused_on_windows(monkeypatch: pytest.Monk
         libpq._Relays(Mock())
     with pytest.raises(OSError, match="on Windows; name a host and a port"):
         connect_to(Mock(address="/run/redis.sock"))
+
+
+WITHOUT_UNIX_SOCKETS: Final = """
+import socket
+del socket.AF_UNIX
+from effactor.interpreters import simulate
+
+async def scenario():
+    one, other = socket.socketpair()
+    with one, other:
+        one.send(b"tea")
+        return other.recv(3)
+
+run = simulate(scenario)
+assert run.value == b"tea", run.error
+"""
+
+
+@pytest.mark.process
+def test_a_pair_of_sockets_can_be_simulated_without_unix_sockets() -> None:
+    subprocess.run([sys.executable, "-c", WITHOUT_UNIX_SOCKETS], check=True)
 
 
 def test_each_time_that_a_run_can_store_can_be_shown() -> None:

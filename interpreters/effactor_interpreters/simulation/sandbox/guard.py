@@ -121,6 +121,15 @@ def _set_handler(real: Any, _record: object, /, signalnum: int, handler: object)
     return real(signalnum, handler)
 
 
+def _ignore_wakeup_fd(_record: object, /, _fd: int, **_options: object) -> int:
+    """Replace `signal.set_wakeup_fd`, which rejects a simulated socket.
+
+    On Windows, the constructor of an event loop calls it:
+    https://github.com/python/cpython/blob/v3.11.17/Lib/asyncio/proactor_events.py
+    """
+    return -1
+
+
 class Campaign(NamedTuple):
     """The state that a series of runs shares, for example all runs of one `explore` call.
 
@@ -196,6 +205,8 @@ def _install(patches: Patches) -> None:
     refuse(vars(selectors)["_PollLikeSelector"], "register", "selector.register")
     refuse(signal, "raise_signal")
     patches.put_inside(current_record, signal, "signal", partial(_set_handler, signal.signal))
+    if sys.platform == "win32":
+        patches.put_inside(current_record, signal, "set_wakeup_fd", _ignore_wakeup_fd)
     refuse(multiprocessing.process.BaseProcess, "start", "Process.start")
     refuse(subprocess.Popen, "__init__", "subprocess.Popen")
     refuse(_thread, "start_new_thread", "start_new_thread")
