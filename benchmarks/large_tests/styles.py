@@ -41,7 +41,7 @@ def _resume(steps: Steps, reply: str) -> Request | None:
         return None
 
 
-def _names(test: PlantedTest) -> dict[int, str]:
+def names_of(test: PlantedTest) -> dict[int, str]:
     return {index: f"order_{index}" for index in range(len(test.workflows))}
 
 
@@ -50,7 +50,7 @@ def _check(test: PlantedTest, stores: Iterable[Values]) -> None:
     assert not test.race.has_happened(merged), test.race.name
 
 
-def _check_actors(test: PlantedTest, sim: Simulation) -> None:
+def check_actors(test: PlantedTest, sim: Simulation) -> None:
     _check(test, [sim.actor(ActorRef.at(f"/{name}")).values for name in SERVICES])
 
 
@@ -68,7 +68,7 @@ async def _as_tasks(test: PlantedTest, send: Callable[[Request], Awaitable[str]]
             request = _resume(steps, await send(request))
 
     async with asyncio.TaskGroup() as group:
-        for index, name in _names(test).items():
+        for index, name in names_of(test).items():
             group.create_task(order(test.steps(index)), name=name)
 
 
@@ -82,8 +82,8 @@ def programs(test: PlantedTest) -> Scenario:
     def scenario(sim: Simulation) -> None:
         for name in SERVICES:
             sim.spawn(Service, name)
-        sim.run_all([order(index).named(name) for index, name in _names(test).items()])
-        _check_actors(test, sim)
+        sim.run_all([order(index).named(name) for index, name in names_of(test).items()])
+        check_actors(test, sim)
 
     return scenario
 
@@ -94,7 +94,7 @@ def tasks(test: PlantedTest) -> Scenario:
     async def scenario(sim: Simulation) -> None:
         refs = {name: await sim.system.spawn(Service, name) for name in SERVICES}
         await _as_tasks(test, lambda request: refs[request.service].ask(request.operation))
-        _check_actors(test, sim)
+        check_actors(test, sim)
 
     return scenario
 
@@ -132,7 +132,7 @@ def threads(test: PlantedTest) -> Scenario:
     async def scenario() -> None:
         stores: dict[str, Values] = {name: {} for name in SERVICES}
         async with asyncio.TaskGroup() as group:
-            for index, name in _names(test).items():
+            for index, name in names_of(test).items():
                 group.create_task(asyncio.to_thread(order, test.steps(index), stores), name=name)
         _check(test, stores.values())
 
@@ -150,9 +150,9 @@ def durable_runs(test: PlantedTest) -> Scenario:
         for name in SERVICES:
             await sim.system.spawn(Service, name)
         async with Durable(sim.system, "shop.db", [order]) as durable:
-            runs = [durable.run(order(index), id=name) for index, name in _names(test).items()]
+            runs = [durable.run(order(index), id=name) for index, name in names_of(test).items()]
             await asyncio.gather(*runs)
-        _check_actors(test, sim)
+        check_actors(test, sim)
 
     return scenario
 

@@ -49,5 +49,5 @@ def _address_of_documentation() -> str:
     for entry in entries:
         label, _, address = entry.partition(", ")
         if label == "Documentation":
-            return address
+            return str(address)
     return ""
