@@ -222,3 +222,18 @@ def test_only_a_prompt_lists_names_that_are_not_loaded(
     if not is_interactive:
         monkeypatch.delattr(sys, "ps1")
     assert ("run_free" in dir(effactor)) == is_interactive
+
+
+@pytest.mark.process
+@pytest.mark.parametrize(
+    ("arguments", "expected"),
+    [
+        (("-c", "import effactor; effactor.ActorSytem"), "Did you mean: 'ActorSystem'?"),
+        (("-m", "pydoc", "effactor.interpreters"), "class Durable("),
+    ],
+)
+def test_a_suggestion_and_pydoc_know_the_names_that_are_not_loaded(
+    arguments: tuple[str, str], expected: str
+) -> None:
+    done = subprocess.run([sys.executable, *arguments], capture_output=True, text=True, check=False)
+    assert expected in done.stdout + done.stderr
