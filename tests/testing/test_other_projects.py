@@ -110,6 +110,15 @@ def test_the_help_shows_our_races_unless_the_project_has_its_own(
     assert "send each test's requests again" not in result.stdout.str()
 
 
+def test_the_completion_of_the_shell_knows_our_races(
+    pytester: pytest.Pytester, monkeypatch: pytest.MonkeyPatch, run: Run
+) -> None:
+    # argcomplete sets this variable, passes no arguments, and offers what the parser knows.
+    monkeypatch.setenv("_ARGCOMPLETE", "1")
+    pytester.makepyfile("def test_it(pytestconfig): assert not pytestconfig.option.effactor_races")
+    run(*OURS).assert_outcomes(passed=1)
+
+
 def test_the_url_of_our_races_is_not_taken_for_a_path(run: Run, pytester: pytest.Pytester) -> None:
     pytester.makeini("[pytest]\ntestpaths = track")
     pytester.makepyfile(**{"track/conftest": OWN_RACES.replace("--races", "--heats")})

@@ -5,6 +5,7 @@ from __future__ import annotations
 import argparse
 import difflib
 import inspect
+import os
 from contextlib import suppress
 from datetime import timedelta
 from typing import TYPE_CHECKING, Any, Final, Protocol, Self, TypeVar
@@ -106,6 +107,12 @@ def has_unknown_races(parser: pytest.Parser, arguments: list[str]) -> bool:
     return any(argument.partition("=")[0] == "--races" for argument in unknown)
 
 
+def _lists_options(arguments: list[str]) -> bool:
+    """Return whether pytest runs only to print its help, or to complete a word for the shell."""
+    # https://docs.pytest.org/en/stable/how-to/bash-completion.html
+    return "--help" in arguments or "-h" in arguments or "_ARGCOMPLETE" in os.environ
+
+
 def add_races_option(parser: pytest.Parser, arguments: list[str]) -> bool:
     """Register `--races` if this session needs it, and return whether we have done so.
 
@@ -113,7 +120,7 @@ def add_races_option(parser: pytest.Parser, arguments: list[str]) -> bool:
     So call this function after the first `conftest.py` files are loaded. Even then, a further
     `conftest.py` may define the option, so we leave it out unless the user has asked for it.
     """
-    if "--help" in arguments or "-h" in arguments:
+    if _lists_options(arguments):
         arguments = ["--races=", *arguments]
     if not has_unknown_races(parser, arguments):
         return False
