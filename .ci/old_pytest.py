@@ -38,7 +38,9 @@ def test_simulated(sim):
 
 def expect(arguments: list[str], *texts: str) -> None:
     """Run pytest, and end this script unless the output has all the texts."""
-    command = ["venv/bin/python", "-m", "pytest", "--strict-markers", *arguments]
+    # These releases rewrite assertions with `ast.Str`, which Python 3.14 has removed:
+    # https://docs.python.org/3.14/whatsnew/3.14.html#removed
+    command = ["venv/bin/python", "-m", "pytest", "--strict-markers", "--assert=plain", *arguments]
     done = subprocess.run(command, capture_output=True, text=True, check=False)
     printed = done.stdout + done.stderr
     for text in texts:
