@@ -9,7 +9,6 @@ from pathlib import Path
 from typing import Final
 
 import pytest
-import yaml
 from releases import JOURNALS, MIGRATIONS, ROOT, Checkout, ScratchRepository, UnknownHistory
 
 pytestmark = pytest.mark.process
@@ -30,13 +29,6 @@ def test_the_journals_of_published_versions_are_as_at_their_tags() -> None:
 
 def test_the_migrations_of_published_versions_are_as_at_their_tags() -> None:
     assert Checkout(ROOT).changed_migrations() == [], "restore them, and add a new file instead"
-
-
-def test_the_hosted_gate_fetches_all_tags() -> None:
-    workflow = yaml.safe_load((ROOT / ".github/workflows/ci.yml").read_bytes())
-    steps = workflow["jobs"]["part"]["steps"]
-    [checkout] = [step for step in steps if step.get("uses", "").startswith("actions/checkout@")]
-    assert checkout["with"]["fetch-depth"] == 0
 
 
 # ---------------------------------------------------------------- scratch repositories

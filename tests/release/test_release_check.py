@@ -9,10 +9,10 @@ from pathlib import Path
 from typing import Final
 
 import pytest
+from releases import ROOT, ScratchRepository
 
 pytestmark = pytest.mark.process
 
-ROOT: Final = Path(__file__).parents[2]
 PYPROJECT: Final = """
 [project]
 version = "1.4.0"
@@ -30,35 +30,23 @@ READY: Final = {
 }
 
 
-class Repository:
+class Repository(ScratchRepository):
     """A repository of its own, whose commit can be released."""
 
-    def __init__(self, folder: Path) -> None:
-        self.folder = folder
-        self.git("init")
+    def __init__(self, root: Path) -> None:
+        super().__init__(root)
         for path, text in READY.items():
-            (folder / path).parent.mkdir(parents=True, exist_ok=True)
-            (folder / path).write_text(text, encoding="utf-8")
+            self.write(path, text)
         self.commit()
 
-    def git(self, *arguments: str) -> None:
-        author = ("-c", "user.name=Ada", "-c", "user.email=ada@example.org")
-        unsigned = ("-c", "commit.gpgSign=false", "-c", "tag.gpgSign=false")
-        command = ["git", *author, *unsigned, *arguments]
-        subprocess.run(command, cwd=self.folder, capture_output=True, check=True)
-
-    def commit(self) -> None:
-        self.git("add", "--all")
-        self.git("commit", "--allow-empty", "--message", "A change")
-
     def replace(self, path: str, old: str, new: str) -> None:
-        text = (self.folder / path).read_text(encoding="utf-8")
+        text = (self.root / path).read_text(encoding="utf-8")
         assert old in text
-        (self.folder / path).write_text(text.replace(old, new, 1), encoding="utf-8")
+        self.write(path, text.replace(old, new, 1))
 
     def problems(self, *tag: str) -> list[str]:
         command = [sys.executable, str(ROOT / ".ci/release.py"), *tag]
-        done = subprocess.run(command, cwd=self.folder, capture_output=True, text=True, check=False)
+        done = subprocess.run(command, cwd=self.root, capture_output=True, text=True, check=False)
         problems = re.findall(r"(?m)^- (.*)", done.stderr)
         assert done.returncode == (1 if problems else 0), done.stderr
         return problems

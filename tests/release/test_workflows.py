@@ -35,6 +35,12 @@ def test_only_the_parts_with_ray_are_privileged() -> None:
     assert options == f"--init ${{{{ ({condition}) && '--privileged' || '' }}}}"
 
 
+def test_the_gate_fetches_all_tags() -> None:
+    steps = jobs_of("ci.yml")["part"]["steps"]
+    [checkout] = [step for step in steps if step.get("uses", "").startswith("actions/checkout@")]
+    assert checkout["with"]["fetch-depth"] == 0
+
+
 def test_a_release_is_published_only_after_its_check_and_the_gate() -> None:
     jobs = jobs_of("release.yml")
     assert jobs["publish"]["needs"] == ["build", "gate"]
