@@ -6,8 +6,9 @@ import asyncio
 import re
 import subprocess
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Generator
 from contextlib import redirect_stdout
+from dataclasses import replace
 from datetime import UTC, datetime
 from functools import partial
 from html import unescape
@@ -18,12 +19,12 @@ from unittest.mock import Mock
 
 import pytest
 
-from effactor import Actor, ActorRef, ActorSystem, free_ask, free_spawn
+from effactor import Actor, ActorRef, ActorSystem, free_ask, free_now, free_spawn, program
 from effactor._internal.unix_time import utc_datetime
 from effactor.agents import AgentActor
 from effactor.errors import EscapedEffect
 from effactor.flow import agent, to_mermaid
-from effactor.interpreters import ProcessHosts, Simulation, dry_run, explore, simulate
+from effactor.interpreters import ProcessHosts, Simulation, crash_sweep, dry_run, explore, simulate
 from effactor.traces import Trace
 from effactor_interpreters.durable.damage import EARLIEST_TIME
 from effactor_interpreters.durable.events import LATEST_TIME
@@ -52,6 +53,11 @@ def tea_order() -> Trace:
 class Shop(Actor[str]):
     def on_receive(self, message: str) -> str:
         return message
+
+
+@program
+def reads_the_clock() -> Generator[Any, Any, None]:
+    yield from free_now()
 
 
 async def sold_out(sim: Simulation) -> None:
@@ -106,6 +112,12 @@ def test_a_failure_can_be_printed_and_its_files_keep_all_characters(
     assert "&#33590;" in printed(partial(failure.html, tmp_path / "page"), encoding)
     assert "茶" in (tmp_path / "diagram").read_text(encoding="utf-8")
     assert "\\u8336" not in (tmp_path / "page").read_text(encoding="utf-8")
+
+
+def test_a_verdict_without_a_failure_can_be_printed() -> None:
+    for verdict in explore(free_now(), 1), crash_sweep(reads_the_clock()):
+        with_warning = replace(verdict, warnings=("茶",))
+        assert "warning: \\u8336" in printed(partial(str, with_warning), "cp1252")
 
 
 async def test_a_dump_uses_the_encoding_of_its_file() -> None:

@@ -91,6 +91,7 @@ def test_the_error_can_be_stored_itself() -> None:
     [
         ('{"$shop:Gone":{}}', "no class shop:Gone is loaded; import its module, or add"),
         ('{"$ErrorOfALaterPython":{"!args":[]}}', "no class ErrorOfALaterPython is loaded"),
+        ('{"$GroupOfALaterPython":{"!exceptions":[]}}', "no class GroupOfALaterPython is loaded"),
         ('{"$ValueError":[]}', "expected dict, got list"),
         ('{"$tuple":5}', "expected list, got int"),
         ('{"$extension":["pay"]}', "only a step can refer to a function"),

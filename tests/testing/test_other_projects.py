@@ -100,12 +100,13 @@ def test_another_option_may_store_its_value_as_races(run: Run, pytester: pytest.
     run(*OURS, "--heats=3").assert_outcomes(passed=1)
 
 
+@pytest.mark.parametrize("option", ["--help", "-h"])
 def test_the_help_shows_our_races_unless_the_project_has_its_own(
-    run: Run, pytester: pytest.Pytester
+    run: Run, pytester: pytest.Pytester, option: str
 ) -> None:
-    assert "send each test's requests again" in run(*OURS, "--help").stdout.str()
+    assert "send each test's requests again" in run(*OURS, option).stdout.str()
     pytester.makeconftest(OWN_RACES)
-    result = run(*OURS, "--help")
+    result = run(*OURS, option)
     assert result.ret == pytest.ExitCode.OK
     assert "send each test's requests again" not in result.stdout.str()
 
