@@ -609,8 +609,10 @@ async def decline_with_the_other() -> None:
 @program
 def two_cards() -> Do[None]:
     card = free_call(decline_with_the_other).ensure(pure(None)).uninterruptible()
-    with suppress(ConnectionError):
+    try:  # not `suppress`, which since Python 3.12 also catches a group
         yield from gather([card, card])
+    except ConnectionError:
+        return
 
 
 @on_each_engine
