@@ -124,7 +124,8 @@ class RetryMiddleware(Middleware):
 
     async def _attempts(self, ctx: MiddlewareContext, message: object, next_fn: Next) -> object:
         clock = asyncio.get_running_loop().time
-        begun = clock()
+        # A reading of the clock costs a simulated test its claim to have tried all schedules.
+        begun = clock() if self._schedule.needs_time else 0.0
         state = self._schedule.begin()
         while True:
             try:

@@ -18,6 +18,7 @@ from shell import Shell
 from effactor.errors import EscapedEffect
 from effactor.interpreters import explore, simulate
 from effactor_interpreters.simulation.sandbox.guard import outside_simulation
+from effactor_interpreters.simulation.world.untried_delays import SEEN_ON_THE_CLOCK
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -185,7 +186,25 @@ def test_a_script_is_loaded_in_the_run_that_warms_up(url: str, redis_server: Red
     redis_server.do("SCRIPT", "FLUSH")
     verdict = explore(scenario, 1, servers=[url], reset=partial(flush, url))
     assert verdict.ok
-    assert verdict.left_out == ()
+    assert verdict.left_out == (SEEN_ON_THE_CLOCK,)  # the lock has a TTL
+
+
+@pytest.mark.search
+@pytest.mark.parametrize("option", [b"", b"PX 500"])
+def test_a_ttl_counts_as_a_reading_of_the_clock(url: str, option: bytes) -> None:
+    async def scenario() -> None:
+        # redis-py reads the clock itself, so we write the commands by hand.
+        reader, writer = await asyncio.open_connection(urlsplit(url).hostname, urlsplit(url).port)
+        for command in (b"SELECT 9", b"SET lease 1 " + option):
+            words = command.split()
+            writer.write(b"*%d\r\n" % len(words))
+            writer.write(b"".join(b"$%d\r\n%b\r\n" % (len(word), word) for word in words))
+            assert await reader.readline() == b"+OK\r\n"
+        writer.close()
+
+    verdict = explore(scenario, 1, servers=[url], reset=partial(flush, url))
+    assert verdict.ok, verdict
+    assert (SEEN_ON_THE_CLOCK in verdict.left_out) is bool(option)
 
 
 def test_a_key_expires_on_virtual_time_however_long_the_run_takes(url: str) -> None:

@@ -196,6 +196,13 @@ class ProgramJob(Job): ...
 class StreamJob(Job): ...
 
 
+@dataclass(frozen=True, repr=False)
+class LateJob(Job):
+    """A job whose handler waits for so many seconds before it replies."""
+
+    seconds: float
+
+
 def job_of(work: Work, stage: Stage, name: str) -> Job:
     kinds = {"def": PlainJob, "async": AsyncJob, "program": ProgramJob}
     return kinds[work.style](stage, name, work.steps)
@@ -234,6 +241,12 @@ class Worker(Actor[Job | Terminated]):
         yield 1
         await as_coroutine(steps, stage, name)
         yield 2
+
+    @handler
+    async def late(self, job: LateJob) -> None:
+        self._begin(job)
+        if job.seconds:
+            await asyncio.sleep(job.seconds)
 
     @handler
     def terminated(self, notice: Terminated) -> None:

@@ -97,6 +97,7 @@ class IdleRule:
     _timer: TimerHandle | None = None
 
     recurs: ClassVar[bool] = True  # tells the simulator that this timer may repeat forever
+    is_postponable: ClassVar[bool] = True  # tells the simulator that messages move its deadline
 
     def begin(self, cell: Cell) -> None:
         """Start the idle timer, unless it is already running."""

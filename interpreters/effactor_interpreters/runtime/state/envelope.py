@@ -407,9 +407,12 @@ class MessageEnvelope:
         if self.timer is not None and self.timer.is_cancelled:
             return MessageDropped(self.cell.full_path, self.message, TIMER_CANCELLED)
         time_to_live = self.time_to_live
-        if time_to_live is not None and self.cell.system.time() - self.sent > time_to_live:
-            return self.expired_error()
-        return None
+        if time_to_live is None:
+            return None
+        system = self.cell.system
+        seconds_left = time_to_live - (system.time() - self.sent)
+        system.world.on_time_compared(seconds_left)
+        return self.expired_error() if seconds_left < 0 else None
 
     @property
     def time_to_live(self) -> float | None:

@@ -31,9 +31,15 @@ class Restarts:
         now = world.clock()
         times = self._times
         window = to_seconds(strategy.within_seconds)
+        limit = strategy.max_restarts
+        if limit and len(times) >= limit:
+            world.on_time_compared(times[-limit] + window - now)
+        if times and strategy.backoff is not None:
+            # The backoff begins anew once the latest restart has left the window.
+            needs_time = strategy.backoff.needs_time
+            world.on_time_compared(0 if needs_time else times[-1] + window - now)
         while times and now - times[0] > window:
             times.popleft()
-        limit = strategy.max_restarts
         if limit is not None and len(times) >= limit:
             return f"stopped after more than {limit} restarts in {window:g} s"
         delay = 0.0

@@ -75,6 +75,14 @@ class World(Protocol):
         """Return the time of day, in UTC."""
         ...
 
+    def on_time_compared(self, seconds_left: float) -> None:
+        """Tell the simulator that a decision depends on a time limit that has no timer.
+
+        Args:
+            seconds_left: The time until the limit. It is negative if the limit has passed,
+                and 0 if any time could be the limit.
+        """
+
     def call_later(self, seconds: float, callback: Callable[[], None], what: str) -> TimerHandle:
         """Call *callback* after *seconds*.
 

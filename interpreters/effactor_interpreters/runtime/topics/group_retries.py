@@ -329,6 +329,8 @@ class MessageAttempts:
             return None
         chance = system.world.random.random() if rules.pause.needs_chance else 0.0
         elapsed = system.loop.time() - self._began
+        if rules.pause.needs_time:
+            system.world.on_time_compared(0)
         decision = rules.pause.decide(self._schedule_state, cause, elapsed, chance)
         if decision is None:
             return None

@@ -7,12 +7,12 @@ from jitter, a pause never overtakes work: the test uses it to wait for that wor
 first would cause a false alarm.
 
 Invariant: a step looks at no more than `MAX_OFFERED` + 1 timers, so its cost does not grow with
-the number of timers.
+the number of timers. Only `between` looks at all the timers of a span of time.
 """
 
 from __future__ import annotations
 
-from bisect import insort
+from bisect import bisect_left, insort
 from dataclasses import dataclass
 from itertools import islice
 from operator import attrgetter
@@ -85,6 +85,7 @@ class SimulatedTimer:
         is_pause: Whether this is a sleep in the test function.
         late_until: If the timer was overtaken, it has the lowest priority until this step.
         system: The actor system whose simulated process set the timer; see `Replicas`.
+        origin: The events whose delay would shift the deadline; see `UntriedDelays`.
     """
 
     when: int
@@ -101,11 +102,17 @@ class SimulatedTimer:
     late_until: int = 0
     cancelled: bool = False
     system: System | None = None
+    origin: int = 0
 
     @property
     def recurs(self) -> bool:
         """Whether the timer is periodic, so that firing it always sets a new timer."""
         return bool(getattr(getattr(self.callback, "__self__", None), "recurs", False))
+
+    @property
+    def is_postponable(self) -> bool:
+        """Whether later events postpone what the timer does, as messages do for an idle timer."""
+        return bool(getattr(getattr(self.callback, "__self__", None), "is_postponable", False))
 
     @property
     def is_of_asyncio(self) -> bool:
@@ -213,6 +220,19 @@ class SimulatedTimers:
     def pending(self) -> list[SimulatedTimer]:
         """Return all active timers, earliest first."""
         return [timer for timer in self.queue if not timer.cancelled]
+
+    def between(self, start: int, end: int) -> Iterator[SimulatedTimer]:
+        """Return the active timers with a deadline from *start* to *end*, earliest first."""
+        queue = self.queue
+        first = bisect_left(queue, (start, 0), key=_DEADLINE)
+        last = bisect_left(queue, (end + 1, 0), key=_DEADLINE)
+        return (queue[index] for index in range(first, last) if not queue[index].cancelled)
+
+    def held_up_by(self, timer: SimulatedTimer, within: int) -> Iterator[SimulatedTimer]:
+        """Yield the timers that cannot fire before *timer*, and are due *within* nanoseconds."""
+        for other in self.between(timer.when, timer.when + within):
+            if timer.is_before(other, overtakes_sleeps=True, exact=self._exact):
+                yield other
 
     def move(self, moved: Iterable[tuple[SimulatedTimer, int]]) -> None:
         """Give timers new deadlines."""

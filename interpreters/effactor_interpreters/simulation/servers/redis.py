@@ -339,6 +339,8 @@ class RedisServer(RealServer[RedisLink]):
                     expiry.record_expiries(self.sent_words, self._sent_at)
         except OSError as error:
             raise self.connections.record_server_failure(self.url, error) from error
+        if any(expiry.has_deadlines for expiry in self._expiries.values()):
+            self.connections.clocks.untried_delays.on_time_used()
 
     @override
     def new_link(self, client: MemorySocket, address: object) -> RedisLink:

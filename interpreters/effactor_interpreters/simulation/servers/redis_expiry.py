@@ -119,6 +119,11 @@ class KeyExpiry:
         self._deadlines = b""  # each key's expiry, packed by our Lua scripts and opaque to Python
         self._has_spared_keys = False
 
+    @property
+    def has_deadlines(self) -> bool:
+        """Whether some key has a TTL. MessagePack stores an empty table in a single byte."""
+        return len(self._deadlines) > 1
+
     def advance_to(self, nanoseconds: int, watched: Sequence[bytes]) -> None:
         """Set each key's TTL to the time that remains at the virtual time *nanoseconds*."""
         now = nanoseconds // _MILLISECOND

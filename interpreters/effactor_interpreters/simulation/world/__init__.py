@@ -1,6 +1,7 @@
 """The shared state of a simulated run, and the code that creates its events.
 
 * `clock`, `actor_clocks`: the true virtual time; what each actor reads, with skew and drift
+* `untried_delays`: notices where a delay that ends at no timer's deadline could change a run
 * `randomness`: the seeded random numbers of programs, handlers and names
 * `counters`: the numbers of steps and events, which give an event its order and its key
 * `participants`: who acts now, and in which process; the names of tasks in reports
