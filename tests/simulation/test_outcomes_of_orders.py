@@ -31,6 +31,7 @@ from effactor import (
 from effactor.errors import AskTimeout
 from effactor.interpreters import explore
 from effactor.topics import Subscription, free_publish, free_subscribe, topic
+from effactor_interpreters.simulation.world.untried_delays import SEEN_ON_THE_CLOCK
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -330,7 +331,10 @@ def test_the_exhaustive_search_comes_to_several_outcomes(
         outcomes.add(repr(scenario(sim)))
 
     verdict = explore(recorded, 5_000, strategy="exhaustive", max_delay=5, delivery=delivery)
-    assert verdict.exhausted
+    reads_the_clock = scenario is late_reply_that_a_timeout_takes_back
+    assert verdict.runs < 5_000
+    assert verdict.left_out == ((SEEN_ON_THE_CLOCK,) if reads_the_clock else ())
+    assert verdict.exhausted is not reads_the_clock
     assert len(outcomes) > 1
 
 

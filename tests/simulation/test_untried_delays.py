@@ -48,8 +48,10 @@ class Echo(Actor[object]):
         return message
 
 
-def searched(scenario: Callable[..., object], **options: Any) -> Verdict:
-    verdict = explore(scenario, 3000, **{"strategy": "exhaustive"} | options)
+def searched(
+    scenario: Callable[..., object], strategy: Any = "exhaustive", **options: Any
+) -> Verdict:
+    verdict = explore(scenario, 3000, strategy=strategy, **options)
     assert verdict.ok, verdict
     return verdict
 
