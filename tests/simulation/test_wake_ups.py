@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from effactor import Actor, handler, pure
+from effactor import Actor, free_call, handler, pure
 from effactor.errors import Deadlock
 from effactor.interpreters import Simulation, explore, replay, simulate
 
@@ -418,3 +418,15 @@ def test_a_background_task_that_waits_for_work_is_no_deadlock() -> None:
         return done[0]
 
     assert simulate(scenario).value == 1
+
+
+@pytest.mark.parametrize("order", ["any", "asyncio"])
+def test_a_cancelled_callback_does_not_hold_up_the_end_of_a_call(order: Any) -> None:
+    async def step() -> None:
+        asyncio.get_running_loop().call_soon(lambda: None).cancel()
+
+    def scenario(sim: Simulation) -> None:
+        sim.run(free_call(step).timeout(5))
+
+    verdict = explore(scenario, strategy="exhaustive", order=order)
+    assert verdict.ok, verdict

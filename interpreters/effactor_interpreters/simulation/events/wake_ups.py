@@ -266,7 +266,8 @@ class WakeUps:
 
     def queued(self) -> Iterator[WakeUp]:
         """Yield the wake-ups that would certainly be in a real loop's ready queue, in order."""
-        return (event for event in self.ready if not event.awaits_server)
+        # A cancelled callback gets no step, so nothing may wait for it.
+        return (e for e in self.ready if not (e.awaits_server or e.callback.is_cancelled))
 
     def is_any_before(self, number: int) -> bool:
         """Return whether an unpaused task has been ready since before event *number*."""
