@@ -124,6 +124,11 @@ class SimulatedTimer:
         """Whether this timer ends a sleep. The test function's own sleeps do not count."""
         return isinstance(self.what, SleepLabel) and not self.is_pause
 
+    @property
+    def is_of_actor(self) -> bool:
+        """Whether this timer ends no wait, like a heartbeat, an idle timer or `schedule_once`."""
+        return not (self.is_pause or self.is_sleep or is_timeout(self.what))
+
     def cancel(self) -> None:
         self.cancelled = True
 

@@ -6,7 +6,8 @@ continues with the best event that is allowed.
 
 Invariants:
 
-* No timeout fires early, unless the plan names it. No packet is split.
+* No timeout fires early, unless the plan names it or has a `Lapse`. No packet is split.
+* An actor's timer does not end a pause. If the plan waits for a later timer, it fires on the way.
 * A plan causes no livelock. A workflow may be busy only because it polls for one that is paused.
   So a workflow that has become much longer than expected moves to later and later stages.
 """
@@ -16,10 +17,12 @@ from __future__ import annotations
 import math
 from collections import Counter
 from dataclasses import dataclass, field
-from itertools import islice, pairwise
+from itertools import islice, pairwise, takewhile
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from effactor_interpreters.fibers.synchronous import SECOND
 from effactor_interpreters.simulation.events.events import Firing, MessageArrival
+from effactor_interpreters.simulation.events.timers import is_timeout
 from effactor_interpreters.simulation.events.turns import Turn
 from effactor_interpreters.simulation.events.wake_ups import WakeUp
 from effactor_interpreters.simulation.workflows.lineage import TEST
@@ -55,6 +58,21 @@ Without this limit, a long queue would slow down every step.
 """
 
 
+_MAX_TIMERS_IN_LAPSE: Final = 300
+"""A lapse ends after this many timers, in case that a heartbeat meets an infinite `max_delay`."""
+
+
+class Lapse(NamedTuple):
+    """A stage in which time passes, so that the timeouts and the timers of actors fire.
+
+    Attributes:
+        share: The part of `max_delay` that the run may have used when the stage ends, up to 1.
+    """
+
+    stage: float
+    share: float = 1
+
+
 @dataclass(slots=True)
 class Plan:
     """A planned order for a run's workflows, as numbered stages. Lower stages run first.
@@ -67,11 +85,13 @@ class Plan:
             stage if its parent is the test.
         lengths: How many yield points each workflow is expected to have.
         timeouts: Maps a yield point to the stage of the timeout that should end the next wait.
+        lapse: The stage in which time passes, if the plan has one.
     """
 
     stages: dict[YieldPoint, int] = field(default_factory=dict[YieldPoint, int])
     lengths: Mapping[Workflow, int] = field(default_factory=dict[Workflow, int])
     timeouts: Mapping[YieldPoint, int] = field(default_factory=dict[YieldPoint, int])
+    lapse: Lapse | None = None
 
     @staticmethod
     def in_order(points: Sequence[YieldPoint]) -> Plan:
@@ -159,12 +179,14 @@ class PlanChooser:
     def __init__(self, plan: Plan, depth: int) -> None:
         self.tracker: WorkflowTracker = WorkflowTracker(depth)
         self.stages: list[int] = []
-        self._plan = plan
+        self.plan: Plan = plan
         self._current: dict[Workflow, int] = {TEST: -1}  # each workflow's current stage in the plan
         self._ranks: dict[TrackedEvent, _Rank] = {}
         self._lengths: Counter[Workflow] = Counter()
         # How many steps each task has run since the last yield point, by the task's path.
         self._steps_without_point: Counter[str] = Counter()
+        self._lapse = plan.lapse  # None once that stage is over
+        self._timers_in_lapse = 0
 
     def __call__(self, _position: int, options: Sequence[SimulatedEvent]) -> int:
         """Choose an event, and record its step."""
@@ -172,33 +194,34 @@ class PlanChooser:
         index = self._choose(options, offered) if len(options) > 1 else 0
         tracked = self.tracker.on_step(options[index])
         if tracked.point is not None:
-            self._enter_stage(tracked)
-            self._steps_without_point.clear()
+            self._on_yield_point(options[index], tracked)
         elif type(options[index]) is WakeUp:
             self._steps_without_point[options[index].source] += 1
         return index
 
-    def _enter_stage(self, tracked: TrackedEvent) -> None:
+    def _on_yield_point(self, event: SimulatedEvent, tracked: TrackedEvent) -> None:
+        """Move the workflow that *event* resumes into its next stage."""
+        self._steps_without_point.clear()
         workflow = tracked.workflow
         stage = self._stage_of(tracked)
         self.stages.append(stage)
-        if tracked.point is not None and tracked.point in self._plan.timeouts:
+        if tracked.point is not None and tracked.point in self.plan.timeouts:
             # The plan wants the workflow's next wait to time out. Events run in the order of their
             # stage numbers, so put the awaited event (such as a reply) one stage after the timeout.
-            stage = self._plan.timeouts[tracked.point] + 1
+            stage = self.plan.timeouts[tracked.point] + 1
         self._lengths[workflow] += 1
-        excess = self._lengths[workflow] - self._plan.lengths.get(workflow, 0) - _SPARE_POINTS
+        excess = self._lengths[workflow] - self.plan.lengths.get(workflow, 0) - _SPARE_POINTS
         self._current[workflow] = stage + max(0, excess)
 
     def _stage_of(self, tracked: TrackedEvent) -> int:
-        stage = None if tracked.point is None else self._plan.stages.get(tracked.point)
+        stage = None if tracked.point is None else self.plan.stages.get(tracked.point)
         if stage is not None:
             return stage
         workflow = tracked.workflow
         while workflow not in self._current:
             workflow = workflow[:-1]
             if workflow == TEST:
-                return len(self._plan.stages)
+                return len(self.plan.stages)
         return self._current[workflow]
 
     def _choose(self, options: Sequence[SimulatedEvent], offered: Sequence[TrackedEvent]) -> int:
@@ -210,11 +233,32 @@ class PlanChooser:
             blockers = [
                 index
                 for index, event in enumerate(options)
-                if ranks[index] is not _LAST and _keeps_time_from_passing(event)
+                if _keeps_time_from_passing(event) and self._may_happen(event, ranks[index])
             ]
-            if blockers and self._has_sleep_before(best.stage):
-                return min(blockers, key=lambda index: _age(options[index]))
+            if blockers and (self._is_in_lapse(best.stage) or self._has_sleep_before(best.stage)):
+                index = min(blockers, key=lambda each: _age(options[each]))
+                self._timers_in_lapse += ranks[index] is _LAST
+                return index
+        if self._lapse is not None and best.stage > self._lapse.stage:
+            self._lapse = None
         return ranks.index(best)
+
+    def _may_happen(self, event: SimulatedEvent, rank: _Rank) -> bool:
+        """Return whether *event* may happen before its turn, so that time can pass."""
+        if type(event) is not Firing or rank is not _LAST:
+            return rank is not _LAST
+        return event.timer.is_of_actor or (self._lapse is not None and is_timeout(event.timer.what))
+
+    def _is_in_lapse(self, stage: float) -> bool:
+        """Return whether time must pass before the run continues with *stage*."""
+        lapse = self._lapse
+        if lapse is None or stage < lapse.stage or self._timers_in_lapse > _MAX_TIMERS_IN_LAPSE:
+            return False
+        world = self.tracker.lineages.world
+        left = lapse.share * world.conditions.max_delay * SECOND - world.options.delayed
+        reach = world.virtual_clock.nanoseconds + left
+        timers = takewhile(lambda timer: timer.when <= reach, world.timers.queue)
+        return any(not (timer.cancelled or timer.is_work) for timer in timers)
 
     def _has_sleep_before(self, stage: float) -> bool:
         """Return whether a workflow that is planned before *stage* is waiting for a timer."""
@@ -223,7 +267,7 @@ class PlanChooser:
         return any(self._is_wanted(each) and self._stage_of(each) < stage for each in pending)
 
     def _is_wanted(self, tracked: TrackedEvent) -> bool:
-        return not tracked.is_optional or tracked.point in self._plan.stages
+        return not tracked.is_optional or tracked.point in self.plan.stages
 
     def _rank(self, event: SimulatedEvent, tracked: TrackedEvent) -> _Rank:
         if not self._is_wanted(tracked):

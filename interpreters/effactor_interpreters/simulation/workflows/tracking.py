@@ -260,6 +260,11 @@ class WorkflowTracker:
         index = bisect_right(self.steps, number, key=lambda step: step.first_record)
         return self.steps[index - 1].point if index else beginning_of(TEST)
 
+    def point_before(self, event: SimulatedEvent) -> YieldPoint:
+        """Return the yield point whose code has created *event*."""
+        cause = self.lineages.step_that_created(event)
+        return self.steps[cause - 1].point if cause else beginning_of(TEST)
+
     def _end_step(self) -> None:
         """Record what the previous step did, unless we have already done so."""
         running = self._running

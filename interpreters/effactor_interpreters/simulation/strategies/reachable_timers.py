@@ -1,0 +1,171 @@
+"""What the runs of a search have shown about the timers that `max_delay` can reach.
+
+Such a timer fires only if a workflow waits long enough. `Pausing` arranges that on purpose, so it
+must know where a pause can end in a timeout, and where an actor has just set a timer.
+
+All workflows can time out in one run, because their delays overlap and count only once. So the
+number of runs grows with the longest workflow, and not with the number of workflows. Rejected: one
+timeout in each run, which needs a run for each ask of the whole test.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from typing import TYPE_CHECKING, Final
+
+from effactor_interpreters.fibers.synchronous import SECOND
+from effactor_interpreters.simulation.events.events import Firing
+from effactor_interpreters.simulation.events.timers import is_timeout
+from effactor_interpreters.simulation.workflows.tracking import routes_of
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+
+    from effactor_interpreters.simulation.events.events import SimulatedEvent
+    from effactor_interpreters.simulation.events.timers import SimulatedTimer
+    from effactor_interpreters.simulation.workflows.tracking import (
+        Wait,
+        Workflow,
+        WorkflowTracker,
+        YieldPoint,
+    )
+
+_MAX_INSPECTED_TIMERS: Final = 200
+"""How many timers we look at in one step, so that the cost of a step is bounded."""
+
+
+class TimerSurvey:
+    """Notes the timers within reach in one run.
+
+    Attributes:
+        can_expire: The yield points at which a timeout of their workflow was within reach.
+        timed_out: The workflows of which a timeout has fired.
+        actors: The paths of the actors that have had a timer within reach.
+        after_setting: The first yield point of a workflow after it has made an actor set a timer.
+        replies_of_actors: The yield points at which one of those *actors* has replied.
+    """
+
+    def __init__(self, tracker: WorkflowTracker) -> None:
+        self.can_expire: list[YieldPoint] = []
+        self.timed_out: set[Workflow] = set()
+        self.actors: set[str] = set()
+        self.after_setting: set[YieldPoint] = set()
+        self.replies_of_actors: set[YieldPoint] = set()
+        self._tracker = tracker
+        self._seen: set[SimulatedTimer] = set()
+        self._timeouts: dict[Workflow, list[SimulatedTimer]] = {}
+        self._have_set_timer: set[Workflow] = set()  # since their latest yield point
+
+    def on_step(self, event: SimulatedEvent, point: YieldPoint) -> None:
+        """Look at the timers just before *event* ends the wait at *point*."""
+        world = self._tracker.lineages.world
+        if not world.timers.queue:
+            return
+        if type(event) is Firing and is_timeout(event.timer.what):
+            self.timed_out.add(self._setter_of(event.timer))
+        if not point.can_pause:
+            return
+        # The work that a sleep stands for takes its time, and the delay comes on top of that.
+        due = event.timer.when if type(event) is Firing else world.virtual_clock.nanoseconds
+        reach = due + world.conditions.max_delay * SECOND
+        for timer in world.timers.queue[:_MAX_INSPECTED_TIMERS]:
+            if timer.when > reach:
+                break
+            if not timer.cancelled and timer not in self._seen:
+                self._add(timer)
+        pending = [each for each in self._timeouts.get(point.workflow, ()) if not each.cancelled]
+        self._timeouts[point.workflow] = pending
+        if pending:
+            self.can_expire.append(point)
+        if point.workflow in self._have_set_timer:
+            self._have_set_timer.remove(point.workflow)
+            self.after_setting.add(point)
+        if event.source in self.actors:
+            self.replies_of_actors.add(point)
+
+    def _add(self, timer: SimulatedTimer) -> None:
+        self._seen.add(timer)
+        if is_timeout(timer.what):
+            self._timeouts.setdefault(self._setter_of(timer), []).append(timer)
+        elif timer.is_of_actor:
+            self.actors.add(timer.source)
+            self._have_set_timer.add(self._setter_of(timer))
+
+    def _setter_of(self, timer: SimulatedTimer) -> Workflow:
+        return self._tracker.point_before(Firing(timer)).workflow
+
+
+class ReachableTimers:
+    """The surveys of all runs at one depth of the task tree.
+
+    Attributes:
+        has_timers_of_actors: Whether a timer of an actor has been within reach.
+        after_setting: Those of all surveys.
+        replies_of_actors: Those of all surveys.
+    """
+
+    def __init__(self) -> None:
+        self.has_timers_of_actors: bool = False
+        self.after_setting: set[YieldPoint] = set()
+        self.replies_of_actors: set[YieldPoint] = set()
+        self._known: set[YieldPoint] = set()
+        # The waits that have not timed out yet. Those in `_alone` did not in a run with others.
+        self._untried: dict[YieldPoint, None] = {}
+        self._alone: list[YieldPoint] = []
+        # How often we have planned a timeout in each place of the code, and in each pass of a loop.
+        self._plans_by_code: Counter[Wait] = Counter()
+        self._plans_by_pass: Counter[tuple[Wait, int]] = Counter()
+
+    @property
+    def has_timeouts(self) -> bool:
+        return bool(self._known)
+
+    @property
+    def has_untried_timeouts(self) -> bool:
+        return bool(self._untried or self._alone)
+
+    def add(self, survey: TimerSurvey) -> None:
+        """Add the survey of a run in which no timer was fired on purpose.
+
+        Other runs have waits that no single pause can reach, such as the retry after a timeout.
+        """
+        self.has_timers_of_actors |= bool(survey.actors)
+        self.after_setting |= survey.after_setting
+        self.replies_of_actors |= survey.replies_of_actors
+        for point in survey.can_expire:
+            if point not in self._known:
+                self._known.add(point)
+                self._untried[point] = None
+
+    def next_to_expire(self) -> dict[Workflow, YieldPoint]:
+        """Choose one untried wait for each workflow.
+
+        Many workflows run the same code, so each begins with the code that was tried least.
+        """
+        if not self._untried:
+            point = self._alone.pop(0)
+            return {point.workflow: point}
+        chosen: dict[Workflow, YieldPoint] = {}
+        for workflow, points in routes_of(self._untried).items():
+            point = min(points, key=self._plans_at)
+            self._plans_by_code[point.wait] += 1
+            self._plans_by_pass[point.wait, point.number] += 1
+            chosen[workflow] = point
+        return chosen
+
+    def _plans_at(self, point: YieldPoint) -> tuple[int, int]:
+        return self._plans_by_code[point.wait], self._plans_by_pass[point.wait, point.number]
+
+    def on_expiry_run(self, planned: Iterable[YieldPoint], survey: TimerSurvey) -> None:
+        """Record which of the waits from `next_to_expire` have timed out.
+
+        A workflow that pauses early can use up `max_delay` before another one reaches its pause.
+        So the other waits stay untried for as long as a run makes progress, and then get a last
+        attempt in which no other workflow pauses.
+        """
+        untried = [point for point in planned if point in self._untried]
+        expired = [point for point in untried if point.workflow in survey.timed_out]
+        if not expired and len(untried) > 1:
+            self._alone += untried
+        for point in expired or untried:
+            del self._untried[point]
