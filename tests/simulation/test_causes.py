@@ -135,7 +135,7 @@ def test_a_background_task_that_died_is_named_with_its_exception() -> None:
         assert done, task.get_name()
 
     text = failure_of(scenario).explain()
-    assert "cause:   writer#1 failed with KeyError: 'row' at test_causes.py:" in text
+    assert "died:    writer#1 failed with KeyError: 'row' at test_causes.py:" in text
 
 
 def test_who_waits_for_a_task_that_died_hears_of_it() -> None:
@@ -151,7 +151,7 @@ def test_who_waits_for_a_task_that_died_hears_of_it() -> None:
 
     text = failure_of(scenario).explain()
     assert text.startswith("Deadlock: the test waits for an Event that is never set at ")
-    assert "cause:   connect#1 failed with ConnectionError at test_causes.py:" in text
+    assert "died:    connect#1 failed with ConnectionError at test_causes.py:" in text
 
 
 @pytest.mark.search
@@ -220,7 +220,7 @@ def test_what_a_library_does_when_a_task_ends_is_drawn_at_that_task() -> None:
     assert "task_done" not in text
 
 
-def test_a_task_whose_exception_was_heard_is_no_cause() -> None:
+def test_a_task_whose_exception_was_heard_is_not_listed() -> None:
     async def scenario(sim: Simulation) -> None:
         async def write() -> None:
             raise KeyError
@@ -229,7 +229,7 @@ def test_a_task_whose_exception_was_heard_is_no_cause() -> None:
             await asyncio.create_task(write())
         raise ValueError
 
-    assert "cause:" not in failure_of(scenario).explain()
+    assert "died:" not in failure_of(scenario).explain()
 
 
 @pytest.mark.search

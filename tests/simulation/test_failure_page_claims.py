@@ -19,7 +19,7 @@ from effactor.traces._record import TraceRecord
 from effactor.traces._snapshot import ValueChange, snapshot_of, snapshot_of_text
 from effactor.traces._steps import DiagramStep, StepKind, index_steps, steps_of
 from effactor_interpreters.simulation.reports.observer import StepObserver
-from effactor_interpreters.simulation.reports.story import story_of, story_of_crash
+from effactor_interpreters.simulation.reports.story import _late_message, story_of, story_of_crash
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -44,23 +44,15 @@ def sold_twice() -> Failure:
     return failure_of(two_buyers)
 
 
-def test_a_race_is_a_swap_of_steps_of_two_senders_of_which_one_writes(sold_twice: Failure) -> None:
+def test_a_difference_between_two_runs_is_no_cause_without_an_experiment(
+    sold_twice: Failure,
+) -> None:
     take = ask("ada", "take", writes=True)
     look = ask("bob", "look", writes=False)
-    own_look = ask("ada", "look", writes=False)
-    timer = step("timer", "eve", "eve", "sleep ends")
-    story = story_of(sold_twice, index_steps([look, take]), index_steps([take, look]))
-    assert story is not None
-    assert story.sentence() == "look from bob came before take from ada"
-    assert story_of(sold_twice, index_steps([timer, look, take]), index_steps([look, take])) is None
-    assert (
-        story_of(sold_twice, index_steps([own_look, take]), index_steps([take, own_look])) is None
-    )
-    assert (
-        story_of(sold_twice, index_steps([look, own_look]), index_steps([own_look, look])) is None
-    )
-    cancelled = replace(sold_twice, details=replace(sold_twice.details, has_cancellation=True))
-    assert story_of(cancelled, index_steps([look, take]), index_steps([take, look])) is None
+    timer = replace(step("timer", "bob", "bob", "timeout expires"), detail="timeout")
+    untried = replace(sold_twice, details=replace(sold_twice.details, racers=None))
+    assert story_of(untried, index_steps([look, take]), index_steps([take, look])) is None
+    assert story_of(untried, index_steps([look, timer]), index_steps([look])) is None
 
 
 def test_a_run_that_fails_is_not_drawn_as_the_passing_one(sold_twice: Failure) -> None:
@@ -138,9 +130,8 @@ def test_a_timeout_is_not_blamed_on_an_ask_that_has_its_reply() -> None:
     look = ask("buy", "look", writes=False)
     reply = step("reply", "shop", "buy", "1")
     timer = replace(step("timer", "buy", "buy", "timeout expires"), detail="timeout")
-    failure = failure_of(two_buyers)
-    assert story_of(failure, index_steps([look, timer]), index_steps([look])) is not None
-    assert story_of(failure, index_steps([look, reply, timer]), index_steps([look, reply])) is None
+    assert _late_message(timer, [look, timer]) is not None
+    assert _late_message(timer, [look, reply, timer]) is None
 
 
 def test_a_step_that_a_program_takes_twice_is_not_blamed_on_the_crash() -> None:

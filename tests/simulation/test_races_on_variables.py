@@ -163,7 +163,7 @@ def lost_sale(sim: Simulation) -> None:
         ),
         (
             lost_count,
-            "write count from later#1 came between read count and write count from add#1",
+            "read count from later#1 came between read count and write count from add#1",
             "add#1 at `count += await one()`, later#1 at `count += await one()`",
         ),
         (
@@ -247,8 +247,10 @@ def test_a_lost_update_that_does_no_harm_is_not_named() -> None:
 
 
 @pytest.mark.search
-def test_no_race_is_named_where_the_cause_is_not_clear() -> None:
-    assert cause_of(atomicity.register_race) == []
+def test_steps_that_share_nothing_visible_are_named_if_their_order_decides() -> None:
+    [cause] = cause_of(atomicity.register_race)
+    assert cause.startswith("get_or_create#2: look up ")
+    assert " before get_or_create#1 " in cause
 
 
 def test_two_calls_of_a_function_do_not_share_its_variables() -> None:

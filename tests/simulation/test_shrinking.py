@@ -202,7 +202,7 @@ def test_a_round_of_shrinking_that_the_time_ends_is_no_proof_that_nothing_can_be
 
 
 @pytest.mark.parametrize("seed", range(3))
-def test_a_failure_has_a_cause_although_no_time_is_left_to_shrink_it(seed: int) -> None:
+def test_a_failure_has_a_passing_run_although_no_time_is_left_to_shrink_it(seed: int) -> None:
     async def test() -> None:
         try:
             await overtaken_by_all(2, 2)()
@@ -225,7 +225,7 @@ def test_a_failure_has_a_cause_although_no_time_is_left_to_shrink_it(seed: int) 
     assert passing == deviations[:-1], "the last deviation is needed"
     failure = failure_of(finding.run, scenario)
     failure = replace(failure, is_cut_short=True, passing_token=finding.passing.token)
-    assert "  cause:   " in failure.explain()
+    assert "cause:" not in failure.explain(), "a deviation can name any workflow that was nearby"
 
 
 @pytest.mark.search

@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING, Final
 
 from effactor._internal.fields import brief
 from effactor.actors._errors import Deadlock
+from effactor.actors._ref import VIRTUAL_ROOT
 from effactor.traces._record import TraceRecord
 from effactor.traces._sequence import choose_lanes
 from effactor.traces._snapshot import snapshot_of
@@ -292,6 +293,8 @@ _NOTE_WIDTH: Final = 36
 DEFAULT_WIDTH: Final = 100
 """The diagram's line width when the output is not a terminal."""
 _MAX_NAMED: Final = 3  # how many participants without a column we list by name below the diagram
+_VIRTUAL_ACTOR: Final = re.compile(rf"^{VIRTUAL_ROOT}(?:[^/]*\.)?(?P<cls>[^/.]+)/")
+"""The part of a virtual actor's path that comes before its id."""
 _OF_ARROWS: Final = frozenset("-<>|~")
 CAUSE: Final = "cause"
 """The margin note on the messages or statements that race."""
@@ -332,7 +335,8 @@ def sequence(
     if not names:
         return [last]
     near = [record for record in near if {record.source, record.target} <= kept]
-    texts = [*map(short, names), *(label(record) for record in near if record.kind in ARROWS)]
+    titles = _titles(names)
+    texts = [*titles, *(label(record) for record in near if record.kind in ARROWS)]
     wanted = (
         max(_USUAL_GAP, *(len(text) + _ARROW_ENDS for text in texts))
         if room > DEFAULT_WIDTH
@@ -343,7 +347,7 @@ def sequence(
     )
     place = {path: gap // 2 + i * gap for i, path in enumerate(names)}
     width = gap * len(names)
-    headings, legend = _headings([short(path) for path in names], gap - 2)
+    headings, legend = _headings(titles, gap - 2)
     lines = [" " * margin + _row(width, dict(zip(place.values(), headings, strict=True)))]
     clock = _time_labels(near)
     remarks = {**folded.remarks(), **marks}
@@ -373,6 +377,24 @@ def sequence(
         more = f" and {len(missing) - _MAX_NAMED} more" if len(missing) > _MAX_NAMED else ""
         lines.append(f"(not shown: {_cut(who, room - 30)}{more})")
     return lines
+
+
+def _titles(paths: Sequence[str]) -> list[str]:
+    """Return the name of each column.
+
+    A virtual actor has its id. If another column has the same name, its class comes first.
+    """
+    names = [_VIRTUAL_ACTOR.sub("", path) for path in paths]
+    titles: list[str] = []
+    for path, name in zip(paths, names, strict=True):
+        virtual = _VIRTUAL_ACTOR.match(path)
+        if virtual is None:
+            titles.append(short(path))
+        elif names.count(name) > 1 or f"/{name}" in names:
+            titles.append(f"{virtual['cls']}/{name}")
+        else:
+            titles.append(name)
+    return titles
 
 
 def _headings(names: Sequence[str], width: int) -> tuple[list[str], list[str]]:

@@ -386,7 +386,8 @@ class _StepMaker:
         # Merge a read with the next access on the same line, so that `x += 1` is a single step.
         latest = self._list.steps[-1] if self._list.steps else step
         is_same = (latest.source, latest.resource, latest.line) == (step.source, name, use.line)
-        if latest is not step and latest.kind == "read" and is_same and not self._has_waited:
+        has_waited = self._has_waited or latest.point != step.point
+        if latest is not step and latest.kind == "read" and is_same and not has_waited:
             step.places |= self._list.steps.pop().places
         self._has_waited = False
         self._list.steps.append(step)

@@ -1,16 +1,20 @@
 """`find_racers`: find the workflows that a failure needs, and which of their steps race.
 
-In a large test, a failing run differs from a passing run in hundreds of places, so comparing them
-can only give a guess. Instead, we answer both questions with experiments: reruns that take the same
-yield points in other orders.
+A failing run can differ from a passing run in hundreds of places, so comparing them could only give
+a guess. Instead, we answer both questions with experiments: reruns that take the same yield points
+in other orders.
 
-1. Each workflow runs alone after all the others, and then before them. If the test fails both ways,
+1. We leave out the timeouts that the failure does not need. They would use up `max_delay`.
+2. Each workflow runs alone after all the others, and then before them. If the test fails both ways,
    the workflow is *unrelated*. If it fails one way, the workflow is a *precondition*. The remaining
    workflows are the *racing* workflows. A workflow stays where it was moved, so if ten workflows
    have the same race, two of them remain.
-2. Each racing workflow is moved towards the end, and `deciding_swap` finds the swap that makes the
-   test pass. If no two workflows race, we leave out each timeout in turn, to find a timeout that
-   the failure needs.
+3. We leave out each remaining timeout in turn, to find those without which the test passes.
+4. Each racing workflow is moved towards the end, and `deciding_swap` finds the swap that makes the
+   test pass.
+
+If that shows neither a timeout nor a swap, we try the next depth of the task tree. If no depth
+shows one, the result only says which workflows are still suspected.
 
 Invariants:
 
@@ -18,6 +22,7 @@ Invariants:
 * They only affect what a report says. The failing run and its token do not change.
 * We report two steps only if the failing run has them in this order, and a run has passed in which
   the later step came first.
+* We report a timeout only if a run has passed in which it did not fire.
 """
 
 from __future__ import annotations
@@ -25,7 +30,7 @@ from __future__ import annotations
 import gc
 from collections import Counter
 from dataclasses import replace
-from itertools import chain
+from itertools import chain, islice, permutations, takewhile
 from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, TypeAlias
 
 from effactor._internal.canonical import canonical
@@ -38,14 +43,15 @@ from effactor_interpreters.simulation.reports.explain import describe_order
 from effactor_interpreters.simulation.reports.facts import RacingPoints, RacingWorkflows
 from effactor_interpreters.simulation.sandbox.call_sites import place
 from effactor_interpreters.simulation.scenario.run import has_passed
-from effactor_interpreters.simulation.shrinking.causes import Contrast, other_reply
+from effactor_interpreters.simulation.shrinking.causes import NO_CONTRAST, Contrast, other_reply
 from effactor_interpreters.simulation.shrinking.shrink import same_finding, track_workflows
 from effactor_interpreters.simulation.workflows.lineage import TEST
-from effactor_interpreters.simulation.workflows.steering import Plan, PlanChooser
+from effactor_interpreters.simulation.workflows.steering import OrderChooser
 from effactor_interpreters.simulation.workflows.swaps import Swap, deciding_swap
+from effactor_interpreters.simulation.workflows.tracking import routes_of
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator, Sequence
+    from collections.abc import Callable, Collection, Container, Iterator, Sequence
 
     from effactor_interpreters.simulation.choices.script import Chooser
     from effactor_interpreters.simulation.scenario.run import Run
@@ -56,10 +62,7 @@ if TYPE_CHECKING:
     )
 
 _MIN_WORKFLOWS: Final = 3
-"""The minimum number of workflows for which we look for the ones that race.
-
-If a run has only two workflows, both must be in the race.
-"""
+"""The number of workflows from which a report hides all workflows that do not race."""
 
 _POINTS_OF_ONE_ASK: Final = 2  # a workflow with one ask has two yield points: start and reply
 
@@ -75,6 +78,7 @@ many timeouts we try leaving out.
 """
 
 _ENDS_OF_WAITS: Final = frozenset(("begin", "reply", "timer", "wake", "io", "sleep"))
+_STARTS: Final = frozenset(("spawn", "start", "started"))
 _MESSAGES: Final = frozenset(("ask", "tell"))
 
 
@@ -83,7 +87,8 @@ class Explanation(NamedTuple):
 
     Attributes:
         records: The numbers of the trace records of the racing workflows and the test itself.
-        passing: A passing run, in which the first pair of racing steps has the opposite order.
+        passing: A passing run, which lacks the first timeout or has the first pair of racing steps
+            in the opposite order. `NO_CONTRAST` if there are only suspects.
     """
 
     racers: RacingWorkflows
@@ -102,6 +107,37 @@ class _TrackedRun(NamedTuple):
             grouped.setdefault(self.tracker.point_of_record(record.step), []).append(record)
         return grouped
 
+    @property
+    def has_deviations(self) -> bool:
+        return bool(self.run.recorded.logged_deviations)
+
+    def workflows(self) -> list[Workflow]:
+        """Return the workflows that have taken a step, in starting order and without the test."""
+        return [each for each in routes_of(self.tracker.points) if each != TEST]
+
+    def names_of(self, workflows: Container[Workflow]) -> tuple[str, ...]:
+        """Return the distinct names of *workflows*, in starting order."""
+        names = (_name_of(each, self) for each in self.workflows() if each in workflows)
+        return tuple(dict.fromkeys(names))
+
+    def with_relatives(self, workflows: Collection[Workflow]) -> frozenset[Workflow]:
+        """Return *workflows* with their ancestors and their descendants."""
+        related = (one for one in self.workflows() if any(_is_related(one, w) for w in workflows))
+        return frozenset((TEST, *workflows, *related))
+
+    def with_consequences(self, point: YieldPoint) -> tuple[YieldPoint, ...]:
+        """Return *point*, and the yield points that cannot be postponed without it."""
+        if not (point.is_timeout and point.workflow in self.tracker.lineages.timers):
+            return self.tracker.with_consequences(point)
+        route = routes_of(self.tracker.points)[point.workflow]
+        following = route[route.index(point) + 1 :]
+        return (point, *takewhile(lambda each: not each.is_timeout, following))
+
+    def records_of(self, workflows: Container[Workflow]) -> frozenset[int]:
+        """Return the numbers of the trace records that belong to *workflows*."""
+        groups = (group for point, group in self.records().items() if point.workflow in workflows)
+        return frozenset(record.step for group in groups for record in group)
+
 
 _Place: TypeAlias = Literal["first", "last", "unknown"]
 """Whether a workflow must run before or after all others for the test to fail.
@@ -112,43 +148,79 @@ It is "unknown" if we could only try one of the two positions.
 _Swap: TypeAlias = "Swap[YieldPoint, _TrackedRun]"
 
 
+class _NeededTimeout(NamedTuple):
+    """A timeout, a cancellation or an actor's timer, and a run that has passed without it."""
+
+    point: YieldPoint
+    passing: _TrackedRun
+
+
 def find_racers(
     failing: Run[Any], repeat: Callable[[Chooser], Run[Any]], run: Callable[[Chooser], Run[Any]]
 ) -> Explanation | None:
-    """Explain the race behind a failure, if it has one and at least three workflows ran.
+    """Explain the race behind a failure, or else say which workflows are still suspected.
+
+    Return None if the run cannot be reordered, or if nothing shows that its order matters.
 
     Args:
         repeat: Runs the scenario under the failing run's conditions, which may be stricter than the
             search's.
         run: Runs the scenario under the search's conditions.
     """
-    for tracker in filter(_may_have_unrelated, track_workflows(failing, repeat)):
-        if len({point.workflow for point in tracker.points}) * failing.steps > _MAX_RUN_SIZE:
+    inconclusive: list[Explanation] = []
+    for tracker in track_workflows(failing, repeat):
+        explanation = _explain_at_depth(_TrackedRun(failing, tracker), run)
+        if explanation is None:
             continue
+        if explanation.racers.has_cause:
+            return explanation
+        inconclusive.append(explanation)
+    return min(inconclusive, key=lambda each: len(each.records), default=None)
+
+
+def _explain_at_depth(
+    original: _TrackedRun, run: Callable[[Chooser], Run[Any]]
+) -> Explanation | None:
+    tracker = original.tracker
+    workflows = {point.workflow for point in tracker.points}
+    if len(workflows) * original.run.steps <= _MAX_RUN_SIZE:
         orders = (tuple(tracker.order_of_effects(by_first=each)) for each in (False, True))
         for order in dict.fromkeys(orders):
-            experiments = _Experiments(_TrackedRun(failing, tracker), order, run)
+            experiments = _Experiments(original, order, run)
             if experiments.repeats_failure:
-                if explanation := experiments.explain():
-                    return explanation
-                break
-    return None
+                return experiments.explain()
+    return _only_suspects(original, workflows) if original.has_deviations else None
 
 
-def _may_have_unrelated(tracker: WorkflowTracker) -> bool:
-    """Return whether a run has enough workflows that some could be unrelated to the race.
+def _only_suspects(original: _TrackedRun, suspects: Container[Workflow]) -> Explanation:
+    """Return the explanation of a failure for which the experiments have shown no cause."""
+    workflows = original.workflows()
+    suspected = [each for each in workflows if each in suspects]
+    shown = original.with_relatives(suspected)
+    found = RacingWorkflows(
+        depth=original.tracker.depth,
+        workflows=shown,
+        suspects=original.names_of(suspected),
+        unrelated=len(set(workflows) - shown),
+    )
+    return Explanation(found, original.records_of(shown), NO_CONTRAST)
 
-    That takes three or more workflows, not counting the asks with which the test sets itself up.
-    """
+
+def _most_at_once(tracker: WorkflowTracker) -> int:
+    """Return the largest number of sibling workflows that ran concurrently."""
     concurrency = tracker.lineages.concurrency()
-    at_once = 1 + max(concurrency[depth] for depth in range(tracker.depth + 1))
+    return 1 + max(concurrency[depth] for depth in range(tracker.depth + 1))
+
+
+def _is_large(tracker: WorkflowTracker) -> bool:
+    """Return whether a run has three or more workflows, besides the asks that set the test up."""
     # Count how often each workflow waits, so that we can ignore workflows that make just one ask.
     # Do not count task wake-ups, because a single ask to a persistent actor causes several
     # wake-ups.
     points = (point for point in tracker.points if point.wait.what != "wake")
     lengths = Counter(point.workflow[:1] for point in points if point.workflow != TEST)
     long_ones = sum(length > _POINTS_OF_ONE_ASK for length in lengths.values())
-    return max(at_once, long_ones) >= _MIN_WORKFLOWS
+    return max(_most_at_once(tracker), long_ones) >= _MIN_WORKFLOWS
 
 
 class _Experiments:
@@ -162,6 +234,7 @@ class _Experiments:
         self._order = order
         happened = set(original.tracker.points)
         self._places = {point: n for n, point in enumerate(self._order) if point in happened}
+        self._has_passed = False  # whether any experiment has passed
         # The failing rerun whose order the next experiment starts from.
         self._failing = self._run_in_order(self._order)
         # Start with the workflow that finished last, since moving it to the end changes the least.
@@ -169,18 +242,22 @@ class _Experiments:
         self._workflows = [workflow for workflow in workflows if workflow != TEST]
         self._unrelated: set[Workflow] = set()
         self._one_way: dict[Workflow, _Place] = {}
+        self._kept_timeouts: set[YieldPoint] = set()  # those that we could not leave out
 
     @property
     def repeats_failure(self) -> bool:
         return self._fails(self._failing)
 
     def explain(self) -> Explanation | None:
-        # Find the workflows that are unrelated to the failure. Check each workflow twice, because
-        # it may turn out to be unrelated only after we have ruled out another workflow.
-        for workflow in self._workflows * 2:
-            if workflow not in self._unrelated:
+        self._drop_unneeded_timeouts()
+        for workflow in self._workflows:
+            self._run_alone(workflow)
+        if self._unrelated:
+            # A workflow may turn out to be unrelated only after we have ruled out another one.
+            for workflow in self._involved():
                 self._run_alone(workflow)
-        involved = [each for each in self._workflows if each not in self._unrelated]
+        timeouts = self._needed_timeouts()
+        involved = self._involved()
         racers = [each for each in involved if each not in self._one_way]
         # Choose the workflows that we will try to postpone, normally the `racers`. That list is
         # empty if the test fails even when the workflows run sequentially. In that case, use all
@@ -190,17 +267,50 @@ class _Experiments:
         # only if C runs after both. Moving A past C would make the test pass, and we would wrongly
         # report a race between A and C.
         passed = racers if len(racers) > 1 else [TEST, *self._workflows]
-        end = 1 + max((n for n, p in enumerate(self._order) if p.workflow in passed), default=0)
+        end = self._end_of(passed)
         swaps = list(filter(None, (self._swap_of(workflow, end) for workflow in moved)))
-        swaps = swaps or self._needed_timeout()
         if not swaps:
+            # Find out whom an actor's timer is too early for.
+            timers = self._original.tracker.lineages.timers
+            fired = (each.point.workflow for each in timeouts if each.point.workflow in timers)
+            swaps = list(filter(None, (self._swap_of(each, len(self._order)) for each in fired)))
+        if not (swaps or timeouts):
+            swaps = list(islice(self._other_swaps(involved[:_MAX_POSTPONED]), 1))
+        if swaps or timeouts:
+            return self._explanation(set(racers), swaps, timeouts)
+        if not (self._has_passed or self._original.has_deviations):
             return None
-        return self._explanation(set(racers), swaps)
+        # Moving a whole workflow does not clear it of a race among its own tasks.
+        lineages = self._original.tracker.lineages
+        depth = self._original.tracker.depth
+        parents = [
+            each for each in self._workflows if len(each) == depth and lineages.has_children(each)
+        ]
+        # If the test fails wherever a workflow runs, that says nothing about any one of them.
+        return _only_suspects(self._original, [*involved, *parents] or self._workflows)
+
+    def _involved(self) -> list[Workflow]:
+        return [each for each in self._workflows if each not in self._unrelated]
+
+    def _continue_from(self, failing: _TrackedRun) -> None:
+        self._failing = failing
+        self._order = failing.tracker.order_of_effects()
+
+    def _drop_unneeded_timeouts(self) -> None:
+        """Leave out the timeouts of each workflow, if the test still fails without them."""
+        for route in routes_of(point for point in self._order if point.is_timeout).values():
+            experiment = self._run_in_order([point for point in self._order if point not in route])
+            if self._fails(experiment):
+                self._continue_from(experiment)
+            else:
+                self._kept_timeouts.update(route)
 
     def _run_in_order(self, order: Sequence[YieldPoint]) -> _TrackedRun:
         gc.collect(0)  # the caller has disabled automatic garbage collection
-        steering = PlanChooser(Plan.in_order(order), self._original.tracker.depth)
-        return _TrackedRun(self._run(steering), steering.tracker)
+        steering = OrderChooser(order, self._original.tracker.depth)
+        run = self._run(steering)
+        self._has_passed |= has_passed(run)
+        return _TrackedRun(run, steering.tracker)
 
     def _fails(self, experiment: _TrackedRun) -> bool:
         """Return whether a rerun failed in the same way and on the same line as the original."""
@@ -231,8 +341,7 @@ class _Experiments:
             self._one_way[workflow] = (
                 "first" if self._followed_order(others, as_last) else "unknown"
             )
-        self._failing = next(filter(self._fails, (as_last, as_first)), self._failing)
-        self._order = self._failing.tracker.order_of_effects()
+        self._continue_from(next(filter(self._fails, (as_last, as_first)), self._failing))
 
     def _followed_order(self, order: Sequence[YieldPoint], experiment: _TrackedRun) -> bool:
         """Return whether a rerun resumed its workflows in the planned *order*.
@@ -241,6 +350,8 @@ class _Experiments:
         known not to affect the failure. If the rerun did not follow the plan, its passing proves
         nothing. For example, we can't make the last branch of a `gather` start before the others.
         """
+        if self._missed_timeouts(order, experiment):
+            return False
         suspects = {point.workflow for point in order} - self._unrelated - {TEST}
         planned = [point for point in order if point.workflow in suspects]
         taken = [point for point in experiment.tracker.points if point.workflow in suspects]
@@ -250,6 +361,23 @@ class _Experiments:
                     wanted.workflow == point.workflow or wanted not in taken or point not in planned
                 )
         return True
+
+    def _missed_timeouts(
+        self, order: Sequence[YieldPoint], experiment: _TrackedRun
+    ) -> set[YieldPoint]:
+        """Return the timeouts in *order* that the failure needs, and that have not fired.
+
+        An earlier timer or the end of `max_delay` can prevent that, whatever the workflows do.
+        """
+        return self._kept_timeouts.intersection(order).difference(experiment.tracker.points)
+
+    def _is_due_to_swap(self, swap: _Swap) -> bool:
+        """Return False if the passing run may have passed only because a timer could not fire."""
+        parties = {swap.earlier.workflow, swap.later.workflow}
+        if parties.isdisjoint({*self._unrelated, *self._one_way}):
+            return True
+        missed = self._missed_timeouts(self._order, swap.passing)
+        return not missed or any(timeout.workflow in parties for timeout in missed)
 
     def _swap_of(self, workflow: Workflow, end: int) -> _Swap | None:
         """Find a step of *workflow* that we can postpone to make the test pass.
@@ -272,24 +400,40 @@ class _Experiments:
         pair = {swap.earlier, swap.later}
         if next((p for p in swap.passing.tracker.points if p in pair), None) != swap.later:
             return None
+        if not self._is_due_to_swap(swap):
+            return None
         earlier = self._in_original(swap.earlier, swap.failing)
         later = self._in_original(swap.later, swap.failing)
         if earlier is None or later is None or self._places[earlier] > self._places[later]:
             return None
         return replace(swap, earlier=earlier, later=later)
 
-    def _needed_timeout(self) -> list[_Swap]:
-        """Find a timeout that causes the failure, by rerunning without each timeout in turn.
+    def _end_of(self, workflows: Container[Workflow]) -> int:
+        """Return the position in the order at which *workflows* have all ended."""
+        places = (n for n, point in enumerate(self._order) if point.workflow in workflows)
+        return 1 + max(places, default=0)
 
-        Return a list with one `Swap`, or an empty list if there is no such timeout. A `Swap`
-        normally holds two racing steps. Here it holds the timeout twice.
+    def _other_swaps(self, involved: Sequence[Workflow]) -> Iterator[_Swap]:
+        """Yield swaps that moving a workflow past all the others does not show.
+
+        The test itself may be too early for a workflow. Or a workflow that comes last may fail in
+        another way, so that it passes only directly after one of the others.
         """
-        timeouts = [point for point in self._order if point.is_timeout and point in self._places]
+        for workflow, passed in permutations([TEST, *involved], 2):
+            if swap := self._swap_of(workflow, self._end_of([passed])):
+                yield swap
+
+    def _needed_timeouts(self) -> list[_NeededTimeout]:
+        """Find the timeouts that the failure needs, at most one for each workflow."""
+        timeouts = [point for point in self._order if point in self._kept_timeouts]
+        needed: dict[Workflow, _NeededTimeout] = {}
         for timeout in timeouts[:_MAX_POSTPONED]:
+            if timeout.workflow in needed or timeout not in self._places:
+                continue
             experiment = self._run_in_order([point for point in self._order if point != timeout])
-            if has_passed(experiment.run):
-                return [Swap(timeout, timeout, self._failing, experiment)]
-        return []
+            if has_passed(experiment.run) and timeout not in experiment.tracker.points:
+                needed[timeout.workflow] = _NeededTimeout(timeout, experiment)
+        return list(needed.values())
 
     def _in_original(self, point: YieldPoint, experiment: _TrackedRun) -> YieldPoint | None:
         """Return the original run's yield point that corresponds to *point* in *experiment*.
@@ -307,40 +451,68 @@ class _Experiments:
 
     # ------------------------------------------------------------ building the explanation
 
-    def _explanation(self, racers: set[Workflow], swaps: Sequence[_Swap]) -> Explanation:
-        # Each swap is a pair of steps whose order decides the failure. Choose the pair that the
-        # report leads with: the latest check-then-act race, which is the most informative kind, or
-        # else the latest pair.
-        swaps = sorted(swaps, key=lambda swap: -self._places[swap.later])
-        main = next((swap for swap in swaps if self._find_check(swap, swaps)), swaps[0])
-        opening = self._find_check(main, swaps)
-        pairs = [self._racing(main)]
-        named = {main.earlier.workflow, main.later.workflow}
+    def _explanation(
+        self, racers: set[Workflow], swaps: Sequence[_Swap], timeouts: Sequence[_NeededTimeout]
+    ) -> Explanation:
+        original = self._original
+        timers = original.tracker.lineages.timers
+        # Each swap is a pair of steps whose order decides the failure. The report leads with the
+        # latest check-then-act race, which is the most informative kind, or else the latest pair.
+        swaps = sorted(
+            swaps, key=lambda swap: (not self._find_check(swap, swaps), -self._places[swap.later])
+        )
+        named: set[Workflow] = set()
+        chosen: list[_Swap] = []
         for swap in swaps:
             parties = {swap.earlier.workflow, swap.later.workflow}
-            if not racers.isdisjoint(parties - named):
-                pairs.append(self._racing(swap))
+            if not chosen or not racers.isdisjoint(parties - named):
+                chosen.append(swap)
                 named |= parties
-        racing = (racers | named) - {TEST}
-        related = (each for each in self._workflows if any(_is_related(each, r) for r in racing))
-        shown = frozenset((TEST, *racing, *related))
-        needed_first = self._names("first", shown)
-        needed_last = self._names("last", shown)
-        records = self._original.records()
+        # For an actor's timer, a pair says more than the firing: what the timer came before.
+        timeouts = [each for each in timeouts if each.point.workflow not in named & timers]
+        racing = (racers | named | {each.point.workflow for each in timeouts}) - {TEST}
+        shown = self._shown_with(racing)
+        pairs = tuple(map(self._racing, chosen))
+        opening = self._find_check(chosen[0], swaps) if chosen else None
         found = RacingWorkflows(
-            depth=self._original.tracker.depth,
+            depth=original.tracker.depth,
             workflows=shown,
-            pairs=tuple(pairs),
-            events=(self._event_of(main.earlier), self._event_of(main.later)),
+            timeouts=tuple(self._event_of(each.point) for each in timeouts),
+            pairs=pairs,
             opening=None if opening is None else self._racing(opening),
-            needed_first=needed_first,
-            needed_last=needed_last,
+            suspects=original.names_of(racing),
+            names={
+                each: _name_of(each, original)
+                for each in original.workflows()
+                if each in racing and original.tracker.lineages.runs_code(each)
+            },
+            timers=frozenset(each for each in racing if each[:1] in timers),
+            needed_first=self._names("first", shown),
+            needed_last=self._names("last", shown),
             unrelated=len(self._unrelated - shown),
             undecided=len(self._names("unknown", shown)),
         )
-        numbers = (r.step for point in records if point.workflow in shown for r in records[point])
-        passing = Contrast(tuple(_contrast(main, pairs[0], records)), main.passing.run.token)
-        return Explanation(found, frozenset(numbers), passing)
+        if timeouts:
+            passing = Contrast((), timeouts[0].passing.run.token)
+        else:
+            lines = _contrast(chosen[0], pairs[0], original.records())
+            passing = Contrast(tuple(lines), chosen[0].passing.run.token)
+        return Explanation(found, original.records_of(shown), passing)
+
+    def _shown_with(self, racing: Collection[Workflow]) -> frozenset[Workflow]:
+        """Return the workflows that a report draws if the workflows in *racing* race."""
+        tracker = self._original.tracker
+        if _is_large(tracker):
+            return self._original.with_relatives(racing)
+        # A small test has room for its preconditions.
+        involved = {*racing, *self._one_way}
+        own = [each for each in involved if each[:1] not in tracker.lineages.timers]
+        parents = {each[:length] for each in own for length in range(len(each))}
+        side_by_side = sum(each not in parents for each in own)
+        if max(1, side_by_side) < _most_at_once(tracker):
+            return self._original.with_relatives(involved)
+        # The other workflows only set the test up or check its result.
+        return frozenset((TEST, *self._workflows))
 
     def _find_check(self, swap: _Swap, swaps: Sequence[_Swap]) -> _Swap | None:
         """Find the "check" of a check-then-act race whose "act" is in *swap*.
@@ -352,9 +524,10 @@ class _Experiments:
         return next((each for each in own if self._places[each.earlier] < limit), None)
 
     def _racing(self, swap: _Swap) -> RacingPoints:
-        tracker = self._original.tracker
         return RacingPoints(
-            tracker.with_consequences(swap.earlier), tracker.with_consequences(swap.later)
+            self._original.with_consequences(swap.earlier),
+            self._original.with_consequences(swap.later),
+            (self._event_of(swap.earlier), self._event_of(swap.later)),
         )
 
     def _event_of(self, point: YieldPoint) -> TraceRecord:
@@ -364,9 +537,11 @@ class _Experiments:
         itself.
         """
         records = self._original.records().get(point, [])
-        effects = (
+        effects = [
             record for record in records if point.is_timeout or record.kind not in _ENDS_OF_WAITS
-        )
+        ]
+        # A message says more than the start of the virtual actor that it goes to.
+        effects.sort(key=lambda record: record.kind in _STARTS)
         # If the trace has no record for this point, create one. The trace omits a task's wake-up
         # when nothing else could have run instead.
         path = next(step.source for step in self._original.tracker.steps if step.point == point)
@@ -394,6 +569,8 @@ def _name_of(workflow: Workflow, tracked: _TrackedRun) -> str:
     """Return a workflow's name as diagrams show it: the name of its first program or task."""
     steps = [step for step in tracked.tracker.steps if step.point.workflow == workflow]
     records = [r for p, group in tracked.records().items() if p.workflow == workflow for r in group]
+    if records and workflow in tracked.tracker.lineages.timers:
+        return f"a timer of {short(records[0].source)}"
     if records and records[0].kind == "tell" and records[0].source == steps[0].source == SCENARIO:
         return f"{brief(records[0].subject)} from {short(SCENARIO)}"
     clients = tracked.run.clients
@@ -401,19 +578,23 @@ def _name_of(workflow: Workflow, tracked: _TrackedRun) -> str:
     names = (clients.get(path, path) for path in paths)
     name = short(next((each for each in names if each != SCENARIO), workflow[-1]))
     branch = branch_in(steps[0].key) if steps else ""
+    if not branch and tracked.tracker.lineages.is_fiber(workflow):
+        branch = "a fork"
     return f"{branch} of {name}" if branch else name
 
 
 def _contrast(
     swap: _Swap, pair: RacingPoints, records: dict[YieldPoint, list[TraceRecord]]
 ) -> Iterator[str]:
-    """Describe how the passing run differs, if the race is between two messages to one actor."""
+    """Describe how the passing run differs, if a timer races, or two messages to one actor."""
     earlier, later = (
         {r.target: r for point in points for r in records.get(point, ()) if r.kind in _MESSAGES}
-        for points in pair
+        for points in (pair.earlier, pair.later)
     )
     actor = next((target for target in earlier if target in later), None)
-    if actor is None or swap.earlier == swap.later:
+    if actor is None:
+        if swap.earlier.is_timeout:
+            yield phrase("if ", describe_order(pair.events[1], pair.events[0]))
         return
     yield phrase("if ", describe_order(later[actor], earlier[actor]))
     # Look for a reply that differs between the passing run and the failing rerun. These two runs

@@ -189,9 +189,10 @@ def track_workflows(
 ) -> Iterator[WorkflowTracker]:
     """Rerun a failing run, and yield a `WorkflowTracker` for each depth of the task tree.
 
-    Depths without concurrent workflows are skipped, and the most concurrent depth comes first. We
-    yield nothing for a run with faults or cancellations: those are positioned by step number, so
-    the run can't be reordered. We also skip livelocks, whose runs are too long.
+    The most concurrent depth comes first. Depths without concurrent siblings come last: there, a
+    task can still race with its only child. We yield nothing for a run with faults or
+    cancellations: those are positioned by step number, so the run can't be reordered. We also skip
+    livelocks, whose runs are too long.
     """
     made = failing.recorded
     if made.script.faults or made.cancelled_at or isinstance(failing.error, Livelock):
@@ -204,7 +205,8 @@ def track_workflows(
 
     top = track(1)
     concurrency = top.lineages.concurrency()
-    for depth in sorted(concurrency, key=lambda each: (-concurrency[each], each)):
+    depths = range(1, max(1, top.lineages.height()) + 1)
+    for depth in sorted(depths, key=lambda each: -concurrency[each]):
         yield top if depth == 1 else track(depth)
 
 
@@ -446,13 +448,12 @@ class _Shrinker:
     def cut_tail(self) -> None:
         """Drop deviations from the end of the script, as long as the run still fails.
 
-        This binary search ignores the time limit for shrinking. The report names the last remaining
-        deviation as the cause, so the failure must really depend on that deviation.
+        This binary search ignores the time limit for shrinking. The report's passing run lacks the
+        last remaining deviation, so the failure must really depend on that deviation.
         """
         script = self.script
         if isinstance(self.best.error, Livelock):
-            # Skip livelocks. They are slow to rerun, and their reports do not name a deviation as
-            # the cause.
+            # Skip livelocks. They are slow to rerun, and their reports show no passing run.
             return
         too_few = -1
         enough = len(script.deviations)
@@ -462,9 +463,8 @@ class _Shrinker:
             run = self.repeat(ScriptChooser(shorter, "places"))
             self._count(run)
             if same_finding(run.error, self.best.error):
-                # Keep this run even if `_accept` would reject it as larger. The report names the
-                # last deviation as the cause, so the run must end with a deviation that the failure
-                # needs.
+                # Keep this run even if `_accept` would reject it as larger. The run must end with
+                # a deviation that the failure needs.
                 self.best = run
                 enough = middle
             else:

@@ -7,7 +7,9 @@ does not wait for it. Each parent numbers its own children, so a lineage is the 
 schedule.
 
 Actors and the tasks of a server have no lineage of their own. They work for whoever has sent the
-message or the packet. The tasks of the durable engine belong to their run.
+message or the packet. The tasks of the durable engine belong to their run. Nobody waits for an
+actor's timer, such as `schedule_once` or an idle timer, so each is a child of the test, and all
+that its firing causes belongs to it.
 
 A wrong attribution makes the search weaker, but never makes a run impossible: choosers only take
 events that the world offers.
@@ -33,7 +35,6 @@ from effactor_interpreters.simulation.events.events import (
     Return,
     TakingFromInbox,
 )
-from effactor_interpreters.simulation.events.timers import is_timeout
 from effactor_interpreters.simulation.events.turns import Turn
 from effactor_interpreters.simulation.events.wake_ups import WakeUp
 from effactor_interpreters.simulation.sandbox.sockets import Packet
@@ -87,25 +88,19 @@ def task_of(event: WakeUp) -> Task[Any] | None:
     return cast("Task[Any]", task) if issubclass(type(task), Task) else None
 
 
-def _outlives_message(event: Firing) -> bool:
-    """Return whether a timer belongs to the actor itself, as an idle timer does.
-
-    Sleeps and timeouts belong to the handler of a particular message instead.
-    """
-    return not (event.timer.is_sleep or is_timeout(event.timer.what))
-
-
 class Lineages:
     """Tracks which program, task or thread each step of a run belongs to.
 
     Attributes:
         engine_tasks: The paths of the tasks of the durable engine.
         owners: The lineage of each program, task and thread, by its path.
+        timers: The lineages of the actors' timers.
     """
 
     def __init__(self) -> None:
         self.engine_tasks: set[str] = set()
         self.owners: dict[str, Lineage] = {SCENARIO: TEST}
+        self.timers: set[Lineage] = set()
         self._servers: set[str] = set()  # the paths of the tasks that are part of a server
         self._fibers: dict[Fiber, Lineage] = {}
         self._durable_runs: dict[str, Lineage] = {}
@@ -153,8 +148,8 @@ class Lineages:
         if type(event) is Beginning:
             self.owners[event.source] = self._new_child(TEST, event.source)
             return Origin(self.owners[event.source])
-        if type(event) is Firing and event.source not in self.owners and _outlives_message(event):
-            return Origin(TEST)
+        if type(event) is Firing and event.source not in self.owners and event.timer.is_of_actor:
+            return Origin(self._of_actors_timer(event, cause.lineage))
         return Origin(TEST) if event.source == SCENARIO and not cause.is_in_server else cause
 
     def on_step(self, event: SimulatedEvent, origin: Origin) -> None:
@@ -180,7 +175,7 @@ class Lineages:
                 last_steps[lineage[:depth]] = max(step, last_steps.get(lineage[:depth], 0))
         changes: list[tuple[int, int, Lineage]] = []
         for lineage, step in self._created_in.items():
-            if lineage != TEST:
+            if lineage != TEST and lineage not in self.timers:
                 end = last_steps.get(lineage, len(self._steps))
                 changes += [(step, 1, lineage[:-1]), (end, -1, lineage[:-1])]
         children: Counter[Lineage] = Counter()
@@ -189,6 +184,22 @@ class Lineages:
             children[parent] += change
             concurrency[len(parent) + 1] = max(concurrency[len(parent) + 1], children[parent] - 1)
         return +concurrency
+
+    def has_children(self, lineage: Lineage) -> bool:
+        """Return whether *lineage* has started a task, a branch or a tell."""
+        return any(parent == lineage for parent, _ in self._children)
+
+    def is_fiber(self, lineage: Lineage) -> bool:
+        """Return whether *lineage* is a branch or a fork of a program."""
+        return lineage in self._fibers.values() and lineage not in self.owners.values()
+
+    def runs_code(self, lineage: Lineage) -> bool:
+        """Return whether *lineage* is a program, a task or a thread, and not a tell or a timer."""
+        return lineage in self.owners.values() or lineage in self._fibers.values()
+
+    def height(self) -> int:
+        """Return the depth of the deepest lineage, where the test's own children have depth 1."""
+        return max(map(len, self._created_in), default=0)
 
     def adopt_programs(self, paths: Iterable[str], lineage: Lineage) -> None:
         """Assign *lineage* to any new programs among *paths*.
@@ -225,6 +236,18 @@ class Lineages:
         if type(event.reply) is ReplyProxy and (stashed := self._asks.get(id(event.reply.asked))):
             return Origin(stashed.origin.lineage)
         return Origin(sender)
+
+    def _of_actors_timer(self, event: Firing, setter: Lineage) -> Lineage:
+        name = unnumbered(event.timer.what)
+        if event.timer.recurs:
+            # Whose message has started the actor, and so its idle timer, depends on the order.
+            lineage = (name,)
+        elif setter[:1] in self.timers:
+            lineage = setter[:1]  # such as a heartbeat whose handler schedules the next one
+        else:
+            lineage = (f"{name} for {'/'.join(setter)}",)
+        self.timers.add(lineage)
+        return lineage
 
     def _of_wake_up(self, event: WakeUp, cause: Origin) -> Origin:
         task = task_of(event)

@@ -20,6 +20,8 @@ from dataclasses import dataclass, field
 from itertools import islice, pairwise, takewhile
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from typing_extensions import override
+
 from effactor_interpreters.fibers.synchronous import SECOND
 from effactor_interpreters.simulation.events.events import Firing, MessageArrival
 from effactor_interpreters.simulation.events.timers import is_timeout
@@ -35,7 +37,7 @@ from effactor_interpreters.simulation.workflows.tracking import (
 )
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping, Sequence
+    from collections.abc import Iterable, Iterator, Mapping, Sequence
 
     from effactor_interpreters.simulation.choices.script import Chooser
     from effactor_interpreters.simulation.events.events import SimulatedEvent
@@ -116,6 +118,7 @@ class Tracking:
     def __call__(self, position: int, options: Sequence[SimulatedEvent]) -> int:
         """Choose an event, and record its step."""
         self.tracker.track_all(options)
+        _track_sleeps(self.tracker)
         index = self._chooser(position, options) if len(options) > 1 else 0
         self.tracker.on_step(options[index])
         return index
@@ -262,8 +265,7 @@ class PlanChooser:
 
     def _has_sleep_before(self, stage: float) -> bool:
         """Return whether a workflow that is planned before *stage* is waiting for a timer."""
-        timers = self.tracker.lineages.world.timers.queue[:_MAX_INSPECTED_EVENTS]
-        pending = (self.tracker.track(Firing(timer)) for timer in timers if not timer.cancelled)
+        pending = map(self.tracker.track, _pending_timers(self.tracker))
         return any(self._is_wanted(each) and self._stage_of(each) < stage for each in pending)
 
     def _is_wanted(self, tracked: TrackedEvent) -> bool:
@@ -294,6 +296,55 @@ class PlanChooser:
         if type(event) is WakeUp and not event.can_wait:
             return world.wake_ups.ready
         return None
+
+
+class OrderChooser(PlanChooser):
+    """A chooser that repeats the yield points of an earlier run in a given order.
+
+    A timer cannot fire before an earlier timeout. So if the order asks for a timer, the workflows
+    whose timeouts are in its way get what they wait for, although it is not yet their turn.
+    """
+
+    def __init__(self, order: Sequence[YieldPoint], depth: int) -> None:
+        super().__init__(Plan.in_order(order), depth)
+
+    @override
+    def _choose(self, options: Sequence[SimulatedEvent], offered: Sequence[TrackedEvent]) -> int:
+        _track_sleeps(self.tracker)
+        index = super()._choose(options, offered)
+        if offered[index].point is None or _keeps_time_from_passing(options[index]):
+            return index
+        in_the_way = self._workflows_in_the_way(self._stage_of(offered[index]))
+        for other, tracked in enumerate(offered):
+            if tracked.workflow in in_the_way and not tracked.is_optional:
+                return other
+        return index
+
+    def _workflows_in_the_way(self, stage: int) -> set[Workflow]:
+        """Return the workflows whose timeouts hold up a timer that is planned before *stage*."""
+        deadlines: dict[Workflow, int] = {}
+        for firing in _pending_timers(self.tracker):
+            tracked = self.tracker.track(firing)
+            if not self._is_wanted(tracked):
+                deadlines.setdefault(tracked.workflow, firing.timer.when)
+            elif self._stage_of(tracked) < stage:
+                return {each for each, when in deadlines.items() if when < firing.timer.when}
+        return set()
+
+
+def _pending_timers(tracker: WorkflowTracker) -> Iterator[Firing]:
+    timers = (timer for timer in tracker.lineages.world.timers.queue if not timer.cancelled)
+    return map(Firing, islice(timers, _MAX_INSPECTED_EVENTS))
+
+
+def _track_sleeps(tracker: WorkflowTracker) -> None:
+    """Tell *tracker* of the pending sleeps, even if the simulator does not offer them yet.
+
+    A run can end before a sleep does. A rerun in its order must know that this sleep comes last.
+    """
+    for firing in _pending_timers(tracker):
+        if firing.timer.is_sleep:
+            tracker.track(firing)
 
 
 def _age(event: SimulatedEvent) -> tuple[int, int]:

@@ -68,11 +68,14 @@ class Wait(NamedTuple):
         what: The message's type, the SQL statement without its values, or else the event's kind.
         actor: The path of the actor that replies or receives the tell, or "".
         lines: If a task waits, the line numbers on its stack.
+        since: For a timeout, the yield point whose code has set the timer. We cannot just count a
+            workflow's timeouts, because the order decides which of them the simulator offers.
     """
 
     what: str
     actor: str = ""
     lines: tuple[int, ...] = ()
+    since: YieldPoint | None = None
 
 
 class YieldPoint(NamedTuple):
@@ -93,7 +96,7 @@ class YieldPoint(NamedTuple):
     @property
     def is_timeout(self) -> bool:
         """Whether this wait ends with a timeout or a cancellation. A sleep does not count."""
-        return self.wait is _TIMEOUT
+        return self.wait.since is not None
 
     @property
     def can_pause(self) -> bool:
@@ -289,7 +292,8 @@ class WorkflowTracker:
             return TrackedEvent(Origin(TEST), TEST, None, beginning_of(TEST), is_optional=True)
         origin = self.lineages.origin_of(event)
         workflow = origin.lineage[: self.depth]
-        wait = self._wait_before(event, origin) if workflow in self._latest else _BEGINNING
+        has_begun = workflow in self._latest or workflow in self.lineages.timers
+        wait = self._wait_before(event, origin) if has_begun else _BEGINNING
         previous = self._latest.setdefault(workflow, beginning_of(workflow))
         cause = self.lineages.step_that_created(event)
         if cause and self.steps[cause - 1].point.workflow == workflow:
@@ -299,6 +303,8 @@ class WorkflowTracker:
             previous = self.steps[cause - 1].point
         if wait is None:
             return TrackedEvent(origin, workflow, None, previous, is_optional=False)
+        if wait is _TIMEOUT:
+            wait = self._timeout_of(event, workflow, cause)
         self._counts[workflow, wait] += 1
         point = YieldPoint(workflow, wait, self._counts[workflow, wait])
         if event.kind == "tell" and cause and event.source != SCENARIO:
@@ -307,7 +313,16 @@ class WorkflowTracker:
             self._causes[point] = previous
         if point.can_pause:
             self.led_to.setdefault(previous, point)
-        return TrackedEvent(origin, workflow, point, previous, is_optional=wait is _TIMEOUT)
+        return TrackedEvent(origin, workflow, point, previous, is_optional=point.is_timeout)
+
+    def _timeout_of(self, event: SimulatedEvent, workflow: Workflow, cause: int) -> Wait:
+        """Name a timeout or a cancellation. *cause* is the number of the step that created it."""
+        if type(event) is not Firing:
+            return _TIMEOUT._replace(since=beginning_of(workflow))
+        is_set_by_step = cause and not event.timer.recurs
+        since = self.steps[cause - 1].point if is_set_by_step else beginning_of(workflow)
+        # If one timeout follows another, as in a retry, `YieldPoint.number` tells them apart.
+        return Wait(_stable(event.timer.what), since=since.wait.since or since)
 
     def _wait_before(self, event: SimulatedEvent, origin: Origin) -> Wait | None:
         """Return the wait that this event ends, or None if the event is not a yield point."""
