@@ -245,11 +245,12 @@ def test_a_pause_that_blocks_the_others_becomes_rare() -> None:
     assert len(missing_pauses(logs_of(run_all, 60), names)) < 0.2 * len(missing_pauses([], names))
 
 
-def test_no_timeout_fires_early() -> None:
+def test_a_timeout_within_reach_hides_no_pause() -> None:
     async def run_all(sim: Simulation, log: list[str]) -> None:
-        await programs_that(sim, lambda name: free_ask(LOG, name, timeout=0.5))
+        await programs_that(sim, lambda name: free_ask(LOG, name, timeout=0.5).attempt())
 
-    assert missing_pauses(logs_of(run_all, 2 + 3 * STEPS)) == []
+    # One more run for each step lets it time out.
+    assert missing_pauses(logs_of(run_all, 2 + 5 * STEPS)) == []
 
 
 def test_workflows_that_poll_for_a_paused_one_let_it_continue() -> None:
