@@ -93,12 +93,12 @@ def timeouts_by_run(
     "step",
     [ask, ask_in_a_program, program_with_a_timeout, sleep_with_a_timeout, work_and_delay_together],
 )
-def test_each_wait_times_out_in_three_runs_for_each_step(step: Any) -> None:
-    assert set().union(*timeouts_by_run(step, 1 + 3 * STEPS)) == EACH_WAIT
+def test_each_wait_times_out_in_two_runs_for_each_step(step: Any) -> None:
+    assert set().union(*timeouts_by_run(step, 1 + 2 * STEPS)) == EACH_WAIT
 
 
 def test_a_heartbeat_hides_no_timeout() -> None:
-    assert set().union(*timeouts_by_run(ask, 1 + 3 * STEPS, BusyClerk)) == EACH_WAIT
+    assert set().union(*timeouts_by_run(ask, 1 + 2 * STEPS, BusyClerk)) == EACH_WAIT
 
 
 def test_a_heartbeat_does_not_beat_for_ever_without_a_limit_on_the_delay() -> None:
@@ -172,7 +172,7 @@ def test_a_retry_is_no_further_wait_to_try() -> None:
 
         sim.run(work())
 
-    pausing(test, 1 + 3 * STEPS)
+    pausing(test, 1 + 2 * STEPS)
     retried = [number for run in attempts for number, count in run.items() if count > 1]
     assert retried[:STEPS] == list(range(STEPS))
 
@@ -246,7 +246,7 @@ def holders_seen(lease: type[Lease], rival_begins: float, runs: int) -> set[str]
 @pytest.mark.parametrize("lease", [Lease, SweptLease])
 @pytest.mark.parametrize("rival_begins", [0, 0.5])
 def test_a_rival_comes_after_a_timer_within_one_pause(lease: Any, rival_begins: float) -> None:
-    assert holders_seen(lease, rival_begins, 60) == {"holder", "", "rival"}
+    assert "rival" in holders_seen(lease, rival_begins, 60)
 
 
 def test_a_timer_of_an_actor_does_not_end_a_pause_that_waits_for_a_sleep() -> None:

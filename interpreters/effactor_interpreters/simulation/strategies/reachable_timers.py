@@ -3,7 +3,7 @@
 Such a timer fires only if a workflow waits long enough. `Pausing` arranges that on purpose, so it
 must know where a pause can end in a timeout, and where an actor has just set a timer.
 
-All workflows can time out in one run, because their delays overlap and count only once. So the
+Waits at about the same time can all time out in one run, because their delays overlap. So the
 number of runs grows with the longest workflow, and not with the number of workflows. Rejected: one
 timeout in each run, which needs a run for each ask of the whole test.
 """
@@ -11,16 +11,15 @@ timeout in each run, which needs a run for each ask of the whole test.
 from __future__ import annotations
 
 from collections import Counter
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from effactor_interpreters.fibers.synchronous import SECOND
 from effactor_interpreters.simulation.events.events import Firing
 from effactor_interpreters.simulation.events.timers import is_timeout
+from effactor_interpreters.simulation.workflows.steering import keeps_time_from_passing
 from effactor_interpreters.simulation.workflows.tracking import routes_of
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
-
     from effactor_interpreters.simulation.events.events import SimulatedEvent
     from effactor_interpreters.simulation.events.timers import SimulatedTimer
     from effactor_interpreters.simulation.workflows.tracking import (
@@ -34,20 +33,38 @@ _MAX_INSPECTED_TIMERS: Final = 200
 """How many timers we look at in one step, so that the cost of a step is bounded."""
 
 
+class Expiry(NamedTuple):
+    """How a wait can end in a timeout. All fields are virtual times in nanoseconds.
+
+    Attributes:
+        due: When the wait ends, if nothing is late.
+        deadline: When its timeout fires.
+        reach: Until when `max_delay` lets the wait last.
+    """
+
+    due: int
+    deadline: int
+    reach: float
+
+    def fits(self, other: Expiry) -> bool:
+        """Return whether this wait can time out within the delay of the *other* wait."""
+        return other.due <= self.due and self.deadline <= other.reach
+
+
 class TimerSurvey:
     """Notes the timers within reach in one run.
 
     Attributes:
         can_expire: The yield points at which a timeout of their workflow was within reach.
-        timed_out: The workflows of which a timeout has fired.
+        expired: The yield points at which a workflow was waiting when its timeout fired.
         actors: The paths of the actors that have had a timer within reach.
         after_setting: The first yield point of a workflow after it has made an actor set a timer.
         replies_of_actors: The yield points at which one of those *actors* has replied.
     """
 
     def __init__(self, tracker: WorkflowTracker) -> None:
-        self.can_expire: list[YieldPoint] = []
-        self.timed_out: set[Workflow] = set()
+        self.can_expire: dict[YieldPoint, Expiry] = {}
+        self.expired: list[YieldPoint] = []
         self.actors: set[str] = set()
         self.after_setting: set[YieldPoint] = set()
         self.replies_of_actors: set[YieldPoint] = set()
@@ -62,7 +79,7 @@ class TimerSurvey:
         if not world.timers.queue:
             return
         if type(event) is Firing and is_timeout(event.timer.what):
-            self.timed_out.add(self._setter_of(event.timer))
+            self.expired += self._tracker.pending_points(self._setter_of(event.timer))
         if not point.can_pause:
             return
         # The work that a sleep stands for takes its time, and the delay comes on top of that.
@@ -75,8 +92,8 @@ class TimerSurvey:
                 self._add(timer)
         pending = [each for each in self._timeouts.get(point.workflow, ()) if not each.cancelled]
         self._timeouts[point.workflow] = pending
-        if pending:
-            self.can_expire.append(point)
+        if pending and not keeps_time_from_passing(event):
+            self.can_expire[point] = Expiry(due, min(pending).when, reach)
         if point.workflow in self._have_set_timer:
             self._have_set_timer.remove(point.workflow)
             self.after_setting.add(point)
@@ -109,9 +126,7 @@ class ReachableTimers:
         self.after_setting: set[YieldPoint] = set()
         self.replies_of_actors: set[YieldPoint] = set()
         self._known: set[YieldPoint] = set()
-        # The waits that have not timed out yet. Those in `_alone` did not in a run with others.
-        self._untried: dict[YieldPoint, None] = {}
-        self._alone: list[YieldPoint] = []
+        self._untried: dict[YieldPoint, Expiry] = {}
         # How often we have planned a timeout in each place of the code, and in each pass of a loop.
         self._plans_by_code: Counter[Wait] = Counter()
         self._plans_by_pass: Counter[tuple[Wait, int]] = Counter()
@@ -122,50 +137,44 @@ class ReachableTimers:
 
     @property
     def has_untried_timeouts(self) -> bool:
-        return bool(self._untried or self._alone)
+        return bool(self._untried)
 
-    def add(self, survey: TimerSurvey) -> None:
-        """Add the survey of a run in which no timer was fired on purpose.
+    def add(self, survey: TimerSurvey, *, has_lapse: bool) -> None:
+        """Add the survey of one run.
 
-        Other runs have waits that no single pause can reach, such as the retry after a timeout.
+        Args:
+            has_lapse: Whether the run has fired timers on purpose. Such a run has waits that no
+                single pause can reach, such as the retry after a timeout, so we plan none of them.
         """
+        for point in survey.expired:
+            self._untried.pop(point, None)
+        if has_lapse:
+            return
         self.has_timers_of_actors |= bool(survey.actors)
         self.after_setting |= survey.after_setting
         self.replies_of_actors |= survey.replies_of_actors
-        for point in survey.can_expire:
+        for point, expiry in survey.can_expire.items():
             if point not in self._known:
                 self._known.add(point)
-                self._untried[point] = None
+                self._untried[point] = expiry
 
     def next_to_expire(self) -> dict[Workflow, YieldPoint]:
-        """Choose one untried wait for each workflow.
+        """Choose untried waits that can all time out in one run, at most one of each workflow.
 
-        Many workflows run the same code, so each begins with the code that was tried least.
+        Many workflows run the same code, so each begins with the code that was tried least. The
+        first wait gets only this attempt, so that a wait which cannot expire is not tried for ever.
         """
-        if not self._untried:
-            point = self._alone.pop(0)
-            return {point.workflow: point}
+        leader = min(self._untried, key=self._plans_at)
+        lead = self._untried.pop(leader)
+        candidates = routes_of(point for point, each in self._untried.items() if each.fits(lead))
+        candidates.pop(leader.workflow, None)
         chosen: dict[Workflow, YieldPoint] = {}
-        for workflow, points in routes_of(self._untried).items():
+        for points in ([leader], *candidates.values()):
             point = min(points, key=self._plans_at)
             self._plans_by_code[point.wait] += 1
             self._plans_by_pass[point.wait, point.number] += 1
-            chosen[workflow] = point
+            chosen[point.workflow] = point
         return chosen
 
     def _plans_at(self, point: YieldPoint) -> tuple[int, int]:
         return self._plans_by_code[point.wait], self._plans_by_pass[point.wait, point.number]
-
-    def on_expiry_run(self, planned: Iterable[YieldPoint], survey: TimerSurvey) -> None:
-        """Record which of the waits from `next_to_expire` have timed out.
-
-        A workflow that pauses early can use up `max_delay` before another one reaches its pause.
-        So the other waits stay untried for as long as a run makes progress, and then get a last
-        attempt in which no other workflow pauses.
-        """
-        untried = [point for point in planned if point in self._untried]
-        expired = [point for point in untried if point.workflow in survey.timed_out]
-        if not expired and len(untried) > 1:
-            self._alone += untried
-        for point in expired or untried:
-            del self._untried[point]

@@ -17,14 +17,13 @@ from __future__ import annotations
 import math
 from collections import Counter
 from dataclasses import dataclass, field
-from itertools import islice, pairwise, takewhile
+from itertools import islice, pairwise
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from typing_extensions import override
 
 from effactor_interpreters.fibers.synchronous import SECOND
 from effactor_interpreters.simulation.events.events import Firing, MessageArrival
-from effactor_interpreters.simulation.events.timers import is_timeout
 from effactor_interpreters.simulation.events.turns import Turn
 from effactor_interpreters.simulation.events.wake_ups import WakeUp
 from effactor_interpreters.simulation.workflows.lineage import TEST
@@ -41,6 +40,8 @@ if TYPE_CHECKING:
 
     from effactor_interpreters.simulation.choices.script import Chooser
     from effactor_interpreters.simulation.events.events import SimulatedEvent
+
+_FIRST_STAGE: Final = -1
 
 _SPARE_POINTS: Final = 40
 """How many more yield points than planned a workflow may have before we assume it is polling."""
@@ -60,18 +61,19 @@ Without this limit, a long queue would slow down every step.
 """
 
 
-_MAX_TIMERS_IN_LAPSE: Final = 300
-"""A lapse ends after this many timers, in case that a heartbeat meets an infinite `max_delay`."""
+_MAX_STEPS_IN_LAPSE: Final = 500
+"""A lapse ends after this many steps, because a task may poll, or `max_delay` may be infinite."""
 
 
 class Lapse(NamedTuple):
-    """A stage in which time passes, so that the timeouts and the timers of actors fire.
+    """A stage after which time passes, so that the timeouts and the timers of actors fire.
 
     Attributes:
+        stage: Time passes when only later stages are left.
         share: The part of `max_delay` that the run may have used when the stage ends, up to 1.
     """
 
-    stage: float
+    stage: int
     share: float = 1
 
 
@@ -84,7 +86,7 @@ class Plan:
     Attributes:
         stages: Maps some yield points to stages. A workflow stays in a stage until it reaches
             another of these points. An unlisted workflow starts in its parent's stage, or in a late
-            stage if its parent is the test.
+            stage if its parent is the test. The work that an actor's timer causes comes first.
         lengths: How many yield points each workflow is expected to have.
         timeouts: Maps a yield point to the stage of the timeout that should end the next wait.
         lapse: The stage in which time passes, if the plan has one.
@@ -183,13 +185,13 @@ class PlanChooser:
         self.tracker: WorkflowTracker = WorkflowTracker(depth)
         self.stages: list[int] = []
         self.plan: Plan = plan
-        self._current: dict[Workflow, int] = {TEST: -1}  # each workflow's current stage in the plan
+        self._current: dict[Workflow, int] = {TEST: _FIRST_STAGE}  # each workflow's current stage
         self._ranks: dict[TrackedEvent, _Rank] = {}
         self._lengths: Counter[Workflow] = Counter()
         # How many steps each task has run since the last yield point, by the task's path.
         self._steps_without_point: Counter[str] = Counter()
         self._lapse = plan.lapse  # None once that stage is over
-        self._timers_in_lapse = 0
+        self._steps_in_lapse = 0
 
     def __call__(self, _position: int, options: Sequence[SimulatedEvent]) -> int:
         """Choose an event, and record its step."""
@@ -222,6 +224,8 @@ class PlanChooser:
             return stage
         workflow = tracked.workflow
         while workflow not in self._current:
+            if workflow in self.tracker.lineages.timers:
+                return _FIRST_STAGE
             workflow = workflow[:-1]
             if workflow == TEST:
                 return len(self.plan.stages)
@@ -232,36 +236,41 @@ class PlanChooser:
         pairs = zip(options, offered, strict=True)
         ranks = [known.get(tracked) or self._rank(event, tracked) for event, tracked in pairs]
         best = min(ranks)
-        if best is not _FIRST and self.tracker.lineages.world.timers.queue:
-            blockers = [
-                index
-                for index, event in enumerate(options)
-                if _keeps_time_from_passing(event) and self._may_happen(event, ranks[index])
-            ]
-            if blockers and (self._is_in_lapse(best.stage) or self._has_sleep_before(best.stage)):
-                index = min(blockers, key=lambda each: _age(options[each]))
-                self._timers_in_lapse += ranks[index] is _LAST
+        if best is _FIRST:
+            return ranks.index(best)
+        lapse = self._lapse
+        if lapse is not None and best.stage > lapse.stage:
+            self._steps_in_lapse += 1
+            index = self._next_to_let_time_pass(options, ranks, lapse)
+            if index is not None and self._steps_in_lapse <= _MAX_STEPS_IN_LAPSE:
                 return index
-        if self._lapse is not None and best.stage > self._lapse.stage:
             self._lapse = None
+        if self.tracker.lineages.world.timers.queue:
+            index = self._next_to_let_time_pass(options, ranks, None)
+            if index is not None and self._has_sleep_before(best.stage):
+                return index
         return ranks.index(best)
 
-    def _may_happen(self, event: SimulatedEvent, rank: _Rank) -> bool:
-        """Return whether *event* may happen before its turn, so that time can pass."""
-        if type(event) is not Firing or rank is not _LAST:
-            return rank is not _LAST
-        return event.timer.is_of_actor or (self._lapse is not None and is_timeout(event.timer.what))
+    def _next_to_let_time_pass(
+        self, options: Sequence[SimulatedEvent], ranks: Sequence[_Rank], lapse: Lapse | None
+    ) -> int | None:
+        """Return the index of the oldest event that keeps time from passing, and may happen now."""
+        blockers = [
+            index
+            for index, event in enumerate(options)
+            if keeps_time_from_passing(event)
+            and (ranks[index] is not _LAST or self._may_fire_unplanned(event, lapse))
+        ]
+        return min(blockers, key=lambda index: _age(options[index]), default=None)
 
-    def _is_in_lapse(self, stage: float) -> bool:
-        """Return whether time must pass before the run continues with *stage*."""
-        lapse = self._lapse
-        if lapse is None or stage < lapse.stage or self._timers_in_lapse > _MAX_TIMERS_IN_LAPSE:
+    def _may_fire_unplanned(self, event: SimulatedEvent, lapse: Lapse | None) -> bool:
+        if type(event) is not Firing:
             return False
+        if lapse is None:
+            return event.timer.is_of_actor
         world = self.tracker.lineages.world
-        left = lapse.share * world.conditions.max_delay * SECOND - world.options.delayed
-        reach = world.virtual_clock.nanoseconds + left
-        timers = takewhile(lambda timer: timer.when <= reach, world.timers.queue)
-        return any(not (timer.cancelled or timer.is_work) for timer in timers)
+        allowed = lapse.share * world.conditions.max_delay * SECOND
+        return world.options.delayed + event.delay <= allowed
 
     def _has_sleep_before(self, stage: float) -> bool:
         """Return whether a workflow that is planned before *stage* is waiting for a timer."""
@@ -312,7 +321,7 @@ class OrderChooser(PlanChooser):
     def _choose(self, options: Sequence[SimulatedEvent], offered: Sequence[TrackedEvent]) -> int:
         _track_sleeps(self.tracker)
         index = super()._choose(options, offered)
-        if offered[index].point is None or _keeps_time_from_passing(options[index]):
+        if offered[index].point is None or keeps_time_from_passing(options[index]):
             return index
         in_the_way = self._workflows_in_the_way(self._stage_of(offered[index]))
         for other, tracked in enumerate(offered):
@@ -352,7 +361,7 @@ def _age(event: SimulatedEvent) -> tuple[int, int]:
     return deadline, event.order[1]
 
 
-def _keeps_time_from_passing(event: SimulatedEvent) -> bool:
+def keeps_time_from_passing(event: SimulatedEvent) -> bool:
     """Return whether an event must happen before the clock can advance.
 
     This is false for replies, packets and asyncio sleeps, because they are allowed to be late.

@@ -263,6 +263,14 @@ class WorkflowTracker:
         index = bisect_right(self.steps, number, key=lambda step: step.first_record)
         return self.steps[index - 1].point if index else beginning_of(TEST)
 
+    def pending_points(self, workflow: Workflow) -> list[YieldPoint]:
+        """Return the yield points at which *workflow* is waiting."""
+        return [
+            each.point
+            for each in self._pending.values()
+            if each.point and each.workflow == workflow
+        ]
+
     def point_before(self, event: SimulatedEvent) -> YieldPoint:
         """Return the yield point whose code has created *event*."""
         cause = self.lineages.step_that_created(event)
