@@ -6,6 +6,7 @@ import asyncio
 import time
 from contextlib import AsyncExitStack
 from itertools import permutations
+from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import pytest
@@ -320,3 +321,29 @@ def test_the_examples_of_hypothesis_draw_other_pauses() -> None:
 
     with pytest.raises(AssertionError, match="was_hit"):
         test()
+
+
+LIBRARY = """
+import asyncio
+
+async def handshake():
+    for _ in range(12):
+        await asyncio.sleep(0)
+"""
+
+
+def test_the_waits_of_the_user_come_before_those_within_a_call_of_a_library() -> None:
+    library: dict[str, Any] = {}
+    installed = Path(pytest.__file__).parents[1] / "driver.py"
+    exec(compile(LIBRARY, installed, "exec"), library)  # noqa: S102
+
+    async def run_all(sim: Simulation, log: list[str]) -> None:
+        async def step(name: str) -> None:
+            log.append(name)
+            await library["handshake"]()
+            await asyncio.sleep(0)
+
+        await tasks_that(step)
+
+    # Of the 13 waits of a step, the first in the call and the user's own are tried first.
+    assert missing_pauses(logs_of(run_all, 2 + 3 * 2 * STEPS)) == []

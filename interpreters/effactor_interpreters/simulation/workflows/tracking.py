@@ -36,6 +36,7 @@ from effactor_interpreters.simulation.events.events import (
 from effactor_interpreters.simulation.events.turns import Turn
 from effactor_interpreters.simulation.events.wake_ups import WakeUp
 from effactor_interpreters.simulation.servers.requests import DatabaseRequest
+from effactor_interpreters.simulation.workflows.library_calls import LibraryCalls
 from effactor_interpreters.simulation.workflows.lineage import (
     TEST,
     Lineage,
@@ -165,6 +166,7 @@ class WorkflowTracker:
         points: The yield points that have happened, in order.
         steps: All steps that have happened, in order.
         led_to: For each yield point, the next yield point that its workflow has reached.
+        within_calls: The yield points in a call of a library, except for the first of each call.
     """
 
     def __init__(self, depth: int) -> None:
@@ -172,6 +174,8 @@ class WorkflowTracker:
         self.points: list[YieldPoint] = []
         self.steps: list[TrackedStep] = []
         self.led_to: dict[YieldPoint, YieldPoint] = {}
+        self.within_calls: set[YieldPoint] = set()
+        self._library_calls = LibraryCalls()
         # Maps a yield point to the earlier yield point that caused it. The delivery of a tell is
         # caused by the code that sent the tell. The resumption of a program is caused by the code
         # that queued the program.
@@ -287,6 +291,7 @@ class WorkflowTracker:
         if task is not None:
             self._lines[running.path] = _lines_of(task)
             step.has_acted |= bool(self._lines[running.path])
+            self._library_calls.on_suspended(step.point.workflow, task, self._lines[running.path])
         entries = self.lineages.world.record.entries[step.first_record - 1 :]
         performers = [entry.source for entry in entries if entry.kind in _EFFECTS]
         if performers:
@@ -321,6 +326,8 @@ class WorkflowTracker:
             self._causes[point] = previous
         if point.can_pause:
             self.led_to.setdefault(previous, point)
+            if self._library_calls.on_wait(workflow):
+                self.within_calls.add(point)
         return TrackedEvent(origin, workflow, point, previous, is_optional=point.is_timeout)
 
     def _timeout_of(self, event: SimulatedEvent, workflow: Workflow, cause: int) -> Wait:
