@@ -150,6 +150,19 @@ def test_a_workflow_and_a_scheduled_message_can_be_the_culprits(seed: int) -> No
     assert replay(among_visitors(borrower), failure.passing_token).ok
 
 
+def test_a_timer_is_named_although_the_sleeps_of_others_carry_the_clock_past_it() -> None:
+    async def visitor(desk: DeskRef) -> None:
+        for _ in range(3):
+            await desk.ask("look")
+            await asyncio.sleep(0.3)
+
+    failure = failure_of(among_visitors(borrower, visit=visitor))
+    assert re.fullmatch(
+        r"the schedule_once .* fires before .*'renew' from borrower#1", failure.race
+    )
+    assert_names_no_visitor(failure)
+
+
 class SweptDesk(Desk):
     def on_started(self) -> None:
         self.context.every(0.3, "sweep")

@@ -249,13 +249,14 @@ class _Experiments:
         return self._fails(self._failing)
 
     def explain(self) -> Explanation | None:
-        self._drop_unneeded_timeouts()
+        self._drop_unneeded_timeouts(self._order)
         for workflow in self._workflows:
             self._run_alone(workflow)
         if self._unrelated:
             # A workflow may turn out to be unrelated only after we have ruled out another one.
             for workflow in self._involved():
                 self._run_alone(workflow)
+        self._separate_timers_from_sleeps()
         timeouts = self._needed_timeouts()
         involved = self._involved()
         racers = [each for each in involved if each not in self._one_way]
@@ -269,11 +270,7 @@ class _Experiments:
         passed = racers if len(racers) > 1 else [TEST, *self._workflows]
         end = self._end_of(passed)
         swaps = list(filter(None, (self._swap_of(workflow, end) for workflow in moved)))
-        if not swaps:
-            # Find out whom an actor's timer is too early for.
-            timers = self._original.tracker.lineages.timers
-            fired = (each.point.workflow for each in timeouts if each.point.workflow in timers)
-            swaps = list(filter(None, (self._swap_of(each, len(self._order)) for each in fired)))
+        swaps = swaps or self._swaps_of_timers()
         if not (swaps or timeouts):
             swaps = list(islice(self._other_swaps(involved[:_MAX_POSTPONED]), 1))
         if swaps or timeouts:
@@ -296,9 +293,28 @@ class _Experiments:
         self._failing = failing
         self._order = failing.tracker.order_of_effects()
 
-    def _drop_unneeded_timeouts(self) -> None:
-        """Leave out the timeouts of each workflow, if the test still fails without them."""
-        for route in routes_of(point for point in self._order if point.is_timeout).values():
+    def _separate_timers_from_sleeps(self) -> None:
+        """Check the actors' timers again, with the unrelated workflows at the end.
+
+        The sleep of an unrelated workflow can carry the clock past a timer. The timer then fires
+        wherever we plan it, and seems not to matter.
+        """
+        timers = self._original.tracker.lineages.timers
+        early = self._order[: self._end_of(self._involved())]
+        fired = [
+            each for each in early if each.workflow in timers and each.workflow in self._unrelated
+        ]
+        if not fired:
+            return
+        last = {each for each in self._unrelated if each[:1] not in timers}
+        experiment = self._run_in_order(sorted(self._order, key=lambda each: each.workflow in last))
+        if self._fails(experiment):
+            self._continue_from(experiment)
+            self._drop_unneeded_timeouts(fired)
+
+    def _drop_unneeded_timeouts(self, points: Sequence[YieldPoint]) -> None:
+        """Leave out each workflow's timeouts among *points*, if the test still fails then."""
+        for route in routes_of(point for point in points if point.is_timeout).values():
             experiment = self._run_in_order([point for point in self._order if point not in route])
             if self._fails(experiment):
                 self._continue_from(experiment)
@@ -412,6 +428,14 @@ class _Experiments:
         """Return the position in the order at which *workflows* have all ended."""
         places = (n for n, point in enumerate(self._order) if point.workflow in workflows)
         return 1 + max(places, default=0)
+
+    def _swaps_of_timers(self) -> list[_Swap]:
+        """Find the steps that the actors' timers are too early for."""
+        timers = self._original.tracker.lineages.timers
+        kept = (point.workflow for point in self._order if point in self._kept_timeouts)
+        moved = [workflow for workflow in dict.fromkeys(kept) if workflow in timers]
+        swaps = (self._swap_of(timer, len(self._order)) for timer in moved[:_MAX_POSTPONED])
+        return [swap for swap in swaps if swap is not None]
 
     def _other_swaps(self, involved: Sequence[Workflow]) -> Iterator[_Swap]:
         """Yield swaps that moving a workflow past all the others does not show.
