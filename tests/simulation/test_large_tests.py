@@ -14,9 +14,15 @@ import pytest
 from effort import SEED
 
 from benchmarks.large_tests import shop
-from benchmarks.large_tests.figures import named_in, names_only_culprits
+from benchmarks.large_tests.figures import (
+    named_in,
+    names_every_culprit,
+    names_no_bystander,
+    names_only_culprits,
+)
 from benchmarks.large_tests.planted import RACES, plant
 from benchmarks.large_tests.styles import STYLES
+from benchmarks.large_tests.timed import TIMED_RACES, TIMED_STYLES
 from effactor import Do, gather, program
 from effactor.interpreters import Durable, Failure, Simulation, explore, replay
 
@@ -59,6 +65,17 @@ def test_a_planted_race_is_found_and_only_its_culprits_are_named(style: str, rac
     assert named_in(failure.race) == test.culprits
     assert named_in(without_list_of_events(failure.html())) == test.culprits
     assert explore(STYLES[style](replace(test, is_fixed=True)), 10).ok
+
+
+@pytest.mark.parametrize("style", ["programs", pytest.param("tasks", marks=pytest.mark.campaign)])
+@pytest.mark.parametrize("race", TIMED_RACES, ids=lambda race: race.name)
+def test_a_race_that_needs_time_is_found_and_its_culprits_are_named(style: str, race: Any) -> None:
+    test = plant(race, 0, most_workflows=10, most_steps=14)
+    failure = failure_of(TIMED_STYLES[style](test))
+    assert str(failure.error) == race.name
+    assert names_no_bystander(test, failure), failure.explain()
+    assert names_every_culprit(test, failure), failure.explain()
+    assert explore(TIMED_STYLES[style](replace(test, is_fixed=True)), 20).ok
 
 
 @pytest.mark.campaign
