@@ -5,11 +5,12 @@ from __future__ import annotations
 import asyncio
 import math
 from collections import Counter
+from contextlib import suppress
 from itertools import product
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from simulation.test_pausing import pausing
+from simulation.test_pausing import logs_of, missing_pauses, pausing, tasks_that
 
 from effactor import Actor, ActorRef, AfterIdle, Do, StopPolicy, free_ask, program
 from effactor.errors import AskTimeout, Timeout
@@ -296,3 +297,16 @@ def test_the_work_of_an_idle_actor_that_stops_can_be_early_or_late() -> None:
     pausing(test, 40)
     of_a = {tuple(each for each in log if each in {"a", "stops", "saved"}) for log in logs}
     assert of_a == {("a", "stops", "saved"), ("stops", "a", "saved"), ("stops", "saved", "a")}
+
+
+def test_workflows_still_run_one_by_one_after_a_timeout_has_used_up_the_delay() -> None:
+    async def run_all(sim: Simulation, log: list[str]) -> None:
+        async def step(name: str) -> None:
+            with suppress(TimeoutError):
+                async with asyncio.timeout(0.6):
+                    await asyncio.sleep(0.001)
+            log.append(name)
+
+        await tasks_that(step)
+
+    assert missing_pauses(logs_of(run_all, 40)) == []

@@ -241,7 +241,7 @@ class Lineages:
         name = unnumbered(event.timer.what)
         if event.timer.recurs:
             # Whose message has started the actor, and so its idle timer, depends on the order.
-            lineage = (name,)
+            lineage: Lineage = (name,)
         elif setter[:1] in self.timers:
             lineage = setter[:1]  # such as a heartbeat whose handler schedules the next one
         else:
