@@ -19,7 +19,12 @@ from operator import attrgetter
 from typing import TYPE_CHECKING, Any, Final
 
 from effactor_interpreters.fibers.phrases import phrase
-from effactor_interpreters.fibers.timer_labels import AsyncioTimerLabel, SleepLabel, TimeoutLabel
+from effactor_interpreters.fibers.timer_labels import (
+    AsyncioTimerLabel,
+    RunTimerLabel,
+    SleepLabel,
+    TimeoutLabel,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Iterable, Iterator
@@ -62,7 +67,8 @@ def describe_firing(what: str, source: str = "", *, past: bool = False) -> str:
         source: The actor or task that set the timer, or empty to leave that out.
     """
     article = "" if isinstance(what, AsyncioTimerLabel) or not source else "the "
-    place = phrase(" in ", source) if source else ""
+    names_owner = isinstance(what, RunTimerLabel) or what.endswith(f" /{source}")
+    place = phrase(" in ", source) if source and not names_owner else ""
     return phrase(article, what, place, f" {verb_of(what, past=past)}")
 
 
