@@ -24,6 +24,8 @@ from effactor import (
 from effactor.errors import AskTimeout
 from effactor.interpreters import Failure, Simulation, explore, replay
 from effactor.streams import stream_of
+from effactor_interpreters.fibers.timer_labels import run_timer_label
+from effactor_interpreters.simulation.events.timers import describe_firing
 from effactor_interpreters.simulation.shrinking import racers
 
 if TYPE_CHECKING:
@@ -178,6 +180,26 @@ def test_a_workflow_and_a_heartbeat_can_be_the_culprits() -> None:
     assert_names_no_visitor(failure)
 
 
+def test_a_heartbeat_is_named_if_an_async_test_has_called_sim_spawn() -> None:
+    async def visitor() -> None:
+        await asyncio.sleep(0.02)
+
+    async def writer(desk: DeskRef) -> None:
+        await desk.ask("begin")
+        await asyncio.sleep(0.05)
+        assert (await desk.ask("end"))[-2:] == ["begin", "end"]
+
+    async def test(sim: Simulation) -> None:
+        desk = sim.spawn(SweptDesk, "desk")
+        await asyncio.gather(visitor(), writer(desk), visitor())
+
+    failure = failure_of(test)
+    assert failure.race == (
+        "the every of str to /desk fires before desk receives 'end' from writer#1"
+    )
+    assert_names_no_visitor(failure)
+
+
 class Clerk(Actor[str]):
     """Files a letter at the desk, some time after it has received the letter."""
 
@@ -226,7 +248,7 @@ def test_a_workflow_and_an_idle_timer_can_be_the_culprits() -> None:
         await desk.ask("look")
 
     failure = failure_of(among_visitors(shopper, visit=visitor))
-    assert re.search(r"idle time of \S+/mine .*shopper#1", failure.race)
+    assert re.search(r"idle time of \S+/mine fires before .*shopper#1", failure.race)
     assert "Basket/other" not in failure.explain(200)
     assert_names_no_visitor(failure)
 
@@ -251,6 +273,29 @@ def test_a_workflow_and_its_own_timeout_can_be_the_culprits(
     failure = failure_of(among_visitors(payer, visitors, visitor))
     assert "the timeout of payer#1 expired" in failure.race
     assert_names_no_visitor(failure)
+
+
+@pytest.mark.parametrize("seed", range(6))
+def test_a_timeout_is_no_cause_if_the_run_without_it_fails_in_another_way(seed: int) -> None:
+    async def test(sim: Simulation) -> None:
+        desk = await sim.system.spawn(Desk, "desk")
+        closed = asyncio.Event()
+
+        async def closer() -> None:
+            await asyncio.sleep(0.2)
+            closed.set()
+
+        async def payer() -> None:
+            await desk.ask("pay", timeout=0.4)
+            assert not closed.is_set()
+
+        await asyncio.gather(closer(), payer())
+
+    assert replay(test, failure_of(test, seed).passing_token).ok
+
+
+def test_the_timer_of_a_durable_run_is_not_said_to_be_in_the_test() -> None:
+    assert describe_firing(run_timer_label("pay"), "the test") == "the timer of the run pay fires"
 
 
 def test_without_a_swap_the_report_has_no_cause_and_shows_only_the_suspects(

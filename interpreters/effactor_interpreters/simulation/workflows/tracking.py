@@ -180,6 +180,8 @@ class WorkflowTracker:
         # caused by the code that sent the tell. The resumption of a program is caused by the code
         # that queued the program.
         self._causes: dict[YieldPoint, YieldPoint] = {}
+        # Maps the beginning of a workflow to the yield point whose code has started it.
+        self._starters: dict[YieldPoint, YieldPoint] = {}
         self.depth: int = depth
         self._pending: dict[Key, TrackedEvent] = {}
         self._counts: Counter[tuple[Workflow, Wait]] = Counter()
@@ -233,7 +235,7 @@ class WorkflowTracker:
         Suppose that task A got its reply before task B, but B resumed first. A rerun resumes each
         task right after its reply, so to get the same result it must deliver B's reply first. So we
         list B's point first. The points at which workflows were still waiting at the end of the run
-        come last.
+        come last. A point stays before the workflows that it has started, because they need it.
 
         Args:
             by_first: Whether to order by each point's first effect instead of its last. They differ
@@ -242,9 +244,12 @@ class WorkflowTracker:
         order: dict[YieldPoint, None] = {}
         placed: set[YieldPoint] = set()
         for step in self.steps:
-            if step.has_acted and not (by_first and step.point in placed):
+            if step.point in self._starters:
+                placed.add(self._starters[step.point])
+            if step.has_acted and step.point not in placed:
                 order.pop(step.point, None)
-                placed.add(step.point)
+                if by_first:
+                    placed.add(step.point)
             order[step.point] = None
         pending = [each.point for each in self._pending.values() if not each.is_optional]
         return [*order, *filter(None, pending)]
@@ -320,6 +325,8 @@ class WorkflowTracker:
             wait = self._timeout_of(event, workflow, cause)
         self._counts[workflow, wait] += 1
         point = YieldPoint(workflow, wait, self._counts[workflow, wait])
+        if not has_begun:
+            self._starters[point] = self.point_before(event)
         if event.kind == "tell" and cause and event.source != SCENARIO:
             self._causes[point] = self.steps[cause - 1].point
         elif type(event) is Turn and point.can_pause:
