@@ -28,6 +28,7 @@ from effactor import (
 from effactor.actors import AfterIdle
 from effactor.coordination import Limit
 from effactor.interpreters import Simulation, explore
+from effactor_interpreters.simulation.sandbox.loop import SimulatedLoop
 from effactor_interpreters.simulation.world.untried_delays import BETWEEN_TIMERS, SEEN_ON_THE_CLOCK
 
 if TYPE_CHECKING:
@@ -166,6 +167,16 @@ def test_programs_that_begin_together_set_their_first_timers_together() -> None:
         sim.run_all([free_ask(sim.spawn(Echo), 1), free_sleep(0.4), free_sleep(0.3)])
 
     assert_line(searched(scenario), None)
+
+
+def test_a_simulated_server_can_be_late_too() -> None:
+    async def scenario() -> None:
+        loop = asyncio.get_running_loop()
+        assert isinstance(loop, SimulatedLoop)
+        await loop.wait_for_server()
+        loop.time()
+
+    assert_line(searched(scenario), SEEN_ON_THE_CLOCK)
 
 
 def test_a_delay_within_sim_advance_does_not_move_its_end() -> None:
