@@ -215,6 +215,8 @@ READINGS: Final[dict[str, AnyProgram]] = {
     "time.monotonic": free_call(lambda: time.monotonic()),  # noqa: PLW0108 - patched in a run
     "time.time_ns": free_call(lambda: time.time_ns()),  # noqa: PLW0108
     "datetime.now": free_call(lambda: datetime.now(UTC)),
+    "a timeout's deadline": free_call(lambda: asyncio.timeout(60).when()),
+    "a handle's deadline": free_call(lambda: asyncio.get_running_loop().call_later(0, int).when()),
     "a rate limit": Limit("calls", 1, per=1).with_permit(pure(None)),
 }
 

@@ -87,6 +87,9 @@ def install(patches: Patches) -> None:
         patches.put_inside(current_clocks, time, name, partial(_broken_down, getattr(time, name)))
     patches.put_inside(current_clocks, time, "asctime", partial(_asctime, time.asctime))
     patches.put_inside(current_clocks, time, "strftime", partial(_strftime, time.strftime))
+    patches.put_inside(
+        current_clocks, asyncio.Timeout, "when", partial(_deadline, asyncio.Timeout.when)
+    )
     patches.put_inside(current_threads, time, "sleep", _sleep)
     patches.put_in_c_class(dt.datetime, "now", classmethod(_now))
     patches.put_in_c_class(dt.datetime, "utcnow", classmethod(_utcnow))
@@ -102,6 +105,11 @@ def _of_machine(clocks: Clocks, clock: int) -> float:
 def _of_machine_ns(clocks: Clocks, clock: int) -> int:
     refuse_in_durable_body(CLOCK)
     return clocks.wall_nanoseconds() if clock == _WALL else _nanoseconds(clocks)
+
+
+def _deadline(real: Any, clocks: Clocks, timeout: asyncio.Timeout) -> Any:
+    clocks.untried_delays.on_deadline_read()
+    return real(timeout)
 
 
 def _asctime(real: Any, _: Clocks, *moment: Any) -> Any:

@@ -192,6 +192,11 @@ class UntriedDelays:
         if self._was_clock_read:
             self.on_time_used()
 
+    def on_deadline_read(self) -> None:
+        """Note that code has got the deadline of a timer, which tells when that timer was set."""
+        self._was_clock_read = True
+        self.on_time_compared(0)
+
     def on_time_compared(self, seconds_left: float) -> None:
         """Note that the time was compared with a limit, *seconds_left* from now."""
         if self._first_late_step is not None and abs(seconds_left) * SECOND <= self.max_delay:
