@@ -204,13 +204,17 @@ async def main():
 
 def test_nothing_of_a_large_message_is_kept_at_either_end(tmp_path: Path) -> None:
     main = """
-import gc, tracemalloc
+import gc, time, tracemalloc
 
 def watch():
     gc.disable()
     tracemalloc.start()
 
 def sizes():
+    # A thread of the pipe may have done its work, but not yet have returned from it.
+    deadline = time.monotonic() + 10
+    while tracemalloc.get_traced_memory()[0] > SIZE / 2 and time.monotonic() < deadline:
+        time.sleep(0.01)
     return [round(size / SIZE) for size in tracemalloc.get_traced_memory()]
 
 SIZE = 20 << 20
