@@ -303,34 +303,50 @@ def rows(failure: Failure) -> list[str]:
     return [" ".join(line.replace("|", " ").split()) for line in lines[begin + 1 : end + 1]]
 
 
-@pytest.mark.campaign
-def test_heartbeats_do_not_hide_the_race() -> None:
-    class Monitor(Actor[Get]):
-        def __init__(self, counter: ActorRef[Get | Set]) -> None:
-            self.counter = counter
-            self.seen = 0
+class Monitor(Actor[Get]):
+    """Reads a counter once a second."""
 
-        async def on_started(self) -> None:
-            self.context.every(1.0, Get())
+    def __init__(self, counter: ActorRef[Get | Set]) -> None:
+        self.counter = counter
+        self.seen = 0
 
-        @handler
-        async def get(self, message: Get) -> int:
-            self.seen = await self.counter.ask(Get())
-            return 0
+    async def on_started(self) -> None:
+        self.context.every(1.0, Get())
+
+    @handler
+    async def get(self, message: Get) -> int:
+        self.seen = await self.counter.ask(Get())
+        return 0
+
+
+def failure_among_heartbeats(workflows: int) -> Failure:
+    """Let each workflow add one, while a monitor waits to see 2."""
 
     def scenario(sim: Simulation) -> None:
         counter = sim.spawn(Counter, "counter")
         monitor = sim.spawn(lambda: Monitor(counter), "monitor")
         sim.goal(lambda: sim.actor(monitor).seen == 2, name="sees 2")
-        sim.run_all([add_one(counter), add_one(counter)])
+        sim.run_all([add_one(counter) for _ in range(workflows)])
 
-    failure = failure_of(scenario)
+    return failure_of(scenario)
+
+
+@pytest.mark.search
+def test_heartbeats_do_not_hide_the_race() -> None:
+    failure = failure_among_heartbeats(workflows=2)
+    assert len(failure.trace) > 300
+    cause = "cause:   Get() from add_one#2 came between Get() and Set(1) from add_one#1"
+    assert cause in failure.explain()
+    drawn = rows(failure)
+    assert sum("<- cause" in row for row in drawn) == 3
+    assert sum("Set(1)" in row for row in drawn) == 2
+    assert not any("fires" in row for row in drawn)
+
+
+def test_heartbeats_are_folded_if_no_race_explains_the_failure() -> None:
+    failure = failure_among_heartbeats(workflows=1)
     assert len(failure.trace) > 300
     drawn = rows(failure)
-    assert [row for row in drawn if "default order" in row] == [
-        "* begins <- differs from the default order"
-    ]
-    assert sum("Set(1)" in row for row in drawn) == 2
     assert sum("every of Get to /monitor fires" in row for row in drawn) == 1
     assert re.search(r"<- the last 4 events repeated \d+ times", drawn[-2])
     diagram, page = failure.diagram(), failure.html()

@@ -42,6 +42,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.simulation.events.events import SimulatedEvent
 
 _FIRST_STAGE: Final = -1
+"""The stage before all planned ones, for the test itself and for the work of actors' timers."""
 
 _SPARE_POINTS: Final = 40
 """How many more yield points than planned a workflow may have before we assume it is polling."""
