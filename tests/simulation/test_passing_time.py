@@ -14,6 +14,7 @@ from simulation.test_pausing import logs_of, missing_pauses, pausing, tasks_that
 
 from effactor import Actor, ActorRef, AfterIdle, Do, StopPolicy, free_ask, program
 from effactor.errors import AskTimeout, Timeout
+from effactor_interpreters.simulation.strategies.reachable_timers import ReachableTimers
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
@@ -103,7 +104,11 @@ def test_a_heartbeat_hides_no_timeout() -> None:
 
 
 def test_a_heartbeat_does_not_beat_for_ever_without_a_limit_on_the_delay() -> None:
-    assert set().union(*timeouts_by_run(ask, 20, BusyClerk, max_delay=math.inf)) == EACH_WAIT
+    async def timed_ask(sim: Simulation, clerk: ActorRef[float]) -> None:
+        assert asyncio.get_running_loop().time() < 60
+        await ask(sim, clerk)
+
+    assert set().union(*timeouts_by_run(timed_ask, 20, BusyClerk, max_delay=math.inf)) == EACH_WAIT
 
 
 def test_no_timeout_fires_beyond_max_delay() -> None:
@@ -176,6 +181,29 @@ def test_a_retry_is_no_further_wait_to_try() -> None:
     pausing(test, 1 + 2 * STEPS)
     retried = [number for run in attempts for number, count in run.items() if count > 1]
     assert retried[:STEPS] == list(range(STEPS))
+
+
+def test_the_waits_that_only_follow_a_timeout_take_no_runs_from_the_search(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    planned: list[object] = []
+    next_to_expire = ReachableTimers.next_to_expire
+
+    def recording(timers: ReachableTimers) -> object:
+        planned.append(next_to_expire(timers))
+        return planned[-1]
+
+    async def test(sim: Simulation) -> None:
+        clerk = await sim.system.spawn(Clerk)
+        try:
+            await clerk.ask(0, timeout=0.3)
+        except AskTimeout:
+            with suppress(AskTimeout):
+                await clerk.ask(0, timeout=0.3)
+
+    monkeypatch.setattr(ReachableTimers, "next_to_expire", recording)
+    pausing(test, 5)
+    assert len(planned) == 1
 
 
 # ---------------------------------------------------------------- the timers of actors
