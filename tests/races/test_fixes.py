@@ -116,14 +116,16 @@ CASES: Final[dict[str, tuple[Evidence, Remedy | None]]] = {
     "an id": (update("t.a_id", row(1, team=2), row(1, team=3)), fixes.LOCK_ROW),
     "a copied number": (update("log.n", row(1, 1), row(1, 2)), fixes.LOCK_ROW),
     "an unknown crash": (update("error(OSError)", row(1, 1), row(1, 2)), None),
-    "two successes": (update("response t.n", row(1, 1), row(1, 2)), fixes.ONCE),
+    "two successes": (update("response t.n", row(1, 1), row(1, 2)), fixes.TAKE_LAST),
+    "two successes with right rows": (update("response", row(1, 1), row(1, 1)), fixes.ONCE),
+    "two successes with a text": (update("response t.name", row(1, 1), row(1, 1)), fixes.ONCE),
     "an audit row": (update("count(log)", row(1, 1), row(1, 1)), fixes.ONCE),
     "another column": (
         two_edits("t.n", [row(1, 0, "a"), OTHER], [row(1, 1), OTHER], [row(1, 1, "a"), OTHER]),
         fixes.OWN_COLUMNS,
     ),
-    "another row": (SKEW, fixes.LOCK),
-    "the same, reversed": (SKEW._replace(serial_runs=SKEW.serial_runs[::-1]), fixes.LOCK),
+    "another row": (SKEW, fixes.LOCK_BOTH),
+    "the same, reversed": (SKEW._replace(serial_runs=SKEW.serial_runs[::-1]), fixes.LOCK_BOTH),
     "no stale read": (LOST._replace(stale=None), None),
     "a guessed read": (LOST._replace(stale=LOST.stale._replace(is_certain=False)), None),
     "no outcome": (LOST._replace(concurrent=None), None),
@@ -147,7 +149,7 @@ CASES: Final[dict[str, tuple[Evidence, Remedy | None]]] = {
     ),
     "a table that the request creates": (
         LOST._replace(serial_runs=[SerialRun(outcome(OLD), CREATED, outcome(OLD, 0, 1))]),
-        fixes.LOCK,
+        fixes.LOCK_BOTH,
     ),
 }
 
@@ -187,10 +189,45 @@ def test_the_advice_to_lock_says_how_sqlite_locks() -> None:
     assert fix_for(NEW_NAME._replace(is_on_sqlite=True), {}) == fix_for(NEW_NAME, {})
 
 
+def as_crash(found: Evidence) -> Evidence:
+    return found._replace(finding=found.finding._replace(kind="error"))
+
+
+def anchor_of(title: str) -> str:
+    return "-".join("".join(c for c in title.lower() if c.isalnum() or c == " ").split())
+
+
+DUPLICATE: Final = "A row is created twice, or an `IntegrityError` answers 500"
+CRASH: Final = "A request crashes because its row has changed or is gone"
+TITLES: Final[list[tuple[Evidence, str]]] = [
+    (LOST, "An update is lost"),
+    (CASES["a text"][0], "An update is lost that the database cannot calculate"),
+    (CASES["a limit of two"][0], "The last item is sold twice"),
+    (CASES["two successes"][0], "The last item is sold twice"),
+    (SKEW, "Two changes of different rows break a rule"),
+    (NEW_NAME, DUPLICATE),
+    (as_crash(NEW_NAME), DUPLICATE),
+    (as_crash(CASES["a range with a constraint"][0]), DUPLICATE),
+    (CASES["two successes with right rows"][0], "A coupon or a token is accepted twice"),
+    (CASES["another column"][0], "One edit undoes another"),
+    (update("error(StaleDataError)", row(1, 1), row(1, 1)), CRASH),
+    (as_crash(SKEW), CRASH),
+    (as_crash(CASES["a deadlock"][0]), "Two requests deadlock"),
+    (as_crash(CASES["a locked file"][0]), "On SQLite: `database is locked`"),
+    (CASES["Redis"][0], "A value in Redis is lost"),
+]
+
+
+@pytest.mark.parametrize(("found", "title"), TITLES)
+def test_a_finding_links_the_section_on_its_own_kind(found: Evidence, title: str) -> None:
+    fix = fix_for(found, {})
+    assert fix is not None
+    assert fix.link.endswith(f"#{anchor_of(title)}")
+    assert f"## {title}\n" in (DOCS / "testing/fix-races.md").read_text(encoding="utf-8")
+
+
 def test_each_fix_links_a_section_of_the_guide() -> None:
-    lines = (DOCS / "testing/fix-races.md").read_text(encoding="utf-8").lower().splitlines()
-    titles = (
-        "".join(c for c in line if c.isalnum() or c == " ") for line in lines if line[:2] == "##"
-    )
+    lines = (DOCS / "testing/fix-races.md").read_text(encoding="utf-8").splitlines()
+    anchors = {anchor_of(line) for line in lines if line.startswith("##")}
     remedies = [each for each in vars(fixes).values() if isinstance(each, fixes.Remedy)]
-    assert {each.section for each in remedies} <= {"-".join(each.split()) for each in titles}
+    assert {each.section for each in remedies} <= anchors

@@ -360,6 +360,75 @@ def test_each_operation_and_route_without_a_result_is_listed() -> None:
     assert ledger.targets == {edit.operation: edit}
 
 
+def table_of(ledger: Ledger, *, is_verbose: bool = False) -> list[str]:
+    summary = Summary(ledger, is_toml=True, is_verbose=is_verbose)
+    return [" ".join(line.text.split()) for line in summary.lines()]
+
+
+def test_findings_and_operations_that_were_not_raced_come_first() -> None:
+    findings = [("/a", finding()), ("/b", finding(VISITS)), ("/c", finding("POST /c t.x"))]
+    ledger = ledger_of(findings, VISITS)
+    (pair,) = pairs_of(LOAN)
+    ledger.add(pair, PairResult(pair.name), "test")
+    ledger.add_requests([], {"POST /d": SkipReason("a socket")}, "test")
+    kinds = [line.split()[0] for line in table_of(ledger)]
+    assert kinds[:6] == ["data", "not", "POST", "accepted", "response", "ok"]
+
+
+def test_an_operation_that_was_not_raced_is_listed_once() -> None:
+    ledger = Ledger([])
+    for number, pair in enumerate(pairs_of(LOAN, NOTE, LOAN, sent("/loans", 409))):
+        problem = "" if pair.name == twice(NOTE.operation) else f"socket {number}"
+        ledger.add(pair, PairResult(pair.name, problem), f"test_{number}")
+    ledger.add_requests([LOAN, NOTE], {"POST /loans": SkipReason("overlap")}, "test_overlap")
+    table = table_of(ledger)
+    assert [line for line in table if "/loans" in line] == ["POST /loans twice test_0"]
+    assert "1 ok, 1 not raced" in table[-1]
+
+
+def test_a_pair_that_was_not_raced_is_listed_once_if_its_operations_were_raced() -> None:
+    ledger = Ledger([])
+    for pair in pairs_of(LOAN, sent("/loans", 409), sent("/loans", 400)):
+        ledger.add(pair, PairResult(pair.name, "a socket" if pair.name.refusal else ""), "test")
+    assert table_of(ledger)[:3] == [
+        "not raced: a socket",
+        "POST /loans with refused POST /loans test",
+        "ok POST /loans twice 0 orders test",
+    ]
+
+
+def test_ordinary_refusals_are_counted_for_each_reason_and_listed_only_on_request() -> None:
+    ledger = Ledger([])
+    for path, status in ("/a", 401), ("/a", 404), ("/b", 404):
+        ledger.on_skipped(pairs_of(sent(path, status))[0], f"test_{status}")
+    ledger.on_skipped(pairs_of(LOAN, sent("/loans", 409))[-1], "test_409")
+    both = pairs_of(LOAN, NOTE)[-1]
+    ledger.add(both, PairResult(both.name, "404", has_no_start=True), "test_both")
+    assert table_of(ledger)[:4] == [
+        f"left out: {reasons.NO_COMMON_START}",
+        "POST /loans with POST /notes test_both",
+        f"left out: {reasons.ALWAYS_REFUSED} (3 requests; list with -v)",
+        f"left out: {reasons.SAME_REFUSAL} (1 request; list with -v)",
+    ]
+    assert [line for line in table_of(ledger, is_verbose=True) if line.startswith("refused")] == [
+        "refused POST /a test_401",
+        "refused POST /a test_404",
+        "refused POST /b test_404",
+        "refused POST /loans test_409",
+    ]
+
+
+@pytest.mark.parametrize("order", [(True, False), (False, True)])
+def test_a_reading_request_does_not_hide_one_of_its_route_that_may_write(
+    order: tuple[bool, bool],
+) -> None:
+    ledger = Ledger([])
+    for may_write in order:
+        reason = SkipReason("no change", is_unchanged=True, may_write=may_write)
+        ledger.add_requests([], {"POST /graphql": reason}, "test")
+    assert ledger.has_writing_request()
+
+
 def test_two_logins_of_one_user_are_no_two_users() -> None:
     claims = [b'{"sub": %d, "exp": %d}' % each for each in [(1, 5), (1, 6), (2, 7), (3, 8)]]
     tokens = [f"Bearer {urlsafe_b64encode(each).decode().rstrip('=')}.sign" for each in claims]

@@ -16,7 +16,15 @@ from typing import TYPE_CHECKING, Final
 
 import asyncpg  # noqa: F401 - pytester would unload it after a session, which it does not survive
 import pytest
-from race_sessions import command, failed_tests, kinds_in, output_of, reason_for, report_on
+from race_sessions import (
+    command,
+    failed_tests,
+    kinds_in,
+    output_of,
+    reason_for,
+    report_on,
+    table_in,
+)
 from sessions import ENVIRONMENT
 from waiting import block_until
 
@@ -640,7 +648,7 @@ def test_a_limit_that_holds_is_ok(no_findings: str) -> None:
 @pytest.mark.process
 def test_a_request_that_is_refused_in_any_order_has_no_line(no_findings: str) -> None:
     assert kinds_in(no_findings, "/tools/") == {"POST /tools/{tool} twice": "ok"}
-    assert refusal_at("tools") not in no_findings
+    assert refusal_at("tools") not in table_in(no_findings)
     assert "4 pairs raced: 4 ok, 1 not raced (2 of 3 operations)\n" in no_findings
 
 

@@ -34,6 +34,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator, Sequence
 
 CALCULATE: Final = "an-update-is-lost"
+LOCK_ROW: Final = "an-update-is-lost-that-the-database-cannot-calculate"
 ONCE: Final = "a-coupon-or-a-token-is-accepted-twice"
 LOCK: Final = "the-last-item-is-sold-twice"
 UNIQUE: Final = "a-row-is-created-twice-or-an-integrityerror-answers-500"
@@ -66,7 +67,7 @@ def is_right_fix(report: Report, service: Service) -> bool:
     if service.kind == "lost update" and service.is_variant and "+ 1" in report.fix:
         return False
     sections = {
-        "lost update": [CALCULATE, LOCK],
+        "lost update": [CALCULATE, LOCK_ROW, LOCK],
         "limit": [CALCULATE, ONCE, LOCK] if service.is_variant else [LOCK],
         "name": [UNIQUE],
         "overlap": [LOCK],

@@ -59,6 +59,9 @@ kill the grandchild before we kill the child.
 _POLL_INTERVAL = 0.005
 """Seconds between checks of whether a child that has closed its pipe has exited."""
 
+_TICK_INTERVAL = 1.0
+"""The maximum number of seconds between two calls of the `tick` that `ChildProcess.run` takes."""
+
 # These libraries detect a fork, and end the process on purpose. See the warning at
 # https://docs.python.org/3/library/os.html#os.fork and, for the three variables,
 # https://docs.python.org/3/library/urllib.request.html
@@ -142,15 +145,17 @@ class ChildProcess(Generic[Given, Message]):
                 # locks.
                 self._pipe.recv()
 
-    def run(self, given: Given) -> Iterator[Message]:
+    def run(self, given: Given, tick: Callable[[], None] = lambda: None) -> Iterator[Message]:
         """Send *given* to the child's work function, and yield the messages that come back.
+
+        *tick* is called every second while we wait, so that the caller can show its progress.
 
         Raises:
             ChildFailed: If the work raises, or the process dies or hangs.
         """
         try:
             self._pipe.send(given)
-            while self._pipe.poll(self._timeout):
+            while self._wait_for_message(tick):
                 message: Message | _End = self._pipe.recv()
                 if not isinstance(message, _End):
                     yield message
@@ -162,6 +167,15 @@ class ChildProcess(Generic[Given, Message]):
             raise ChildFailed(self._describe_end()) from None
         seconds = f"{self._timeout:g} s"
         raise ChildFailed(f"a request that was sent again did not end within {seconds}")
+
+    def _wait_for_message(self, tick: Callable[[], None]) -> bool:
+        """Return whether a message has arrived before the timeout."""
+        ticks = ceil(self._timeout / _TICK_INTERVAL)
+        for _ in range(ticks):
+            tick()
+            if self._pipe.poll(self._timeout / ticks):
+                return True
+        return False
 
     def _describe_end(self) -> str:
         """Say how the child has ended, after its pipe has broken."""

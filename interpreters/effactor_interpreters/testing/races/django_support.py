@@ -290,10 +290,12 @@ def saves_model(module: str, function: str) -> bool:
 
 _FIX_EXAMPLES: Final = {
     fixes.ONCE: "filter(<the check>).update(...), and its result",
+    fixes.TAKE_LAST: "filter(<the check>).update(...), and its result",
     fixes.CALCULATE: 'update(n=F("n") + 1), or select_for_update()',
     fixes.LOCK_ROW: "select_for_update() in atomic()",
     fixes.OWN_COLUMNS: "save(update_fields=[...])",
     fixes.LOCK: "select_for_update() in atomic()",
+    fixes.LOCK_BOTH: "select_for_update() in atomic()",
     fixes.UNIQUE: "UniqueConstraint with get_or_create(), or except IntegrityError",
     fixes.WRITE_FIRST: 'the option "transaction_mode": "IMMEDIATE"',
 }

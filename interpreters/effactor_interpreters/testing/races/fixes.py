@@ -9,6 +9,8 @@ an audit log.
 | inserted a row                              | looked for that very row       | `UNIQUE`      |
 | inserted a row                              | counted, or searched a range   | `LOCK`        |
 | changed a column that this one only rewrote |                                | `OWN_COLUMNS` |
+| changed another row than this one changes   |                                | `LOCK_BOTH`   |
+| changed a number there, which ends wrong    | refuses the second of two      | `TAKE_LAST`   |
 | changed or deleted the row that was read    | refuses the second of two      | `ONCE`        |
 | changed a number in that row                | lets both pass                 | `CALCULATE`   |
 | changed another value in that row           | lets both pass                 | `LOCK_ROW`    |
@@ -64,7 +66,7 @@ CALCULATE: Final = Remedy(
     "UPDATE ... SET n = n + 1, or SELECT ... FOR UPDATE",
 )
 LOCK_ROW: Final = Remedy(
-    "an-update-is-lost",
+    "an-update-is-lost-that-the-database-cannot-calculate",
     "lock the row before you read it: {}",
     "with_for_update()",
     "SELECT ... FOR UPDATE",
@@ -81,6 +83,8 @@ LOCK: Final = Remedy(
     "session.get(..., with_for_update=True)",
     "SELECT ... FOR UPDATE",
 )
+LOCK_BOTH: Final = LOCK._replace(section="two-changes-of-different-rows-break-a-rule")
+TAKE_LAST: Final = ONCE._replace(section=LOCK.section)
 UNIQUE: Final = Remedy(
     "a-row-is-created-twice-or-an-integrityerror-answers-500",
     "let a unique constraint refuse the second row, and handle that: {}",
@@ -100,6 +104,8 @@ ONE_COMMAND: Final = Remedy(
 
 _REMEDY_BY_ERROR: Final = {"deadlock": SAME_ORDER, "database is locked": WRITE_FIRST}
 """Maps a substring of a database error message to the fix for that error."""
+
+_SECTION_OF_CRASHES: Final = "a-request-crashes-because-its-row-has-changed-or-is-gone"
 
 _NO_ROW_LOCKS: Final = "; SQLite has no row locks, so lock with BEGIN IMMEDIATE or an early write"
 
@@ -138,9 +144,21 @@ def fix_for(evidence: Evidence, examples: Mapping[Remedy, str]) -> Fix | None:
         return None
     default = remedy.sqlalchemy if "sqlalchemy" in sys.modules else remedy.sql
     text = remedy.advice.format(examples.get(remedy, default))
-    if evidence.is_on_sqlite and remedy in {CALCULATE, LOCK, LOCK_ROW}:
+    if evidence.is_on_sqlite and remedy in {CALCULATE, LOCK, LOCK_BOTH, LOCK_ROW}:
         text += _NO_ROW_LOCKS
-    return Fix(text, link_to_guide("testing/fix-races", remedy.section))
+    return Fix(text, link_to_guide("testing/fix-races", _section_for(remedy, evidence)))
+
+
+def _section_for(remedy: Remedy, evidence: Evidence) -> str:
+    """Return the anchor of the section on the finding's kind.
+
+    A crash can have the same fix as wrong rows, but the guide describes it in another section.
+    """
+    if remedy in {UNIQUE, ONE_COMMAND, *_REMEDY_BY_ERROR.values()}:
+        return remedy.section
+    if evidence.finding.kind != "error":
+        return remedy.section
+    return UNIQUE.section if _has_error(evidence, "unique") else _SECTION_OF_CRASHES
 
 
 def remedy_for(evidence: Evidence) -> Remedy | None:
@@ -221,9 +239,9 @@ def _remedy_for_changed_row(evidence: Evidence, stale: StaleRead, table: Table) 
     # The two requests modify different rows. A conditional write would not notice the other
     # request's change, so they need a lock.
     if own_rows.isdisjoint(_old_rows(reader_second.after_first, table)):
-        return LOCK
+        return LOCK_BOTH
     if evidence.finding.has_two_successes or table.name not in reader_second.tables_of_second():
-        return ONCE
+        return TAKE_LAST if any(_is_quantity(table, each) for each in lost) else ONCE
     if not lost:
         return LOCK_ROW if evidence.finding.kind == "data" else None
     computed = [column for column in lost if f"{table.name}.{column}" in intended]

@@ -4,8 +4,8 @@ Invariants:
 
 * A finding is merged only into a report about the same endpoint or middleware.
 * Each operation that was recorded has a result, or is listed as not raced.
-* A request that may have been refused because of an earlier request is either raced, or listed
-  with its test.
+* A request that may have been refused because of an earlier request is either raced, or kept
+  with its test and a reason.
 """
 
 from __future__ import annotations
@@ -40,6 +40,8 @@ NO_COMMON_START: Final = "one request needs what the other has done, or does not
 NO_SECOND_USER: Final = "the other test's user is the same user, or cannot send the request here"
 ALWAYS_REFUSED: Final = "no earlier request of its test has caused this refusal"
 SAME_REFUSAL: Final = "another refusal after the same statements was tried in its place"
+ORDINARY_REFUSALS: Final = frozenset([ALWAYS_REFUSED, SAME_REFUSAL])
+"""The reasons for leaving a request out that need no decision of the user."""
 
 
 class Entry(NamedTuple):
@@ -119,8 +121,12 @@ class Ledger:
                 self.users[request.operation] = [*known, request][:_PARTNERS]
         for route, reason in skipped.items():
             earlier = self.skipped.get(route)
-            if earlier is None or earlier.reason.is_unchanged:
+            if earlier is None or (earlier.reason.is_unchanged and reason.may_write):
                 self.skipped[route] = SkippedRoute(reason, test)
+
+    def has_writing_request(self) -> bool:
+        """Return whether a passing test has sent a request that has written, or may have."""
+        return bool(self.operations) or any(each.reason.may_write for each in self.skipped.values())
 
     # ------------------------------------------------------------ choosing the pairs to race
 

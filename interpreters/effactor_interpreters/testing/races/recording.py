@@ -55,6 +55,7 @@ from effactor_interpreters.testing.races.sqlite_copies import (
     image_through,
     tables_in,
 )
+from effactor_interpreters.testing.races.statements import uses_rows, written_tables
 
 _NO_CHANGE: Final = "it changed no row"
 _NAME_IT: Final = "if it should have, name its Postgres or Redis in --races"
@@ -76,10 +77,13 @@ class SkipReason(NamedTuple):
 
     Attributes:
         is_unchanged: Whether the only problem is that the request changed no row.
+        may_write: False if the request only reads. A request that changed no row may still write,
+            to a database that `--races` does not name.
     """
 
     text: str
     is_unchanged: bool = False
+    may_write: bool = True
 
 
 class State(NamedTuple):
@@ -234,8 +238,9 @@ class Recorder:
         is_refused = sent.response.status_code >= HTTPStatus.BAD_REQUEST
         if request.problem and request.problem.is_unchanged:
             # It is normal that a rejected request changes nothing, so do not report that.
-            if not is_refused:
-                self.skipped.setdefault(sent.route, request.problem)
+            earlier = self.skipped.get(sent.route)
+            if not is_refused and (earlier is None or not earlier.may_write):
+                self.skipped[sent.route] = request.problem
         elif request.problem:
             self.skipped[sent.route] = request.problem
 
@@ -255,7 +260,7 @@ class Recorder:
         elif sent.route not in self._writing_routes:
             # Record the likely reason why the request changed no rows. A route that has changed
             # rows before needs no explanation, because it probably just rejected this input.
-            request.problem = self._why_no_change()
+            request.problem = self._why_no_change(request)
         segments = sent.content.path.split("/")
         parameters = [segments[index] for index in sorted(sent.parameters)]
         request.on_recorded(
@@ -269,7 +274,7 @@ class Recorder:
             )
         )
 
-    def _why_no_change(self) -> SkipReason:
+    def _why_no_change(self, request: _OpenRequest) -> SkipReason:
         of_postgres = [db for db in self._databases.values() if isinstance(db, PostgresDatabase)]
         is_explained = self._test_transactions or self._shared.sqlalchemy_transactions()
         if not is_explained and any(each.has_uncommitted_rows() for each in of_postgres):
@@ -277,7 +282,14 @@ class Recorder:
         text = f"{_NO_CHANGE}; {_NAME_IT}"
         if unnamed := self._named.unnamed_new_databases():
             text += f"; the tests have created {', '.join(unnamed)}"
-        return SkipReason(text, is_unchanged=True)
+        return SkipReason(text, is_unchanged=True, may_write=_may_write(request.statements))
+
+
+def _may_write(statements: set[str]) -> bool:
+    if any(map(uses_rows, statements)):
+        return any(map(written_tables, statements))
+    # We do not see what a request sends through one of these drivers without an ORM.
+    return any(name in sys.modules for name in ("asyncpg", "psycopg", "psycopg2", "redis"))
 
 
 class _OpenRequest:

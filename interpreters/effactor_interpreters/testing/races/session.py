@@ -19,7 +19,8 @@ Invariants:
 * The databases end as the test left them, also after Ctrl-C, and if a child dies.
 * `--races` changes a test's result only if its requests have a finding. Only the requests of
   passing tests count.
-* A session that has raced nothing fails.
+* A session that has raced nothing fails, unless it is a selection of tests without a writing
+  request.
 
 Rejected: racing as soon as the request has ended. The test's own timeouts and tokens would expire.
 """
@@ -32,7 +33,7 @@ import threading
 import unittest
 from collections import Counter
 from collections.abc import Callable, Generator, Sequence
-from contextlib import ExitStack, closing, contextmanager, nullcontext
+from contextlib import ExitStack, closing, contextmanager
 from contextvars import copy_context
 from dataclasses import dataclass, field, replace
 from functools import partial
@@ -80,8 +81,10 @@ from effactor_interpreters.testing.races.pairs import (
     routes_in_words,
 )
 from effactor_interpreters.testing.races.private_names import check_test_runners
+from effactor_interpreters.testing.races.progress import Progress
 from effactor_interpreters.testing.races.recording import OnRecorded, RecordedRequest, Recorder
 from effactor_interpreters.testing.races.report import ReportOptions, test_for
+from effactor_interpreters.testing.races.selection import is_selection
 from effactor_interpreters.testing.races.shared_connections import (
     OpenTransaction,
     SharedConnections,
@@ -96,7 +99,6 @@ SCHEDULES: Final = 20
 
 _Child: TypeAlias = ChildProcess[Assignment, RaceMessage]
 
-_BAR_WIDTH: Final = 20  # the width of the progress bar, in characters
 _MAX_WAITING: Final = 200
 """The maximum number of recorded requests that may wait for their test's transaction to be rolled
 back. Each keeps two forked processes alive.
@@ -174,6 +176,8 @@ class RaceSession:
         self._late_reports: list[str] = []
         self._failures: dict[str, str] = {}  # the failure message for each test id
         self._has_begun = False
+        self._is_selection = False
+        self._progress = Progress(config)
         # The kinds of requests that use up in-memory state, such as a mock's only result. We can
         # resend them only in a process that was forked before the original request used up that
         # state.
@@ -188,7 +192,7 @@ class RaceSession:
         CONNECTOR.install(config.add_cleanup)
 
     @pytest.hookimpl(tryfirst=True)
-    def pytest_runtestloop(self) -> None:
+    def pytest_runtestloop(self, session: pytest.Session) -> None:
         """Check the databases before the first test."""
         try:
             if not self._config.option.collectonly:
@@ -196,6 +200,7 @@ class RaceSession:
         except (DatabaseAccessError, ImportError) as error:
             raise pytest.UsageError(f"--races: {error}") from None
         self._has_begun = not self._config.option.collectonly
+        self._is_selection = is_selection(session)
         self._shared.watch()
 
     # ------------------------------------------------------------ hooks around each test
@@ -402,23 +407,30 @@ class RaceSession:
             self._fail(item, reports)
         return result
 
+    def pytest_runtest_logfinish(self) -> None:
+        """Keep printing the progress while the tests bring no new pair."""
+        self._progress.tick()
+
     # ------------------------------------------------------------ racing pairs of requests
 
     def _race(self, test: _Test) -> None:
         """Race a test's pending pairs in its child processes, and then restore the databases."""
-        total = sum(len(job.pairs) for job in test.jobs)
-        with closing(_ProgressBar(self._config, total)) as bar, closing(test):
-            try:
-                with _restoring(test):
-                    for job in test.jobs:
-                        self._race_pairs(test, job, bar)
-            except DatabaseAccessError as trouble:
-                self._skip_pairs(test, str(trouble))
+        try:
+            with _restoring(test):
+                for job in test.jobs:
+                    self._race_pairs(test, job)
+        except DatabaseAccessError as trouble:
+            self._skip_pairs(test, str(trouble))
+        finally:
+            test.close()
+            self._progress.on_test_raced()
 
-    def _race_pairs(self, test: _Test, job: _Job, bar: _ProgressBar) -> None:
+    def _race_pairs(self, test: _Test, job: _Job) -> None:
+        counts = [len(each.pairs) for each in test.jobs]
+        earlier = sum(counts[: test.jobs.index(job)])
         failure = ""
-        for pair in job.pairs:
-            bar.begin(pair.name.text)
+        for position, pair in enumerate(job.pairs, earlier):
+            self._progress.on_pair(pair.name.text, position, sum(counts))
             is_done = any(each.name == pair.name and not each.problem for each in test.results)
             if is_done if test.marked else not self._should_race(pair, test):
                 continue
@@ -432,19 +444,24 @@ class RaceSession:
                 failure = str(error)
                 result = PairResult(pair.name, failure)
             self._add(test, pair, result)
+            self._progress.on_result()
 
     def _race_pair(self, job: _Job, assignment: Assignment) -> PairResult:
-        result = _result_from(job.after_request, assignment)
+        result = self._result_from(job.after_request, assignment)
         operations = assignment.pair.name.operations
         is_suspect = len(operations) == 1 or not self._state_consuming_operations.isdisjoint(
             operations
         )
         if not (result.crash and is_suspect):
             return result
-        again = _result_from(job.before_request, assignment._replace(used_up=result.crash))
+        again = self._result_from(job.before_request, assignment._replace(used_up=result.crash))
         if len(operations) == 1 and not again.problem:
             self._state_consuming_operations.update(operations)
         return again
+
+    def _result_from(self, child: _Child, assignment: Assignment) -> PairResult:
+        (result,) = filter(None, child.run(assignment, self._progress.tick))
+        return result
 
     def _add(self, test: _Test, pair: Pair, result: PairResult) -> None:
         test.results.append(result)
@@ -475,7 +492,8 @@ class RaceSession:
         title = "races that were found at the end"
         text = "\n\n".join(self._late_reports)
         is_idle = self._has_begun and not any(map(self._ledger.is_raced, self._ledger.entries))
-        if is_idle and session.exitstatus == pytest.ExitCode.OK:
+        must_race = not self._is_selection or self._ledger.has_writing_request()
+        if is_idle and must_race and session.exitstatus == pytest.ExitCode.OK:
             reason = next((each.result.problem for each in self._ledger.not_raced()), NO_REQUEST)
             title = "the session: nothing was raced"
             text = f"nothing was raced: {reason}"
@@ -495,14 +513,18 @@ class RaceSession:
         terminalreporter.section("races")
         if self._config.stash.get(HAS_DROPPED_WORKERS, False):
             terminalreporter.write_line(_ONE_PROCESS)
-        file = self._config.inipath
-        for text, markup in Summary(self._ledger, is_toml=str(file).endswith(".toml")).lines():
+        # pytest subtracts each `-q` from the verbosity, and many projects have one in `addopts`.
+        # The option `quiet` counts them; see `MoreQuietAction` in
+        # https://github.com/pytest-dev/pytest/blob/main/src/_pytest/terminal.py
+        quiet: int = getattr(self._config.option, "quiet", 0)
+        summary = Summary(
+            self._ledger,
+            is_toml=str(self._config.inipath).endswith(".toml"),
+            is_verbose=self._config.get_verbosity() + quiet > 0,
+            is_selection=self._is_selection,
+        )
+        for text, markup in summary.lines():
             terminalreporter.write_line(text, **({markup: True} if markup else {}))
-
-
-def _result_from(child: _Child, assignment: Assignment) -> PairResult:
-    (result,) = filter(None, child.run(assignment))
-    return result
 
 
 def _has_failed(item: pytest.Item) -> bool:
@@ -612,33 +634,3 @@ def _without_timeout(item: pytest.Item | None, *, is_inside: bool) -> Generator[
         yield
     finally:
         item.config.hook.pytest_timeout_set_timer(item=item, settings=settings)
-
-
-class _ProgressBar:
-    """A progress bar, drawn at the end of pytest's current line without moving the cursor."""
-
-    def __init__(self, config: pytest.Config, total: int) -> None:
-        self._config = config
-        self._total = total
-        self._begun = 0
-        reporter = config.pluginmanager.get_plugin("terminalreporter")
-        self._is_live = bool(getattr(reporter, "isatty", False)) and config.get_verbosity() >= 0
-
-    def begin(self, pair: str) -> None:
-        bar = ("#" * (_BAR_WIDTH * self._begun // self._total)).ljust(_BAR_WIDTH, "-")
-        self._write(f" races [{bar}] {self._begun}/{self._total} {pair}")
-        self._begun += 1
-
-    def close(self) -> None:
-        self._write("")
-
-    def _write(self, text: str) -> None:
-        if not self._is_live:
-            return
-        writer = self._config.get_terminal_writer()
-        room = max(0, writer.fullwidth - writer.width_of_current_line - 1)
-        capturing = self._config.pluginmanager.get_plugin("capturemanager")
-        with capturing.global_and_fixture_disabled() if capturing else nullcontext():
-            # Bypass pytest's writer, which would add these characters to its line width. The escape
-            # codes save the cursor, erase the rest of the line, and restore the cursor.
-            os.write(1, f"\x1b7{text[:room]}\x1b[K\x1b8".encode(errors="replace"))

@@ -1,4 +1,7 @@
-"""The summary table of `pytest --races`, which lists each bug once, the most serious first.
+"""The summary table of `pytest --races`, which begins with what needs a decision.
+
+First come the bugs, the most serious first, and then the operations that were not raced. Each is
+listed once. Ordinary refusals are only counted, because a suite has many tests of 401 and 404.
 
 Invariant: no line is wider than 120 columns, except for the `effactor_accepted_races` setting,
 which the user must be able to paste.
@@ -14,7 +17,7 @@ from typing import Final, NamedTuple
 
 from effactor_interpreters.simulation.choices.conditions import plural
 from effactor_interpreters.testing.races.findings import ERROR, TWO_SUCCESSES, Symptom, owners_of
-from effactor_interpreters.testing.races.ledger import Entry, Ledger, PairFinding
+from effactor_interpreters.testing.races.ledger import ORDINARY_REFUSALS, Entry, Ledger, PairFinding
 from effactor_interpreters.testing.races.operations import Change, Operation
 from effactor_interpreters.testing.races.pairs import PairName, twice
 
@@ -41,6 +44,13 @@ class Line(NamedTuple):
     markup: str = ""
 
 
+class _Listed(NamedTuple):
+    """A pair of requests that stands below a reason, and the test that sent the requests."""
+
+    name: str
+    test: str
+
+
 def _row_lines(cells: Iterable[str], markup: str = "") -> Iterator[Line]:
     """Join a table row's cells into a line. Cells that do not fit go on continuation lines."""
     first, *others = filter(None, cells)
@@ -56,6 +66,13 @@ def _row_lines(cells: Iterable[str], markup: str = "") -> Iterator[Line]:
         wrapper = TextWrapper(_WIDTH, indent, _CONTINUATION, break_on_hyphens=False)
         for part in wrapper.wrap(text.lstrip()):
             yield Line(part, markup)
+
+
+def _group(heading: str, rows: Iterable[_Listed], markup: str = "") -> Iterator[Line]:
+    for line in filter(None, heading.splitlines()):
+        yield from _row_lines([line], markup)
+    for name, test in rows:
+        yield from _row_lines([_MARGIN + name, test])
 
 
 def _in_words(found: Sequence[PairFinding], owners: frozenset[str]) -> str:
@@ -80,11 +97,18 @@ class Summary:
 
     Args:
         is_toml: Whether pytest's configuration is a TOML file.
+        is_verbose: Whether to list the ordinary refusals.
+        is_selection: Whether only a part of the suite has run. An accepted race that matched
+            nothing may then belong to another test.
     """
 
-    def __init__(self, ledger: Ledger, *, is_toml: bool) -> None:
+    def __init__(
+        self, ledger: Ledger, *, is_toml: bool, is_verbose: bool = False, is_selection: bool = False
+    ) -> None:
         self._ledger = ledger
         self._is_toml = is_toml
+        self._is_verbose = is_verbose
+        self._is_selection = is_selection
         self._raced = [
             each
             for each in ledger.entries.values()
@@ -98,6 +122,8 @@ class Summary:
 
     def lines(self) -> Iterator[Line]:
         yield from self._findings()
+        for reason, rows in self._by_reason(self._not_raced()).items():
+            yield from _group(f"not raced: {reason}", rows, "yellow")
         yield from self._accepted()
         for entry in self._raced:
             findings = entry.result.findings
@@ -106,9 +132,9 @@ class Summary:
         for entry in self._raced:
             if not entry.result.findings:
                 yield from self._row("ok", entry, "")
-        yield from self._by_reason("not raced", self._ledger.not_raced(), "yellow")
-        yield from self._by_reason("left out", self._ledger.left_out(), "")
-        yield from self._unused_lines()
+        yield from self._left_out()
+        if not self._is_selection:
+            yield from self._unused_lines()
         yield from self._baseline()
         yield from _row_lines([self._totals()], "bold")
 
@@ -180,16 +206,34 @@ class Summary:
             yield from self._row("accepted", found[0].entry, _in_words(found, frozenset([owner])))
             yield from self._also_lines(found)
 
-    def _by_reason(self, title: str, entries: Iterable[Entry], markup: str) -> Iterator[Line]:
-        rows_by_reason: dict[str, list[tuple[str, str]]] = {}
+    def _not_raced(self) -> list[Entry]:
+        """Return one entry for each name, without the pairs of an operation that is listed."""
+        entries = list(self._ledger.not_raced())
+        names = {each.result.name for each in entries}
+        by_name: dict[str, Entry] = {}
+        for entry in entries:
+            name = entry.result.name
+            alone = {twice(each) for each in name.operations if each.changes}
+            if name in alone or names.isdisjoint(alone):
+                by_name.setdefault(self.name_of(name), entry)
+        return list(by_name.values())
+
+    def _left_out(self) -> Iterator[Line]:
+        for reason, rows in self._by_reason(self._ledger.left_out()).items():
+            heading = f"left out: {reason}"
+            if reason in ORDINARY_REFUSALS and not self._is_verbose:
+                yield from _group(f"{heading} ({plural(len(rows), 'request')}; list with -v)", [])
+            else:
+                yield from _group(heading, rows)
+
+    def _by_reason(self, entries: Iterable[Entry]) -> dict[str, list[_Listed]]:
+        by_reason: dict[str, list[_Listed]] = {}
         for result, test in entries:
-            row = _MARGIN + self.name_of(result.name), test
-            rows_by_reason.setdefault(result.problem, []).append(row)
-        for reason, rows in rows_by_reason.items():
-            for line in f"{title}: {reason}".splitlines():
-                yield from _row_lines([line], markup) if line else ()
-            for row in dict.fromkeys(rows):
-                yield from _row_lines(row)
+            rows = by_reason.setdefault(result.problem, [])
+            row = _Listed(self.name_of(result.name), test)
+            if row not in rows:
+                rows.append(row)
+        return by_reason
 
     def _unused_lines(self) -> Iterator[Line]:
         unused = self._ledger.unused_lines()
@@ -222,7 +266,7 @@ class Summary:
             kinds[each.entry.result.name] = each.finding.kind
         counts = Counter(kinds.values())
         parts = [f"{counts[kind]} {kind}" for kind in _KINDS if counts[kind]]
-        if not_raced := len(list(self._ledger.not_raced())):
+        if not_raced := len(self._not_raced()):
             parts.append(f"{not_raced} not raced")
         text = f"{plural(len(kinds), 'pair')} raced: {', '.join(parts) or NO_REQUEST}"
         operations = self._ledger.operations
