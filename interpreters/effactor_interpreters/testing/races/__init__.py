@@ -22,6 +22,8 @@ concurrently in the simulator, with many orders of their SQL statements.
 * `named_databases`: which Postgres and Redis databases may be rewritten
 * `pairs`: which requests are raced with each other, also across tests, and from which state
 * `pair_race`: races one pair; the time limit; the reasons why a pair is not raced
+* `workers`: races an `async def` with a blocking driver as two workers of a server would run it
+* `separate_memory`: gives each of those workers its own variables, to confirm a finding
 * `child_process`: the forked child process, which is cut off from the parent's sockets
 * `run_state`: the child's patches
 * `owners`: which endpoint or middleware made a write

@@ -16,6 +16,7 @@ Invariants:
 * A finding is reported only if more serial runs confirm it. Two runs can agree by chance, for
   example if a database's clock has a resolution of one second. A pair's last run is also a serial
   run.
+* If a task sends a statement with a blocking driver, all runs of the pair use two workers.
 
 Rejected: always forking for each run. With Prefect's server, that takes three times as long.
 """
@@ -47,7 +48,6 @@ from effactor_interpreters.simulation.sandbox.escapes import LOOP_IN_THREAD, esc
 from effactor_interpreters.simulation.sandbox.guard import current_campaign, guarded
 from effactor_interpreters.simulation.scenario.run import MAX_STEPS, Setup
 from effactor_interpreters.simulation.scenario.server_setup import claim
-from effactor_interpreters.simulation.servers.interleaving import NEVER_INTERLEAVED
 from effactor_interpreters.simulation.servers.requests import DatabaseRequest, RequestOutcome
 from effactor_interpreters.simulation.stepping.simulated_world import current_world
 from effactor_interpreters.testing.races.blocked_sockets import real_sockets
@@ -92,6 +92,7 @@ from effactor_interpreters.testing.races.report import (
 from effactor_interpreters.testing.races.run_state import LoggedError, RunState
 from effactor_interpreters.testing.races.scenario import Databases, RaceScenario
 from effactor_interpreters.testing.races.search import CONFIRMATIONS, Order
+from effactor_interpreters.testing.races.separate_memory import SeparateMemory
 from effactor_interpreters.testing.races.sqlite_copies import CONNECTOR, SqliteCopy
 from effactor_interpreters.testing.races.stale_reads import (
     cause_to_show,
@@ -104,6 +105,7 @@ from effactor_interpreters.testing.races.statement_orders import (
     StatementOrders,
     Turn,
 )
+from effactor_interpreters.testing.races.workers import TwoWorkers
 from effactor_interpreters.testing.server_options import without_passwords
 
 if TYPE_CHECKING:
@@ -118,6 +120,16 @@ RUN_SECONDS: Final = 60.0
 _UNTRIED_WRITES: Final = "not every switch before a write was tried; raise --effactor-schedules"
 _ONLY_ONCE: Final = "if a mock or a cache in memory answers only once, let it answer twice"
 _OWN_LOOP: Final = "call asyncio.run in its place, or replace that call in the test"
+_NEVER_INTERLEAVED: Final = (
+    "the statements of two requests never interleaved, as with a lock or a single thread; two "
+    "workers may still race"
+)
+_WAITS_FOR_LOCK: Final = (
+    "one request waits for a lock in memory, which two workers would not share; they may still race"
+)
+_SHARES_MEMORY: Final = (
+    "the requests affect each other through variables in memory, which two workers would not share"
+)
 
 
 class Assignment(NamedTuple):
@@ -204,7 +216,11 @@ class PairRacer:
             name = pair.name_from(start)
             try:
                 runs = _Runs(start, self._settings, self._rewritten, tick)
-                result = _PairSearch(name, start, runs, assignment).result()
+                try:
+                    result = _PairSearch(name, start, runs, assignment).result()
+                except _BlocksLoop:
+                    runs.has_two_workers = True
+                    result = _PairSearch(name, start, runs, assignment).result()
             except _BehaviorMismatch as other:
                 # A resent request behaved differently than in its test. It might only lack a row
                 # that the other request creates, so we normally try the next initial state. We
@@ -263,6 +279,10 @@ class _RunsDiffer(_NotRaced):
     """Two runs of one serial order have ended differently."""
 
 
+class _BlocksLoop(_NotRaced):
+    """A request blocks the event loop with a statement, so the pair needs two workers."""
+
+
 class _Raised(NamedTuple):
     """A message from a forked process: the function that it ran raised *error*."""
 
@@ -291,6 +311,9 @@ class _RunReport:
         troubles: Descriptions of the run's failed connections and exceptions.
         logged: The class and source location of each of those exceptions.
         failed: The error messages of the database statements that failed.
+        has_blocked_loop: Whether a task has blocked an event loop that the requests share.
+        needs_two_processes: Whether one event loop cannot send the statements in this order.
+        has_waited_for_lock: Whether one of two workers has waited for a lock in memory.
     """
 
     value: Any
@@ -302,6 +325,9 @@ class _RunReport:
     troubles: Sequence[str]
     logged: Sequence[str]
     failed: Sequence[str]
+    has_blocked_loop: bool
+    needs_two_processes: bool
+    has_waited_for_lock: bool
     allowed: Mapping[str, int] = field(default_factory=dict[str, int])
 
 
@@ -336,7 +362,11 @@ class _RestoringDatabases(Databases):
 
 
 class _Runs:
-    """Runs two requests in the simulator, each time from the same initial database state."""
+    """Runs two requests in the simulator, each time from the same initial database state.
+
+    Attributes:
+        has_two_workers: Whether each request gets an event loop of its own.
+    """
 
     def __init__(
         self,
@@ -346,6 +376,8 @@ class _Runs:
         tick: Callable[[], None],
     ) -> None:
         self.settings = settings
+        self.has_two_workers = False
+        self._memory: SeparateMemory | None = None
         self._start = start
         self._state = start.state
         self._tick = tick
@@ -360,7 +392,14 @@ class _Runs:
         # For two identical requests, pass the same object twice. That is how `RaceScenario` knows
         # that one serial order is enough.
         operations = [own, own if start.own is start.other else other]
-        self.scenario = RaceScenario(operations, databases, setup=_use_real_runs)
+        self.scenario = RaceScenario(operations, databases, setup=self._set_up)
+
+    def _set_up(self, _sim: Simulation) -> None:
+        world = current_world.get()
+        assert world is not None
+        # Let the requests start and signal durable runs in the real Postgres, as in their test.
+        world.reaches_servers = True
+        _RUN_STATE.workers = TwoWorkers(world, self._memory) if self.has_two_workers else None
 
     def _reset(self) -> None:
         folder = Path(mkdtemp(dir=self._folder))
@@ -369,12 +408,29 @@ class _Runs:
         _RUN_STATE.reset(self._start)
 
     def run(
-        self, scenario: Callable[[Simulation], object], chooser: Chooser, seed: int
+        self,
+        scenario: Callable[[Simulation], object],
+        chooser: Chooser,
+        seed: int,
+        *,
+        separates_memory: bool = False,
     ) -> _RunReport:
-        """Run a scenario once."""
+        """Run a scenario once. With *separates_memory*, two workers share no variables."""
         conditions = Conditions(max_delay=0, servers=self.servers)
         setup = Setup(scenario, self.settings.seed + seed, MAX_STEPS, conditions)
-        return self.call_in_fork(partial(_report_of, setup, chooser))
+        run = self._run_with_separate_memory if separates_memory else self._run
+        return self.call_in_fork(partial(run, setup, chooser))
+
+    def _run(self, setup: Setup, chooser: Chooser) -> _RunReport:
+        return _report_of(setup, chooser, self.scenario)
+
+    def _run_with_separate_memory(self, setup: Setup, chooser: Chooser) -> _RunReport:
+        self._memory = SeparateMemory()
+        try:
+            return self._run(setup, chooser)
+        finally:
+            self._memory.restore()
+            self._memory = None
 
     def call_in_fork(self, function: Callable[[], T]) -> T:
         """Call *function* in a forked process. Nested calls reuse that process."""
@@ -415,13 +471,6 @@ class _Runs:
             send(_Returned(value))
 
 
-def _use_real_runs(_sim: Simulation) -> None:
-    """Let resent requests start and signal durable runs in the real Postgres, as in their test."""
-    world = current_world.get()
-    assert world is not None
-    world.reaches_servers = True
-
-
 def _sender(request: RecordedRequest) -> Callable[[], object]:
     return partial(with_own_connections, partial(request.sent.client.value, request.sent.content))
 
@@ -438,7 +487,7 @@ def _one_for_each_server(urls: Iterable[ServerUrl]) -> tuple[ServerUrl, ...]:
     return tuple(first.values())
 
 
-def _report_of(setup: Setup, chooser: Chooser) -> _RunReport:
+def _report_of(setup: Setup, chooser: Chooser, scenario: RaceScenario) -> _RunReport:
     with without_gc():
         run = setup.run(chooser)
     troubles = [f"it could not connect to {address}" for address in run.refused]
@@ -447,6 +496,7 @@ def _report_of(setup: Setup, chooser: Chooser) -> _RunReport:
     outcomes = [
         each.subject for each in run.recorded.trace if isinstance(each.subject, RequestOutcome)
     ]
+    workers = _RUN_STATE.workers
     return _RunReport(
         run.value,
         run.error if isinstance(run.error, RaceFound | Deadlock | None) else _reason(run.error),
@@ -457,6 +507,9 @@ def _report_of(setup: Setup, chooser: Chooser) -> _RunReport:
         troubles,
         logged,
         [each.error for each in outcomes if each.kind == "failed"],
+        has_blocked_loop=workers is None and scenario.has_blocked_loop,
+        needs_two_processes=workers is not None and workers.needs_two_processes,
+        has_waited_for_lock=workers is not None and workers.has_waited_for_lock,
     )
 
 
@@ -480,8 +533,10 @@ def _without_exceptions(outcome: Outcome) -> Outcome:
     return Outcome(results, outcome.before, outcome.after)
 
 
-def _record_owner(turn: Turn) -> None:
+def _record_turn(turn: Turn) -> None:
     _RUN_STATE.owners.on_turn(turn)
+    if _RUN_STATE.workers is not None:
+        _RUN_STATE.workers.on_statement(turn.request.sender)
 
 
 def _head_of(result: OperationResult) -> str:
@@ -591,11 +646,14 @@ class _PairSearch:
             if verdict.finding is not None:
                 candidate = _Candidate(verdict.finding, schedule)
                 candidates.setdefault(verdict.finding.symptoms, candidate)
-        findings = self._confirm_findings(candidates.values())
+        real = [each for each in candidates.values() if self._shows_with_separate_memory(each)]
+        if len(real) < len(candidates):
+            doubt = _SHARES_MEMORY
+        findings = self._confirm_findings(real)
         if any(each.symptoms for each in findings):
             doubt = ""
         elif not findings and not plan.has_overlapped:
-            raise _NotRaced(NEVER_INTERLEAVED)
+            raise _NotRaced(_NEVER_INTERLEAVED)
         return PairResult(
             self._name,
             findings=findings,
@@ -614,6 +672,8 @@ class _PairSearch:
                 runs = self._serial_runs[order]
                 variant = len(runs)
                 run = self._runs.run(partial(self._in_order, order, variant), default, variant)
+                if run.has_blocked_loop:
+                    raise _BlocksLoop
                 if run.error is not None:
                     raise _NotRaced(str(run.error))
                 self._check_first_request(order[0], run)
@@ -721,7 +781,7 @@ class _PairSearch:
     # ------------------------------------------------------------ concurrent runs
 
     def _following(self, schedule: Schedule, wanted: _Verdict = _NOTHING) -> _RunReport:
-        return self._concurrently(FollowingSchedule(schedule, _record_owner), wanted)
+        return self._concurrently(FollowingSchedule(schedule, _record_turn), wanted)
 
     def _concurrently(self, chooser: Chooser, wanted: _Verdict) -> _RunReport:
         run = self._runs.run(self._scenario(wanted), chooser, 0)
@@ -760,11 +820,26 @@ class _PairSearch:
         return races
 
     def _verdict_of(self, run: _RunReport) -> _Verdict:
+        if run.has_waited_for_lock and (run.error is not None or run.failed):
+            # That lock may be the only reason why a request waited until it hung or timed out.
+            return _Verdict(doubt=_WAITS_FOR_LOCK)
         if isinstance(run.error, Deadlock):
             symptoms = {Symptom(each.sent.route, f"{ERROR}(Deadlock)") for each in self._start}
             return _Verdict(Finding("error", frozenset(symptoms), "the requests wait for ever"))
         verdict: _Verdict = run.value
-        return verdict
+        return verdict._replace(doubt=_WAITS_FOR_LOCK) if run.has_waited_for_lock else verdict
+
+    def _shows_with_separate_memory(self, candidate: _Candidate) -> bool:
+        """Return False if a finding is due to variables that two workers would not share."""
+        if not self._runs.has_two_workers:
+            return True
+        chooser = FollowingSchedule(candidate.schedule, _record_turn)
+        run = self._runs.run(self._scenario(_NOTHING), chooser, 0, separates_memory=True)
+        if isinstance(run.error, _NotRaced):
+            raise run.error
+        again = self._verdict_of(run).finding
+        symptoms = candidate.finding.symptoms
+        return again is not None and (not symptoms or not symptoms.isdisjoint(again.symptoms))
 
     def _confirm_findings(self, candidates: Iterable[_Candidate]) -> list[Finding]:
         """Confirm new findings with more runs, and write one report per endpoint or middleware."""
@@ -808,7 +883,14 @@ class _PairSearch:
         evidence = Evidence(
             finding, stale, serial_runs, verdict.outcome, failing.failed, is_on_sqlite
         )
-        found = FoundRun(self._scenario(wanted), self._runs.servers, failing.token, cause, evidence)
+        found = FoundRun(
+            self._scenario(wanted),
+            self._runs.servers,
+            failing.token,
+            cause,
+            evidence,
+            failing.needs_two_processes,
+        )
         options = self._runs.settings.report
         explain = partial(finding_in_words, finding, self._name, self._start, found, options)
         return self._runs.call_in_fork(explain)

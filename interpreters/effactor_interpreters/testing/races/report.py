@@ -13,7 +13,7 @@ from functools import cache, partial
 from pathlib import Path
 from textwrap import dedent, indent
 from traceback import FrameSummary, extract_tb
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING, Final, NamedTuple
 from zlib import crc32
 
 from effactor._internal.quoting import text_of
@@ -40,6 +40,11 @@ if TYPE_CHECKING:
     from effactor_interpreters.testing.races.findings import Finding
     from effactor_interpreters.testing.races.pairs import PairName, Start
 
+_TWO_PROCESSES: Final = (
+    "two processes, such as two workers of a server; in one process, the blocking calls in an "
+    "`async def` keep these statements apart"
+)
+
 
 class ReportOptions(NamedTuple):
     """The paths and the command that a report needs.
@@ -64,6 +69,7 @@ class FoundRun(NamedTuple):
     token: str
     cause: StatementCause | None
     evidence: Evidence
+    needs_two_processes: bool
 
 
 def finding_in_words(
@@ -81,6 +87,8 @@ def finding_in_words(
     ]
     if name.has_two_users:
         lines[-1] += ", as another user"
+    if found.needs_two_processes:
+        lines.append(_labelled("needs", _TWO_PROCESSES))
     lines.append("")
     if failing.error is None:
         wrong = finding.detail or ", ".join(sorted(each.what for each in finding.reported))

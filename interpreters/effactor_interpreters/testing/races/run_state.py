@@ -16,6 +16,7 @@ if TYPE_CHECKING:
 
     from effactor_interpreters.simulation.internals.patches import Patches
     from effactor_interpreters.testing.races.pairs import Start
+    from effactor_interpreters.testing.races.workers import TwoWorkers
 
 
 class LoggedError(NamedTuple):
@@ -32,11 +33,13 @@ class RunState:
         errors: The logged exceptions. When a framework answers 500, the log is the only place where
             we can see the exception.
         owners: Which endpoint or middleware sent each statement.
+        workers: The two workers, unless the requests share one event loop.
     """
 
     def __init__(self) -> None:
         self.errors: list[LoggedError] = []
         self.owners: StatementOwners = StatementOwners(())
+        self.workers: TwoWorkers | None = None
 
     def install(self, patches: Patches) -> None:
         """Patch logging, mocks and the web frameworks for the rest of the process."""

@@ -90,11 +90,16 @@ class Databases:
 
 
 class _UsedDatabases:
-    """Tracks the databases that one run uses, with a snapshot from before their first use."""
+    """Tracks the databases that one run uses, with a snapshot from before their first use.
+
+    Attributes:
+        has_blocked_loop: Whether a task has sent a statement with a blocking driver.
+    """
 
     def __init__(self, databases: Databases, variant: int) -> None:
         connections = current_connections.get()
         assert connections is not None
+        self.has_blocked_loop = False
         self._connections = connections
         self._databases = databases
         self._variant = variant
@@ -117,6 +122,9 @@ class _UsedDatabases:
         self._use(file)
 
     def _use(self, location: Location) -> None:
+        participants = self._connections.participants
+        if participants.thread_caller is None and participants.current_task() is not None:
+            self.has_blocked_loop = True
         if location in self._used:
             return
         try:
@@ -218,6 +226,7 @@ class RaceScenario:
     Attributes:
         count: The number of operations.
         are_alike: Whether all operations are the same object.
+        has_blocked_loop: Whether a task has sent a statement with a blocking driver, in any run.
     """
 
     def __init__(
@@ -229,6 +238,7 @@ class RaceScenario:
     ) -> None:
         self.count: int = len(operations)
         self.are_alike: bool = all(each is operations[0] for each in operations)
+        self.has_blocked_loop: bool = False
         self._operations = [_Callable(each) for each in operations]
         self._databases = databases
         self._setup = None if setup is None else _HookCaller(setup)
@@ -258,6 +268,7 @@ class RaceScenario:
                 seen = self._call_observe(sim, may_fail=len(results) < self.count or len(group) > 1)
                 before, after = used.tables()
                 outcomes.append(Outcome(dict(results), before | first_seen, after | seen))
+        self.has_blocked_loop |= used.has_blocked_loop
         return outcomes
 
     def _call_observe(self, sim: Simulation, *, may_fail: bool) -> dict[str, Table]:

@@ -156,6 +156,7 @@ class ThreadCall:
         expectation: Creates a custom start event. If set, finishing needs no separate event.
         is_lookup: Whether the call only looks up a host name.
         is_test: Whether this is a synchronous test function, which starts and ends without events.
+        is_task_step: Whether the call runs an asyncio task up to its next `await`.
         is_unwinding: Whether `RunEnded` has been raised in the thread.
     """
 
@@ -176,6 +177,7 @@ class ThreadCall:
     expectation: Expectation | None = None
     is_lookup: bool = False
     is_test: bool = False
+    is_task_step: bool = False
     is_unwinding: bool = False
 
     def event_subject(self, text: str) -> str:

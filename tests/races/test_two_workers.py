@@ -1,0 +1,84 @@
+"""`pytest --races` races an `async def` with a blocking driver as two workers would run it."""
+
+from __future__ import annotations
+
+import shutil
+from pathlib import Path
+from typing import TYPE_CHECKING, Final
+
+import pytest
+from race_sessions import failed_tests, kinds_in, output_of, reason_for, report_on
+
+if TYPE_CHECKING:
+    from postgres_node import PostgresNode
+    from redis_servers import RedisServer
+
+NEEDS: Final = "needs:   two processes"
+
+
+@pytest.fixture(scope="module")
+def output(
+    postgres_server: PostgresNode,
+    redis_server: RedisServer,
+    tmp_path_factory: pytest.TempPathFactory,
+) -> str:
+    folder = tmp_path_factory.mktemp("blocking")
+    shutil.copy(Path(__file__).with_name("blocking_with_races.py"), folder / "test_stock.py")
+    urls = {"SHOP_DATABASE": postgres_server.new_database(), "SHOP_REDIS": f"{redis_server.url}/8"}
+    return output_of(folder, *(f"--races={url}" for url in urls.values()), **urls)
+
+
+@pytest.mark.parametrize(
+    "path",
+    [
+        "/two/awaits",
+        "/two/class",
+        "/two/session-in-thread",
+        "/two/session-in-loop",
+        "/two/dependency",
+        "/two/background",
+        "/two/redis",
+        "/two/partly-async",
+        "/two/counted",
+        "/layered/two/middleware",
+    ],
+)
+def test_the_report_of_a_blocking_endpoint_says_that_it_needs_two_processes(
+    output: str, path: str
+) -> None:
+    assert NEEDS in report_on(f"POST {path} twice", output)
+
+
+@pytest.mark.parametrize("path", ["/one/await-between", "/one/own-loop"])
+def test_a_race_that_one_process_can_have_is_not_said_to_need_two(output: str, path: str) -> None:
+    assert NEEDS not in report_on(f"POST {path} twice", output)
+
+
+def test_the_report_shows_the_lines_and_the_fix(output: str) -> None:
+    report = report_on("POST /two/session-in-thread twice", output)
+    assert "number = db.execute(text(READ + lock))" in report
+    assert "take_in(db)" in report
+    assert "fix:     let the database calculate" in report
+
+
+def test_a_blocking_endpoint_is_raced_with_a_plain_def(output: str) -> None:
+    assert kinds_in(output)["POST /pair/async with POST /pair/def"] == "data"
+
+
+def test_correct_endpoints_are_ok(output: str) -> None:
+    assert list(kinds_in(output, "/right/").values()) == ["ok"] * 4
+
+
+@pytest.mark.parametrize("path", ["/lock/threading", "/lock/asyncio"])
+def test_a_lock_in_memory_is_not_called_ok(output: str, path: str) -> None:
+    assert "waits for a lock in memory" in reason_for(f"POST {path} twice", output)
+
+
+@pytest.mark.parametrize("path", ["/memory/list", "/memory/global", "/memory/state"])
+def test_variables_that_two_workers_would_not_share_give_no_finding(output: str, path: str) -> None:
+    assert "variables in memory" in reason_for(f"POST {path} twice", output)
+
+
+def test_only_the_tests_of_faulty_endpoints_fail(output: str) -> None:
+    others = [name for name in failed_tests(output) if "/two/" not in name and "/one/" not in name]
+    assert others == ["test_pair"]
