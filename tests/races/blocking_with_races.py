@@ -3,6 +3,8 @@
 Each route has a test of its own, and its path begins with the expected result.
 """
 
+# ruff: noqa: S608 - its own SQL
+
 import asyncio
 import os
 import sqlite3
@@ -74,7 +76,7 @@ async def awaits(request: Request) -> None:
     with suppress(Exception):
         async with asyncio.timeout(5):
             take()
-    await asyncio.sleep(0)
+            await asyncio.sleep(0)
 
 
 class Taking(HTTPEndpoint):
@@ -233,6 +235,7 @@ async def with_global() -> None:
     global step  # noqa: PLW0603
     step = 1
     sqlite(READ)
+    sqlite(READ)
     sqlite(f"UPDATE stock SET number = number - {step}")
     step = 0
 
@@ -240,6 +243,7 @@ async def with_global() -> None:
 @app.post("/memory/state")
 async def with_state(request: Request) -> None:
     request.app.state.step = 1
+    sqlite(READ)
     sqlite(READ)
     sqlite(f"UPDATE stock SET number = number - {request.app.state.step}")
     request.app.state.step = 0

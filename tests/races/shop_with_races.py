@@ -4,6 +4,7 @@
 
 import os
 import secrets
+import threading
 import uuid
 from collections.abc import Iterator
 from datetime import UTC, datetime
@@ -126,9 +127,13 @@ def writes_elsewhere_when_sent_again() -> None:
         db.execute(text(f"INSERT INTO {'line' if os.getpid() == PYTEST else 'tag'} DEFAULT VALUES"))
 
 
-@app.post("/unraced/blocking")
-async def blocking() -> None:
-    lost(1, {})
+one_at_a_time = threading.Lock()
+
+
+@app.post("/unraced/locked")
+def locked_in_memory() -> None:
+    with one_at_a_time:
+        lost(1, {})
 
 
 @pytest.fixture(scope="session")
@@ -165,7 +170,7 @@ def test_deleted(client: TestClient) -> None:
     assert client.delete("/wrong/deleted").is_success
 
 
-@pytest.mark.parametrize("route", ["limited", "elsewhere", "blocking"])
+@pytest.mark.parametrize("route", ["limited", "elsewhere", "locked"])
 def test_unraced(client: TestClient, route: str) -> None:
     assert client.post(f"/unraced/{route}").is_success
 

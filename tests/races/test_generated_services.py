@@ -20,6 +20,7 @@ SAMPLE: Final = {
         0, "limit", "django", "sqlite", refusal=400, further_tests=1, has_later_writer=True
     ),
     "two users": Service(11, "place", "fastapi", "postgres", identity="token", commits_late=True),
+    "async def": Service(21, "code", "fastapi", "postgres", remedy="lock", blocks_loop="endpoint"),
     "many reads": Service(12, "lost update", "django", "sqlite", reads=25, remedy="lock"),
     "hidden crash": Service(
         13, "name", "django", "postgres", is_variant=True, hides_errors=True, refusal=200

@@ -140,7 +140,7 @@ def test_no_secret_is_printed(shop: str) -> None:
     [
         ("limited", "it gave 200 in its test, and 429 when it was sent again"),
         ("elsewhere", r"it changed \+line in its test, and not when it was sent again"),
-        ("blocking", "never interleaved"),
+        ("locked", "never interleaved"),
     ],
 )
 def test_what_is_not_raced_has_a_reason(shop: str, route: str, reason: str) -> None:

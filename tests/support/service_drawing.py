@@ -12,6 +12,7 @@ Database = Literal["sqlite", "postgres"]
 Remedy = Literal["lock", "statement", "retry"]
 Audit = Literal["none", "same transaction", "own transaction"]
 Identity = Literal["header", "token", "cookie"]
+Blocking = Literal["nothing", "endpoint", "endpoint and dependency"]
 
 REDIRECT: Final = 302
 
@@ -27,6 +28,7 @@ class Service:
         remedy: That of the correct twin, if its kind leaves a choice.
         late_refusal: The status for a request that passes the check and then loses; 0 is `refusal`.
             With it, a lost update is refused instead of tried again.
+        blocks_loop: What is an `async def` in FastAPI, although it uses the blocking session.
         hides_errors: A crash is logged and answered with 200.
         further_tests: So many tests get the status `refusal` for other reasons.
         has_later_writer: A test writes to another item just before its request is refused.
@@ -45,6 +47,7 @@ class Service:
     success: int = 200
     refusal: int = 409
     late_refusal: int = 0
+    blocks_loop: Blocking = "nothing"
     hides_errors: bool = False
     further_tests: int = 0
     has_later_writer: bool = False
@@ -105,6 +108,8 @@ def draw_service(seed: int) -> Service:
         success=200 if is_like_graphql else success,
         refusal=200 if is_like_graphql else refusal,
         late_refusal=random.choice([0, 0, 403, 409]),
+        # A generator of its own keeps the other fields of each seed as they were.
+        blocks_loop=Random(f"loop {seed}").choice(get_args(Blocking)),
         hides_errors=hides_errors,
         further_tests=random.randint(0, 2),
         has_later_writer=chance(0.4),

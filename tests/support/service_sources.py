@@ -245,6 +245,9 @@ class _Endpoint:
             lines = [f'@app.post("/{path}")', *function]
         else:
             head = f"def {route}(pk: int, body: dict, request: Request, db=Depends(session))"
+            if self._service.blocks_loop != "nothing":
+                head = f"async def {route}(pk: int, request: Request, db=Depends(session))"
+                body.insert(0, "body = await request.json()")
             lines = [f'@app.post("/{path.replace("<int:pk>", "{pk}")}")', *_block(head, *body)]
         return "\n" + "".join(f"{line}\n" for line in lines if line.strip())
 
@@ -265,6 +268,7 @@ def _fill(template: str, twin: Twin, **more: object) -> str:
     return Template(template).substitute(
         vars(service) | more,
         name=twin.name,
+        session_def="async def" if service.blocks_loop == "endpoint and dependency" else "def",
         is_unique=has_unique_name or service.refuses_taken_names,
         transaction_mode="IMMEDIATE" if twin.is_correct else "DEFERRED",
         headers=_HEADERS[service.identity],

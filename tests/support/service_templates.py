@@ -99,7 +99,7 @@ from fastapi.testclient import TestClient
 
 app = FastAPI(openapi_url=None)
 
-def session():
+$session_def session():
     with Session(engine) as db:
         yield db
         if $commits_late:

@@ -22,6 +22,7 @@ from types import CellType, FunctionType, ModuleType, SimpleNamespace
 from typing import Any, TypeAlias
 
 from effactor_interpreters.fibers.source_lines import is_user_file
+from effactor_interpreters.simulation.exploration.trials import without_gc
 
 _Holder: TypeAlias = Any
 """An object of any class, whose contents `_contents_of` can read."""
@@ -97,13 +98,10 @@ def _holders_of_user() -> list[_Holder]:
 def _all_objects() -> list[Any]:
     """List all objects, also those that `child_process` has frozen, which must not be collected."""
     gc.collect()
-    was_enabled = gc.isenabled()
-    gc.disable()
-    gc.unfreeze()
-    objects = gc.get_objects()
-    gc.freeze()
-    if was_enabled:
-        gc.enable()
+    with without_gc():
+        gc.unfreeze()
+        objects = gc.get_objects()
+        gc.freeze()
     return objects
 
 

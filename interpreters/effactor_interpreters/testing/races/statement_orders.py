@@ -134,6 +134,15 @@ def _tables_in(request: DatabaseRequest, tables: Iterable[str]) -> frozenset[str
     return frozenset(name for name in tables if bare_name(name) in words)
 
 
+def _must_wait(event: SimulatedEvent) -> bool:
+    """Return whether an event is a timer that must not fire just because we delay a statement.
+
+    A sleep that is due may end. Otherwise, of two requests that sleep equally long, one would send
+    all its statements before the other wakes up.
+    """
+    return isinstance(event, Firing) and not (event.timer.is_work and event.delay == 0)
+
+
 class FollowingSchedule:
     """Picks the simulator's next event, so that statements run in the order of a given schedule.
 
@@ -157,8 +166,7 @@ class FollowingSchedule:
             operation = operation_of(event.subject)
             if operation is not None:
                 statements.setdefault(operation, index)
-            # Leave out timers. Otherwise a timeout could fire just because we delay a statement.
-            elif not (isinstance(event, Firing) or event.is_variant):
+            elif not (_must_wait(event) or event.is_variant):
                 others.append(index)
         self._other_steps += 1
         if not statements or (others and self._other_steps < _POLLING_THRESHOLD):
