@@ -120,6 +120,9 @@ RUN_SECONDS: Final = 60.0
 _UNTRIED_WRITES: Final = "not every switch before a write was tried; raise --effactor-schedules"
 _ONLY_ONCE: Final = "if a mock or a cache in memory answers only once, let it answer twice"
 _OWN_LOOP: Final = "call asyncio.run in its place, or replace that call in the test"
+_NOT_A_COPY: Final = (
+    "an attached database cannot be raced, nor can a connection that was made before the request"
+)
 _NEVER_INTERLEAVED: Final = (
     "the statements of two requests never interleaved, as with a lock or a single thread; two "
     "workers may still race"
@@ -351,7 +354,7 @@ class _RestoringDatabases(Databases):
     def begin_use(self, location: Location) -> Database:
         if isinstance(location, Path):
             if not CONNECTOR.is_copy(location):
-                raise escape(name_of(location), "an attached database cannot be raced")
+                raise escape(name_of(location), _NOT_A_COPY)
             return SqliteCopy(location)
         for url, database in self._servers.items():
             if url.endpoint == location.endpoint and url.database == location.database:
