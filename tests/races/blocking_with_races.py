@@ -22,10 +22,11 @@ from fastapi.testclient import TestClient
 from sqlalchemy import create_engine, text
 from sqlalchemy.orm import Session
 from starlette.endpoints import HTTPEndpoint
+from starlette.routing import Route
 
 POSTGRES = os.environ["SHOP_DATABASE"]
 engine = create_engine(POSTGRES.replace("postgresql:", "postgresql+psycopg:"))
-cache: Any = redis.Redis.from_url(os.environ["SHOP_REDIS"])
+cache: Any = redis.Redis.from_url(os.environ["SHOP_REDIS"])  # pyright: ignore[reportUnknownMemberType]
 app = FastAPI()
 layered = FastAPI()
 app.mount("/layered", layered)
@@ -85,7 +86,7 @@ class Taking(HTTPEndpoint):
         return Response()
 
 
-app.add_route("/two/class", Taking)
+app.routes.append(Route("/two/class", Taking))
 
 
 @app.post("/two/session-in-thread")

@@ -66,9 +66,8 @@ def _holders_of_user() -> list[_Holder]:
     modules = {name: each for name, each in list(sys.modules.items()) if _is_user_module(each)}
     pending: list[_Holder] = [vars(each) for each in modules.values()]
     classes: set[int] = set()
-    # We test `type(each)`, because `isinstance` would evaluate a lazy object.
     for each in _all_objects():
-        kind: type = type(each)
+        kind = _class_of(each)
         if kind is FunctionType and each.__module__ in modules:
             pending += [*(each.__closure__ or ()), each.__defaults__]
         elif issubclass(kind, type) and _has_variables(each, modules):
@@ -80,7 +79,7 @@ def _holders_of_user() -> list[_Holder]:
     seen = {id(sys.modules)}
     while pending:
         each = pending.pop()
-        kind = type(each)
+        kind = _class_of(each)
         if id(each) in seen:
             continue
         seen.add(id(each))
@@ -93,6 +92,11 @@ def _holders_of_user() -> list[_Holder]:
             with suppress(AttributeError):  # the class has `__slots__`
                 pending.append(object.__getattribute__(each, "__dict__"))
     return holders
+
+
+def _class_of(value: object) -> type[object]:
+    """Return an object's real class. `isinstance` would evaluate a lazy object."""
+    return type(value)
 
 
 def _all_objects() -> list[Any]:
@@ -130,7 +134,7 @@ def _contents_of(holder: _Holder) -> _Contents:
 
 
 def _refill(holder: _Holder, contents: _Contents) -> None:
-    kind: type = type(holder)
+    kind = _class_of(holder)
     if kind is CellType and contents:
         holder.cell_contents = contents[0]
     elif kind is CellType:
