@@ -38,6 +38,8 @@ SAMPLE: Final = {
     "three tables": Service(16, "approval", "django", "postgres", audit="same transaction"),
     "mock": Service(17, "overlap", "fastapi", "sqlite", has_mock=True, identity="cookie"),
     "blocked sockets": Service(18, "code", "flask", "postgres", refusal=302, blocks_sockets=True),
+    "later user": Service(30, "place", "django", "postgres", has_later_user=True),
+    "filled limit": Service(31, "limit", "flask", "sqlite", logs_requests=True),
 }
 
 

@@ -13,6 +13,7 @@ import subprocess
 import sys
 from argparse import ArgumentParser
 from dataclasses import dataclass
+from http import HTTPStatus
 from pathlib import Path
 from tempfile import TemporaryDirectory, mkdtemp
 from typing import TYPE_CHECKING, Final, NamedTuple
@@ -139,6 +140,9 @@ class Result(NamedTuple):
             if outcome.verdict != wanted:
                 reasons = [each for each in outcome.headings if each.startswith("not raced:")]
                 problems += [f"the {name} twin is {outcome.verdict}", *reasons]
+            is_refusal_recognized = self.service.refusal != HTTPStatus.OK
+            if is_refusal_recognized and any("_visit] twice" in each for each in outcome.headings):
+                problems.append(f"a refusal of the {name} twin is an operation")
         if len(self.faulty.reports) > 1:
             problems.append(f"{len(self.faulty.reports)} reports")
         for report in self.faulty.reports:

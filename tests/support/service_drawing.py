@@ -34,6 +34,9 @@ class Service:
         has_later_writer: A test writes to another item just before its request is refused.
         commits_late: In a dependency, in `after_request`, or by `ATOMIC_REQUESTS`.
         is_atomic: Django's faulty twin has an `atomic()` block too.
+        has_later_user: A test creates the user whose request is refused just before that request.
+        logs_requests: A middleware adds a row for each request. A limit then has one more test, in
+            which a factory has filled it.
     """
 
     seed: int
@@ -59,11 +62,18 @@ class Service:
     identity: Identity = "header"
     has_mock: bool = False
     blocks_sockets: bool = False
+    has_later_user: bool = False
+    logs_requests: bool = False
 
     @property
     def refuses_taken_names(self) -> bool:
         """Whether both twins of a limit have a second refusal, which has no race."""
         return self.kind == "limit" and not self.is_variant and self.further_tests > 0
+
+    @property
+    def has_filled_limit(self) -> bool:
+        """Whether a test is refused at its first request, in which only the middleware writes."""
+        return self.kind == "limit" and self.logs_requests
 
     def __str__(self) -> str:
         unusual = [each.name for each in fields(self) if getattr(self, each.name) != each.default]
@@ -121,4 +131,6 @@ def draw_service(seed: int) -> Service:
         identity=random.choice(get_args(Identity)),
         has_mock=chance(0.15),
         blocks_sockets=chance(0.15),
+        has_later_user=chance(0.4) and kind in ("place", "limit", "overlap"),
+        logs_requests=chance(0.5 if kind == "limit" else 0.1),
     )

@@ -306,6 +306,12 @@ def _test_bodies(service: Service, route: str) -> list[list[str]]:
         "place": [[first], [expect("YES", "user=2")]],
         "overlap": [[first, *later, expect("NO", "text='v'", "low=15")]],
     }
+    if service.has_later_user:
+        allowed = [first, expect("YES", "text='v'")] if service.kind == "limit" else [first]
+        refused = expect("NO", "user=3", "text='w'")
+        kinds[service.kind] = [[*allowed, *later, "add_user()", refused]]
+    if service.has_filled_limit:
+        kinds["limit"].append(["add_full_item()", expect("NO", "item=3")])
     further = [[first, expect("NO", "text=''")], [first, expect("NO", "item=9")]]
     if service.refuses_taken_names:
         further.insert(0, [first, expect("NO")])

@@ -64,6 +64,14 @@ class Option(Base):
     __tablename__ = "${name}_option"
     id = Column(Integer, primary_key=True)
 
+class Visit(Base):
+    __tablename__ = "${name}_visit"
+    id = Column(Integer, primary_key=True)
+
+def add_rows(*rows):
+    with Session(engine) as db, db.begin():
+        db.add_all(rows)
+
 def store(db, row, **values):
     for column, value in values.items():
         setattr(row, column, value)
@@ -95,9 +103,17 @@ def watch_statements(hook):
 
 FASTAPI: Final = """
 from fastapi import Depends, FastAPI, Request, Response
+from fastapi.concurrency import run_in_threadpool
 from fastapi.testclient import TestClient
 
 app = FastAPI(openapi_url=None)
+
+async def log_request(request, call_next):
+    await run_in_threadpool(add_rows, Visit())
+    return await call_next(request)
+
+if $logs_requests:
+    app.middleware("http")(log_request)
 
 $session_def session():
     with Session(engine) as db:
@@ -131,6 +147,8 @@ def finish(response):
 @app.teardown_request
 def close_session(error):
     g.db.close()
+    if $logs_requests:
+        add_rows(Visit())
 
 def answer(status, word):
     return word, status, {"Location": "/" + word} if status == 302 else {}
@@ -184,6 +202,20 @@ class Note(Base):
 class Option(Base):
     pass
 
+class Visit(Base):
+    pass
+
+def add_rows(*rows):
+    for row in rows:
+        row.save(force_insert=True)
+
+def log_requests(get_response):
+    def middleware(request):
+        add_rows(Visit())
+        return get_response(request)
+
+    return middleware
+
 def add_references(model, **targets):
     for name, target in targets.items():
         if $has_foreign_keys:
@@ -204,17 +236,18 @@ def store(row, **values):
 
 def create_tables():
     settings.ROOT_URLCONF = __name__
+    settings.MIDDLEWARE = ["$name.log_requests"] if $logs_requests else []
     connection.settings_dict["ATOMIC_REQUESTS"] = $commits_late
     if connection.vendor == "sqlite":
         connection.close()
         connection.settings_dict["OPTIONS"] = {"transaction_mode": "$transaction_mode"}
     with connection.schema_editor() as editor:
-        for model in User, Item, Entry, Part, Note, Option:
+        for model in User, Item, Entry, Part, Note, Option, Visit:
             editor.create_model(model)
 
 def drop_tables():
     with connection.schema_editor() as editor:
-        for model in Option, Note, Part, Entry, Item, User:
+        for model in Visit, Option, Note, Part, Entry, Item, User:
             editor.delete_model(model)
 
 @transaction.atomic
@@ -272,7 +305,7 @@ from unittest.mock import patch
 import pytest
 import $name as service
 
-KEYS = {1: "kq7hw2ma9x", 2: "zt4nb8ce1r"}
+KEYS = {1: "kq7hw2ma9x", 2: "zt4nb8ce1r", 3: "mv6dy3sp5j"}
 YES = $success, "left"
 NO = $refusal, "right"
 
@@ -283,8 +316,14 @@ def tables():
     service.drop_tables()
 
 def reset():
-    users = [service.User(id=number, key=key) for number, key in KEYS.items()]
+    users = [service.User(id=number, key=KEYS[number]) for number in (1, 2)]
     service.replace_rows([*users, service.Item(id=1), service.Item(id=2)])
+
+def add_user():
+    service.add_rows(service.User(id=3, key=KEYS[3]))
+
+def add_full_item():
+    service.add_rows(service.Item(id=3, number=0))
 
 @pytest.fixture(autouse=True)
 def rows():
@@ -344,7 +383,7 @@ def at_once(requests):
 
     def hold_first_write(sql):
         # Until the other request is about to write, has ended, or waits for a lock.
-        if not sql.startswith(("INSERT", "UPDATE", "DELETE")):
+        if not sql.startswith(("INSERT", "UPDATE", "DELETE")) or "_visit" in sql:
             return
         if not first_writer.acquire(blocking=False):
             released.set()

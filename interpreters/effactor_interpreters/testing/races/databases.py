@@ -80,6 +80,11 @@ class _RedisKey(NamedTuple):
     milliseconds: int
     dump: bytes
 
+    @property
+    def text(self) -> str:
+        """The name, as the rows of a snapshot have it."""
+        return self.name.decode(_BYTES)
+
 
 @dataclass(frozen=True, slots=True)
 class Snapshot:
@@ -487,7 +492,8 @@ def fetch_from_sqlite(connection: sqlite3.Connection, query: str, *values: objec
         return _EXECUTE(cursor, query, values).fetchall()
 
 
-def _quoted(name: str) -> str:
+def quoted_name(name: str) -> str:
+    """Quote the name of a table or column for SQLite."""
     return '"{}"'.format(name.replace('"', '""'))
 
 
@@ -503,9 +509,11 @@ class SqliteDatabase(Database):
         tables: dict[str, Table] = {}
         for (name,) in through(_SQLITE_TABLES):
             table = self._without_rows(through, name)
-            names = ", ".join(_quoted(column.name) for column in table.columns)
+            names = ", ".join(quoted_name(column.name) for column in table.columns)
             # Use NOT INDEXED, because an index scan could return the rows in a different order.
-            rows = through(f"SELECT {names} FROM {_quoted(name)} NOT INDEXED LIMIT {MAX_ROWS + 1}")
+            rows = through(
+                f"SELECT {names} FROM {quoted_name(name)} NOT INDEXED LIMIT {MAX_ROWS + 1}"
+            )
             tables[name] = replace(table, rows=tuple(map(tuple, rows)))
         self._check_size(sum(len(table.rows) for table in tables.values()))
         return Snapshot(tables)
@@ -520,9 +528,9 @@ class SqliteDatabase(Database):
             raise DatabaseAccessError(f"{self.name} cannot be used: {error}") from None
 
     def _without_rows(self, fetch: Fetch, name: str) -> Table:
-        references = fetch(f"PRAGMA foreign_key_list({_quoted(name)})")
+        references = fetch(f"PRAGMA foreign_key_list({quoted_name(name)})")
         targets = {column: target for _, _, target, column, *_ in references}
-        described = fetch(f"PRAGMA table_info({_quoted(name)})")  # omits generated columns
+        described = fetch(f"PRAGMA table_info({quoted_name(name)})")  # omits generated columns
         columns = [Column(column, targets.get(column, "")) for _, column, *_ in described]
         keys = {column: kind for _, column, kind, _, _, is_key in described if is_key}
         if len(keys) != 1:

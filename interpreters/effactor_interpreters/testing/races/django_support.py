@@ -170,6 +170,15 @@ def intercept_users(patches: Patches, replace: Callable[[Foreign], Foreign]) -> 
         patches.put(auth, "aget_user", aget_user)
 
 
+LAST_LOGIN: Final = "last_login"
+"""The column that Django updates when a user logs in."""
+
+
+def holds_sessions(table: str) -> bool:
+    """Return whether Django keeps its sessions in this table, or in these Redis keys."""
+    return table == "django_session" or "django.contrib.sessions" in table
+
+
 # ---------------------------------------------------------------- matching URLs to routes
 
 

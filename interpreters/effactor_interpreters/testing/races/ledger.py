@@ -6,6 +6,8 @@ Invariants:
 * Each operation that was recorded has a result, or is listed as not raced.
 * A request that may have been refused because of an earlier request is either raced, or kept
   with its test and a reason.
+* A refused request in which only a middleware has written is no operation. We learn that only
+  when we try to race it, and then take the operation back.
 """
 
 from __future__ import annotations
@@ -17,7 +19,15 @@ from typing import Final, NamedTuple
 
 from effactor_interpreters.testing.races.findings import Finding, KnownSymptoms, Symptom
 from effactor_interpreters.testing.races.operations import Operation
-from effactor_interpreters.testing.races.pairs import Pair, PairName, PairResult, twice
+from effactor_interpreters.testing.races.pairs import (
+    ALWAYS_REFUSED,
+    Pair,
+    PairName,
+    PairResult,
+    Refusal,
+    shapes_of,
+    twice,
+)
 from effactor_interpreters.testing.races.recording import RecordedRequest, SkipReason
 
 _ATTEMPTS: Final = 3
@@ -38,7 +48,6 @@ number of different users that we remember for each operation.
 
 NO_COMMON_START: Final = "one request needs what the other has done, or does not fit its row"
 NO_SECOND_USER: Final = "the other test's user is the same user, or cannot send the request here"
-ALWAYS_REFUSED: Final = "no earlier request of its test has caused this refusal"
 SAME_REFUSAL: Final = "another refusal after the same statements was tried in its place"
 ORDINARY_REFUSALS: Final = frozenset([ALWAYS_REFUSED, SAME_REFUSAL])
 """The reasons for leaving a request out that need no decision of the user."""
@@ -63,6 +72,21 @@ class PairFinding(NamedTuple):
 
     finding: Finding
     entry: Entry
+
+
+class _SentRefusal(NamedTuple):
+    """Identifies a refused request within its test."""
+
+    test: str
+    route: str
+    response: str
+    statements: frozenset[str]
+
+    @staticmethod
+    def of(name: PairName, test: str) -> _SentRefusal:
+        assert name.refusal is not None
+        route = name.operations[-1].route
+        return _SentRefusal(test, route, name.refusal.response, name.refusal.statements)
 
 
 @dataclass(slots=True)
@@ -97,6 +121,11 @@ class Ledger:
     )
     skipped: dict[str, SkippedRoute] = field(default_factory=dict[str, SkippedRoute])
     _left_out_refusals: list[Entry] = field(default_factory=list[Entry])
+    # The kinds of refused requests in which only a middleware writes, with the reason to show.
+    _of_middleware: dict[PairName, str] = field(default_factory=dict[PairName, str])
+    # Each test that has sent such a request, and the refusals that an earlier request may explain.
+    _sent_of_middleware: list[Entry] = field(default_factory=list[Entry])
+    _paired_refusals: set[_SentRefusal] = field(default_factory=set[_SentRefusal])
     _attempts: Counter[PairName] = field(default_factory=Counter[PairName])
     _partners: Counter[Operation] = field(default_factory=Counter[Operation])
 
@@ -113,6 +142,8 @@ class Ledger:
         *skipped* maps each route that cannot be raced to the reason.
         """
         for request in writers:
+            if _as_refusal(request) in self._of_middleware:
+                continue
             self.operations.setdefault(request.operation, test)
             if request.target is not None:
                 self.targets.setdefault(request.operation, request)
@@ -142,11 +173,16 @@ class Ledger:
         name = pair.name
         if self.is_raced(name) or not pair.starts:
             return False
+        if not name.refusal and self._has_request_of_middleware(pair):
+            return False
         if pair.may_be_limit:
             return self._attempts[name] < _ATTEMPTS and planned < _WAITING_REFUSALS
         if self._attempts[name] + planned >= _ATTEMPTS:
             return False
         return len(name.operations) == 1 or bool(name.refusal) or self._may_conflict(pair)
+
+    def _has_request_of_middleware(self, pair: Pair) -> bool:
+        return any(_as_refusal(each) in self._of_middleware for each in pair.starts[0])
 
     def _may_conflict(self, pair: Pair) -> bool:
         alone = [self.entries.get(twice(each)) for each in pair.name.operations]
@@ -180,6 +216,17 @@ class Ledger:
         """
         if pair.name.refusal:
             self._leave_out_refusal(pair, SAME_REFUSAL if pair.starts else ALWAYS_REFUSED, test)
+            if pair.starts:
+                self._paired_refusals.add(_SentRefusal.of(pair.name, test))
+        elif len(pair.name.operations) == 1 and self._has_request_of_middleware(pair):
+            self._leave_out_of_middleware(pair.starts[0].own, test)
+
+    def _leave_out_of_middleware(self, request: RecordedRequest, test: str) -> None:
+        kind = _as_refusal(request)
+        name = kind._replace(operations=(Operation(request.sent.route, ()),))
+        self._sent_of_middleware.append(Entry(PairResult(name, self._of_middleware[kind]), test))
+        if twice(request.operation) not in self.entries:
+            self.operations.pop(request.operation, None)
 
     def _leave_out_refusal(self, pair: Pair, reason: str, test: str) -> None:
         name = pair.name._replace(operations=pair.name.operations[-1:])
@@ -188,6 +235,13 @@ class Ledger:
     def add(self, pair: Pair, result: PairResult, test: str) -> None:
         """Record the result of racing a pair of requests, and file each of its findings."""
         name = pair.name
+        if result.is_of_middleware:
+            self._of_middleware[_as_refusal(pair.starts[0].own)] = result.problem
+            self._leave_out_of_middleware(pair.starts[0].own, test)
+            return
+        if name == twice(name.operations[0]):
+            # Another request of this operation may have been left out, and have taken it back.
+            self.operations.setdefault(name.operations[0], test)
         # Count this attempt, because each pair gets only a few. There is one exception. We may have
         # guessed that a request was rejected because of a limit, such as "sold out", and then found
         # that it is rejected in every database state. Not counting that attempt lets us still try a
@@ -199,6 +253,8 @@ class Ledger:
         if name.refusal and result.has_no_start:
             self._leave_out_refusal(pair, ALWAYS_REFUSED, test)
             return
+        if name.refusal:
+            self._paired_refusals.add(_SentRefusal.of(name, test))
         entry = Entry(result, test)
         if name not in self.entries or _informativeness(result) > _informativeness(
             self.entries[name].result
@@ -260,7 +316,20 @@ class Ledger:
             if result.has_no_start:
                 reason = NO_SECOND_USER if result.name.has_two_users else NO_COMMON_START
                 yield Entry(PairResult(result.name, reason), test)
-        yield from self._left_out_refusals
+        of_middleware = {
+            _SentRefusal.of(each.result.name, each.test): each for each in self._sent_of_middleware
+        }
+        yield from (each for key, each in of_middleware.items() if key not in self._paired_refusals)
+        for each in self._left_out_refusals:
+            key = _SentRefusal.of(each.result.name, each.test)
+            if key not in of_middleware or key in self._paired_refusals:
+                yield each
+
+
+def _as_refusal(request: RecordedRequest) -> PairName:
+    """Return a name that requests with the same changes, response and statements share."""
+    refusal = Refusal(str(request.sent.response), shapes_of(request))
+    return PairName((request.operation,), refusal)
 
 
 def _informativeness(result: PairResult) -> tuple[bool, bool, bool]:

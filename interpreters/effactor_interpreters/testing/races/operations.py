@@ -61,7 +61,9 @@ class TargetRow(NamedTuple):
     changed: frozenset[str] | None
 
 
-class _RowChange(NamedTuple):
+class RowChange(NamedTuple):
+    """An inserted row (*old* is None), a deleted row (*new* is None), or an updated row."""
+
     table: Table
     old: Row | None
     new: Row | None
@@ -73,7 +75,8 @@ class _RowChange(NamedTuple):
         return frozenset(column.name for column, old, new in values if old != new)
 
 
-def _row_changes(before: Tables, after: Tables) -> Iterator[_RowChange]:
+def row_changes(before: Tables, after: Tables) -> Iterator[RowChange]:
+    """Yield each row that differs between two database states."""
     for name in dict.fromkeys([*before, *after]):
         old = before.get(name)
         new = after.get(name)
@@ -81,16 +84,16 @@ def _row_changes(before: Tables, after: Tables) -> Iterator[_RowChange]:
             yield from _changes_within(old, new) if old.rows != new.rows else ()
             continue
         if old is not None:
-            yield from (_RowChange(old, row, None) for row in old.rows)
+            yield from (RowChange(old, row, None) for row in old.rows)
         if new is not None:
-            yield from (_RowChange(new, None, row) for row in new.rows)
+            yield from (RowChange(new, None, row) for row in new.rows)
 
 
-def _changes_within(old: Table, new: Table) -> Iterator[_RowChange]:
+def _changes_within(old: Table, new: Table) -> Iterator[RowChange]:
     gone = _by_key(old, (Counter(old.rows) - Counter(new.rows)).elements())
     come = _by_key(new, (Counter(new.rows) - Counter(old.rows)).elements())
     for key in dict.fromkeys([*gone, *come]):
-        yield _RowChange(old, gone.get(key), come.get(key))
+        yield RowChange(old, gone.get(key), come.get(key))
 
 
 def _by_key(table: Table, rows: Iterable[Row]) -> dict[object, Row]:
@@ -107,7 +110,7 @@ def _by_key(table: Table, rows: Iterable[Row]) -> dict[object, Row]:
 def changes_between(before: Tables, after: Tables) -> tuple[Change, ...]:
     """Return the kinds of changes between two database states, sorted."""
     changes: set[Change] = set()
-    for row in _row_changes(before, after):
+    for row in row_changes(before, after):
         if row.old is None or row.new is None:
             changes.add(Change(row.table.name, "+" if row.old is None else "-"))
         changes.update(Change(row.table.name, "", column) for column in row.columns())
@@ -119,7 +122,7 @@ def target_row(parameters: Sequence[str], before: Tables, after: Tables) -> Targ
 
     The parameters are tried from right to left. Foreign key columns do not count as a match.
     """
-    rows = [row for row in _row_changes(before, after) if row.old is not None]
+    rows = [row for row in row_changes(before, after) if row.old is not None]
     for parameter in reversed(parameters):
         for row in sorted(rows, key=lambda each: not _has_key(each, parameter)):
             assert row.old is not None
@@ -132,7 +135,7 @@ def target_row(parameters: Sequence[str], before: Tables, after: Tables) -> Targ
     return None
 
 
-def _has_key(row: _RowChange, parameter: str) -> bool:
+def _has_key(row: RowChange, parameter: str) -> bool:
     assert row.old is not None
     values = zip(row.table.columns, row.old, strict=True)
     return any(c.name == row.table.key and is_same_value(parameter, str(v)) for c, v in values)

@@ -19,6 +19,7 @@ https://github.com/Kludex/starlette/blob/1.11.2/starlette/routing.py
 
 from __future__ import annotations
 
+import re
 import sys
 from collections.abc import Callable, Iterable, Sequence
 from traceback import walk_tb
@@ -31,11 +32,14 @@ from effactor_interpreters.simulation.reports.statement_lines import is_decorato
 from effactor_interpreters.simulation.servers.requests import RESUMED
 from effactor_interpreters.simulation.stepping.simulated_world import current_world
 from effactor_interpreters.testing.races import django_support
+from effactor_interpreters.testing.races.operations import Change
 from effactor_interpreters.testing.races.statement_orders import Turn
 from effactor_interpreters.testing.races.statements import (
     bare_name,
     is_read,
     names_table,
+    shape_of,
+    uses_rows,
     writes_column,
     written_tables,
 )
@@ -67,6 +71,14 @@ _CALLING_HOOKS_OF_FLASK: Final = (
 _ADAPTERS: Final = ("asgiref.", "asyncio.", "concurrent.", "threading", "effactor_interpreters.")
 _PARAMETERS_OF_ASGI: Final = ("scope", "receive", "send")
 _REDIS: Final = "/redis"
+_REDIS_READ: Final = re.compile(
+    r"(?i)(?:[hm]?get|hmget|hgetall|h?exists|p?ttl|sismember|smembers|[sz]card|[hl]len|[lz]range"
+    r"|zscore|zcount|hello|client|select|auth|ping|(?:un)?watch)\b"
+)
+"""Matches the usual Redis commands that change no key."""
+
+_REDIS_COUNT: Final = re.compile(r"(?i)[hz]?incr|p?expire|[lr]push|xadd|pfadd")
+_INCREMENT: Final = re.compile(r"\bset (\w+) ?= ?\(?(?:\w+\.)?\1 ?\+")
 
 
 class _SentStatement(NamedTuple):
@@ -190,6 +202,30 @@ class StatementOwners:
                 written = {name for name in written if not names_table(each.sql, name)}
         return frozenset(name for name in tables if bare_name(name) in written)
 
+    def has_only_middleware_written(self, changes: Iterable[Change]) -> bool:
+        """Return whether middleware alone has made each of *changes*, for its own purposes."""
+        for table, _, column in changes:
+            writes = [each for each in self._statements if _may_write(each, table, column)]
+            if not writes or not all(self._is_own_write(each, table) for each in writes):
+                return False
+        return True
+
+    def _is_own_write(self, write: _SentStatement, table: str) -> bool:
+        if not write.middleware:
+            return False
+        if not write.has_endpoint_begun or _counts(write):
+            return True
+        # A middleware may save what the endpoint has changed, as with a session or an ORM's object.
+        # The endpoint or an earlier middleware must then have loaded it.
+        uses = [each for each in self._statements if _may_use(each, table)]
+        is_insert = shape_of(write.sql).startswith("insert")
+        return all(each.middleware and (is_insert or each.has_endpoint_begun) for each in uses)
+
+    def has_endpoint_used_data(self) -> bool:
+        """Return whether an endpoint has read or written any row or key."""
+        of_endpoints = [each for each in self._statements if not each.middleware]
+        return any(each.database == _REDIS or uses_rows(each.sql) for each in of_endpoints)
+
     def of_two_successes(self) -> set[str]:
         """Return the endpoint to blame if both requests succeeded although only one should.
 
@@ -230,6 +266,25 @@ class StatementOwners:
         return write.is_flush and not reads[-1].has_endpoint_begun
 
 
+def _may_use(statement: _SentStatement, table: str) -> bool:
+    if table.startswith("redis:"):
+        return statement.database == _REDIS
+    return names_table(statement.sql, table)
+
+
+def _may_write(statement: _SentStatement, table: str, column: str) -> bool:
+    if table.startswith("redis:"):
+        return statement.database == _REDIS and not _REDIS_READ.match(statement.sql)
+    return writes_column(statement.sql, table, column)
+
+
+def _counts(write: _SentStatement) -> bool:
+    """Return whether a write only counts or logs, and so cannot save an object."""
+    if write.database == _REDIS:
+        return _REDIS_COUNT.match(write.sql) is not None
+    return _INCREMENT.search(shape_of(write.sql)) is not None
+
+
 def _module_of(frame: FrameType) -> str:
     return str(frame.f_globals.get("__name__", ""))
 
@@ -252,7 +307,9 @@ def _middleware_in(stack: Sequence[FrameType], *, has_endpoint_begun: bool) -> s
         module = _module_of(frame)
         code = frame.f_code
         if module == "flask.app":
-            return _name_of(callee) if code.co_name in _CALLING_HOOKS_OF_FLASK else ""
+            # `Flask.__call__` calls `wsgi_app`, or the WSGI middleware that has replaced it.
+            is_hook = code.co_name in {*_CALLING_HOOKS_OF_FLASK, "__call__"}
+            return _name_of(callee) if is_hook else ""
         if module in _CALLING_ENDPOINTS:
             # A framework may call middleware hooks and the endpoint from the same function. If the
             # endpoint has not begun yet, that function must be calling a middleware.

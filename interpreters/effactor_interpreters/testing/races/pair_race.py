@@ -23,6 +23,7 @@ Rejected: always forking for each run. With Prefect's server, that takes three t
 
 from __future__ import annotations
 
+import sqlite3
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from contextlib import ExitStack, closing, suppress
 from dataclasses import dataclass, field, replace
@@ -59,6 +60,7 @@ from effactor_interpreters.testing.races.classifier import (
 )
 from effactor_interpreters.testing.races.databases import (
     Database,
+    DatabaseAccessError,
     Location,
     ServerDatabase,
     name_of,
@@ -73,6 +75,7 @@ from effactor_interpreters.testing.races.findings import (
     owners_of,
 )
 from effactor_interpreters.testing.races.fixes import Evidence
+from effactor_interpreters.testing.races.later_rows import LaterRows, not_combined
 from effactor_interpreters.testing.races.named_databases import NOT_NAMED
 from effactor_interpreters.testing.races.operations import changes_between
 from effactor_interpreters.testing.races.outcomes import OperationResult, Outcome, SerialRun
@@ -81,7 +84,14 @@ from effactor_interpreters.testing.races.own_connections import (
     separate_requests,
     with_own_connections,
 )
-from effactor_interpreters.testing.races.pairs import Pair, PairName, PairResult, Start
+from effactor_interpreters.testing.races.pairs import (
+    ALWAYS_REFUSED,
+    ONLY_MIDDLEWARE,
+    Pair,
+    PairName,
+    PairResult,
+    Start,
+)
 from effactor_interpreters.testing.races.private_names import missing_private_name
 from effactor_interpreters.testing.races.recording import RecordedRequest, State
 from effactor_interpreters.testing.races.report import (
@@ -133,6 +143,8 @@ _WAITS_FOR_LOCK: Final = (
 _SHARES_MEMORY: Final = (
     "the requests affect each other through variables in memory, which two workers would not share"
 )
+_AFFECTS_FIRST: Final = "the first request would change them, or get another response"
+_NEVER_A_LIMIT: Final = (HTTPStatus.UNAUTHORIZED, HTTPStatus.NOT_FOUND)
 
 
 class Assignment(NamedTuple):
@@ -215,31 +227,77 @@ class PairRacer:
     ) -> PairResult:
         pair = assignment.pair
         result = PairResult(pair.name)
+        uncombined: PairResult | None = None
         for start in pair.starts:
-            name = pair.name_from(start)
-            try:
-                runs = _Runs(start, self._settings, self._rewritten, tick)
+            result = self._race_from(start, assignment, tick)
+            if pair.name.refusal and not (result.repeats_refusal or result.findings):
                 try:
-                    result = _PairSearch(name, start, runs, assignment).result()
-                except _BlocksLoop:
-                    runs.has_two_workers = True
-                    result = _PairSearch(name, start, runs, assignment).result()
-            except _BehaviorMismatch as other:
-                # A resent request behaved differently than in its test. It might only lack a row
-                # that the other request creates, so we normally try the next initial state. We
-                # report the mismatch as real in two cases. Either both requests are the same, or
-                # one of them was rejected in its test and different rows cannot explain the
-                # mismatch (`is_broken`).
-                is_real = len(name.operations) == 1 or bool(name.refusal and other.is_broken)
-                result = PairResult(name, other.difference, not is_real, crash=other.crash)
-            except (_NotRaced, ChildFailed, ConnectionError) as error:
-                # Do not report the error if the initial state came from an earlier test. That
-                # test's application and tables may no longer exist.
-                is_stale = name.has_two_users and start.own is not pair.starts[0].own
-                result = PairResult(name, str(error), has_no_start=is_stale)
+                    result = self._race_with_later_rows(start, assignment, tick, result)
+                except _NotCombined as obstacle:
+                    if result.has_no_start or result.crash:
+                        reason = not_combined(str(obstacle))
+                        uncombined = uncombined or PairResult(result.name, reason)
+                        continue
             if not result.has_no_start:
-                break
-        return result
+                return result
+        return uncombined or result
+
+    def _race_with_later_rows(
+        self, start: Start, assignment: Assignment, tick: Callable[[], None], without: PairResult
+    ) -> PairResult:
+        """Race a refused request again, with the rows that were added after its partner.
+
+        *without* is the result without those rows. It stands unless we get a better result.
+
+        Raises:
+            _NotCombined: If the request may need later rows that we cannot add.
+        """
+        writers = assignment.pair.writers
+        later = LaterRows(start, writers[writers.index(start.own) + 1 :])
+        result = without
+        if later.may_matter:
+            try:
+                combined = later.start()
+            except sqlite3.Error as error:
+                raise _NotCombined(f"SQLite refuses them: {error}") from None
+            result = self._race_from(combined, assignment, tick, later)
+        if later.obstacle and (result.has_no_start or result.crash):
+            raise _NotCombined(later.obstacle)
+        return without if result.problem and not without.problem else result
+
+    def _race_from(
+        self,
+        start: Start,
+        assignment: Assignment,
+        tick: Callable[[], None],
+        later: LaterRows | None = None,
+    ) -> PairResult:
+        pair = assignment.pair
+        name = pair.name_from(start)
+        try:
+            runs = _Runs(start, self._settings, self._rewritten, tick)
+            if later is not None:
+                runs.call_in_fork(runs.check_combined_rows)
+            try:
+                return _PairSearch(name, start, runs, assignment, later).result()
+            except _BlocksLoop:
+                runs.has_two_workers = True
+                return _PairSearch(name, start, runs, assignment, later).result()
+        except _NotCombined:
+            raise
+        except _BehaviorMismatch as other:
+            # A resent request behaved differently than in its test. It might only lack a row
+            # that the other request creates, so we normally try the next initial state. We
+            # report the mismatch as real in two cases. Either both requests are the same, or
+            # one of them was rejected in its test and different rows cannot explain the
+            # mismatch (`is_broken`).
+            is_real = len(name.operations) == 1 or bool(name.refusal and other.is_broken)
+            return PairResult(name, other.difference, not is_real, crash=other.crash)
+        except (_NotRaced, ChildFailed, ConnectionError) as error:
+            # Do not report the error if the initial state came from an earlier test. That
+            # test's application and tables may no longer exist.
+            is_stale = name.has_two_users and start.own is not pair.starts[0].own
+            return PairResult(name, str(error), has_no_start=is_stale)
 
     def _begin(self) -> None:
         if self._campaign is not None:
@@ -260,6 +318,10 @@ class PairRacer:
 
 class _NotRaced(Exception):
     """The pair of requests cannot be raced. The exception's message gives the reason."""
+
+
+class _NotCombined(_NotRaced):
+    """The rows that a test has added later cannot be used. The message says why."""
 
 
 @dataclass(eq=False)
@@ -391,6 +453,7 @@ class _Runs:
         self.servers = RealServers(_one_for_each_server(self._state.servers), self._reset)
         databases = _RestoringDatabases(self._state, rewritten)
         databases.read_schemas()
+        self._databases = databases
         own, other = (_sender(each) for each in start)
         # For two identical requests, pass the same object twice. That is how `RaceScenario` knows
         # that one serial order is enough.
@@ -434,6 +497,14 @@ class _Runs:
         finally:
             self._memory.restore()
             self._memory = None
+
+    def check_combined_rows(self) -> None:
+        """Raise `_NotCombined` if a server refuses the initial state, as for a unique index."""
+        for url in self._state.servers:
+            try:
+                self._databases.begin_use(url).close()
+            except DatabaseAccessError as error:
+                raise _NotCombined(str(error)) from None
 
     def call_in_fork(self, function: Callable[[], T]) -> T:
         """Call *function* in a forked process. Nested calls reuse that process."""
@@ -583,9 +654,21 @@ class _StateLeaked(NamedTuple):
 
 
 class _PairSearch:
-    """Searches for races between two requests, from one initial database state."""
+    """Searches for races between two requests, from one initial database state.
 
-    def __init__(self, name: PairName, start: Start, runs: _Runs, assignment: Assignment) -> None:
+    Args:
+        later: The rows that the test has added later, if the initial state includes them.
+    """
+
+    def __init__(
+        self,
+        name: PairName,
+        start: Start,
+        runs: _Runs,
+        assignment: Assignment,
+        later: LaterRows | None,
+    ) -> None:
+        self._later = later
         self._name = name
         self._start = start
         self._runs = runs
@@ -632,6 +715,10 @@ class _PairSearch:
             self._check_effects(order[0], runs)
         last = [runs[-1] for runs in self._serial_runs.values()]
         self._check_second_answer(last)
+        if self._later is not None and not self._repeats_refusal():
+            return PairResult(self._name, ALWAYS_REFUSED, has_no_start=True)
+        if reason := self._why_no_operation():
+            return PairResult(self._name, reason, is_of_middleware=True)
         if self._name.has_two_users and self._classifier.have_equal_effects():
             return PairResult(self._name, "both users leave the same rows", has_no_start=True)
         tables = {name for run in last for outcome in run.value for name in outcome.after}
@@ -665,7 +752,37 @@ class _PairSearch:
             tables=frozenset(plan.named_tables),
             doubt=_UNTRIED_WRITES if plan.untried_before_writes else doubt,
             tests=frozenset(each.test for each in self._start),
+            repeats_refusal=self._repeats_refusal(),
         )
+
+    def _repeats_refusal(self) -> bool:
+        """Return whether the refused request gets its test's response if it runs second."""
+        if self._name.refusal is None:
+            return False
+        serial: SerialRun = self._serial_runs[0, 1][-1].value
+        return _head_of(serial.after_both.results[1]) == self._name.refusal.response
+
+    def _why_no_operation(self) -> str:
+        """Return why we leave out a refused request in which only middleware writes, or "".
+
+        A form may refuse with a redirect, so those count too.
+        """
+        request = self._start.own
+        if not self._are_alike or request.sent.response.status_code < HTTPStatus.MULTIPLE_CHOICES:
+            return ""
+
+        def alone(sim: Simulation) -> str:
+            self._runs.scenario.run(sim, [[0]], 0)
+            owners = _RUN_STATE.owners
+            if not owners.has_only_middleware_written(request.operation.changes):
+                return ""
+            is_ordinary = request.sent.response.status_code in _NEVER_A_LIMIT
+            may_be_limit = owners.has_endpoint_used_data() and not is_ordinary
+            return ONLY_MIDDLEWARE if may_be_limit else ALWAYS_REFUSED
+
+        run = self._runs.run(alone, FollowingSchedule((), _record_turn), 0)
+        reason: str = run.value or ""
+        return reason
 
     # ------------------------------------------------------------ sequential runs
 
@@ -712,6 +829,10 @@ class _PairSearch:
     def _check_first_request(self, index: int, run: _RunReport) -> None:
         alone: Outcome = run.value.after_first
         result = alone.results[index]
+        if self._later is not None and index == 0:
+            has_same_status = result.status == self._start.own.sent.response.status_code
+            if not (has_same_status and self._later.are_unchanged_in(alone.after)):
+                raise _NotCombined(_AFFECTS_FIRST)
         if self._was_refused(index):
             # The service rejected this request in the original test. This time we sent it before
             # the other request of the pair, so we expect the service to accept it. As evidence, we

@@ -8,6 +8,7 @@ between, we use the state before the later request.
 A test for a limit takes the last free slot, and checks that the next request is refused. So a
 refused request is raced with the latest earlier request before which it would have succeeded. The
 same status can have several causes, so refusals are distinguished by the statements that they ran.
+If the test has added rows in between, such as a second user, `later_rows` adds them to that state.
 
 A single seat is usually contested by two people. So a request is also raced with a copy of itself
 that has the credentials of a user who sent the same operation in another test.
@@ -41,6 +42,12 @@ _MAX_REQUESTS_PER_OPERATION: Final = 3
 _RECENT_WRITERS: Final = 50
 """How many recent write requests we remember, to pair them with requests that are refused."""
 
+ALWAYS_REFUSED: Final = "no earlier request of its test has caused this refusal"
+ONLY_MIDDLEWARE: Final = (
+    "only a middleware has written; to race a limit, the test must itself send the last allowed "
+    "request"
+)
+
 
 class Refusal(NamedTuple):
     """Identifies why the service refused a request, so that we test each reason only once.
@@ -56,10 +63,10 @@ class Refusal(NamedTuple):
 
     response: str
     statements: frozenset[str]
-    partners: frozenset[Operation]
-    is_repeated: bool
-    is_of_new_user: bool
-    position: str
+    partners: frozenset[Operation] = frozenset()
+    is_repeated: bool = False
+    is_of_new_user: bool = False
+    position: str = ""
 
 
 class PairName(NamedTuple):
@@ -127,11 +134,13 @@ class Pair(NamedTuple):
         starts: The initial states to try. We use the first one in which both requests work.
         chooser: If the requests come from different tests, we began with one request and chose a
             partner for it. This is the operation of that first request.
+        writers: For a refused request, the writing requests that came before it, in order.
     """
 
     name: PairName
     starts: Sequence[Start]
     chooser: Operation | None = None
+    writers: Sequence[RecordedRequest] = ()
 
     @property
     def may_be_limit(self) -> bool:
@@ -176,6 +185,9 @@ class PairResult:
         doubt: Why the pair cannot be called `ok`, although it was raced.
         crash: A description of the crash, if a request crashed when it was resent.
         tests: The ids of the tests that sent the two requests.
+        repeats_refusal: Whether a refused request is refused again if it follows its partner.
+        is_of_middleware: Whether the problem is that the request was refused, and only a middleware
+            has written. Such a request is no operation.
     """
 
     name: PairName
@@ -188,6 +200,8 @@ class PairResult:
     doubt: str = ""
     crash: str = ""
     tests: frozenset[str] = frozenset()
+    repeats_refusal: bool = False
+    is_of_middleware: bool = False
 
 
 def twice(operation: Operation) -> PairName:
@@ -243,10 +257,10 @@ class RequestHistory:
         if new.operation.changes and not (_has_error_status(new) or does_less):
             return []
         partners = [each for each in self._recent if _may_cause_refusal(each, new)]
-        shapes = frozenset(shape_of(sql) for sql in new.statements if uses_rows(sql))
+        shapes = shapes_of(new)
         if not partners and not (shapes and (_has_error_status(new) or does_less)):
             return []
-        is_unknown = any(map(_has_unseen_statements, partners))
+        is_unknown = any(map(has_unseen_statements, partners))
         refusal = Refusal(
             str(new.sent.response),
             shapes,
@@ -256,23 +270,30 @@ class RequestHistory:
             position=f"{new.test} {len(self.routes)}" if is_unknown else "",
         )
         name = PairName(tuple(each.operation for each in [*partners[:1], new]), refusal)
-        return [Pair(name, [Start(each, new) for each in partners])]
+        writers = list(reversed(self._recent))
+        return [Pair(name, [Start(each, new) for each in partners], writers=writers)]
+
+
+def shapes_of(request: RecordedRequest) -> frozenset[str]:
+    """Return the request's statements that read or change rows, without their values."""
+    return frozenset(shape_of(sql) for sql in request.statements if uses_rows(sql))
 
 
 def _has_error_status(request: RecordedRequest) -> bool:
     return request.sent.response.status_code >= HTTPStatus.BAD_REQUEST
 
 
-def _uses_table(request: RecordedRequest, table: str) -> bool:
+def uses_table(request: RecordedRequest, table: str) -> bool:
+    """Return whether the request's recorded SQL mentions the table."""
     return any(names_table(sql, table) for sql in request.statements)
 
 
-def _has_unseen_statements(writer: RecordedRequest) -> bool:
+def has_unseen_statements(writer: RecordedRequest) -> bool:
     """Return whether the request changed a table that its recorded SQL does not mention.
 
     That happens with Redis, with triggers, and with a Postgres driver that is used without an ORM.
     """
-    return not all(_uses_table(writer, table) for table in writer.operation.tables)
+    return not all(uses_table(writer, table) for table in writer.operation.tables)
 
 
 def _may_cause_refusal(writer: RecordedRequest, refused: RecordedRequest) -> bool:
@@ -281,14 +302,14 @@ def _may_cause_refusal(writer: RecordedRequest, refused: RecordedRequest) -> boo
     if _has_error_status(writer):
         is_on_same_route = writer.sent.route == refused.sent.route
         return is_on_same_route and not writer.operation.tables <= refused.operation.tables
-    if _has_unseen_statements(writer):
+    if has_unseen_statements(writer):
         return True
     # `writer` can only have caused the refusal if `refused` read what `writer` changed. If both
     # requests use the same route, assume that any query may have read those changes, because an SQL
     # view can hide the table's name.
     if writer.sent.route == refused.sent.route:
         return any(map(uses_rows, refused.statements))
-    return any(_uses_table(refused, table) for table in writer.operation.tables)
+    return any(uses_table(refused, table) for table in writer.operation.tables)
 
 
 def pairs_of_two_users(new: RecordedRequest, known: Sequence[RecordedRequest]) -> list[Pair]:

@@ -124,6 +124,7 @@ class RecordedRequest:
     statements: frozenset[str] = field(default=frozenset(), repr=False)
     mock_answers: Inherited[MockAnswers] = field(default_factory=lambda: Inherited({}))
     test: str = ""
+    after: State = field(default_factory=lambda: State({}, {}), repr=False)
 
     @property
     def user(self) -> str:
@@ -271,6 +272,7 @@ class Recorder:
                 target_row(parameters, before, after),
                 frozenset(request.statements),
                 request.mock_answers,
+                after=State(request.snapshots_after, request.images_after),
             )
         )
 
@@ -310,6 +312,8 @@ class _OpenRequest:
         self.with_foreign_keys: set[str] = set()
         self.snapshots: dict[ServerUrl, Snapshot] = {}
         self.images: dict[str, bytes] = {}
+        self.snapshots_after: dict[ServerUrl, Snapshot] = {}
+        self.images_after: dict[str, bytes] = {}
         self.tables_before: dict[str, Table] = {}
         self.tables_after: dict[str, Table] = {}
         self.older: list[OpenTransaction] = []
@@ -398,11 +402,15 @@ class _OpenRequest:
             transactions = [*self._test_transactions, *still_open]
             for url, snapshot in self.snapshots.items():
                 self.tables_before |= snapshot.tables
-                self.tables_after |= self._read(url, transactions).tables
+                self.snapshots_after[url] = self._read(url, transactions)
+                self.tables_after |= self.snapshots_after[url].tables
             for name, image in list(self.images.items()):
                 after = image_after(self._of_sqlite[name], name)
                 if after is None:
                     del self.images[name]
-                elif after != image:
+                elif after == image:
+                    self.images_after[name] = image  # keep only one copy in memory
+                else:
+                    self.images_after[name] = after
                     self.tables_before |= tables_in(image, name)
                     self.tables_after |= tables_in(after, name)

@@ -14,7 +14,7 @@ from __future__ import annotations
 import os
 import re
 import sqlite3
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Collection, Mapping
 from contextlib import closing
 from functools import partial
 from pathlib import Path
@@ -34,8 +34,9 @@ from effactor_interpreters.testing.races.databases import (
     SqliteDatabase,
     fetch_from_sqlite,
     id_offset,
+    quoted_name,
 )
-from effactor_interpreters.testing.races.outcomes import Tables
+from effactor_interpreters.testing.races.outcomes import Table, Tables
 
 PRIVATE_MEMORY: Final = ":memory:"
 """Our name for any in-memory database that only one connection can see. Other databases are named
@@ -285,9 +286,42 @@ def tables_in(image: bytes, name: str) -> Tables:
     """Return the tables and rows of a serialized SQLite database."""
     if not image:
         return {}
+    with closing(_in_memory(image)) as connection:
+        return SqliteDatabase(Path(name)).read(partial(fetch_from_sqlite, connection)).tables
+
+
+def image_with(image: bytes, added: Collection[Table]) -> bytes:
+    """Return a serialized database with the rows of *added* too. No trigger fires for them.
+
+    Raises:
+        sqlite3.Error: If a row violates a constraint.
+    """
+    if not added:
+        return image
+    with closing(_in_memory(image)) as connection:
+        run = partial(fetch_from_sqlite, connection)
+        triggers = run("SELECT name, sql FROM sqlite_master WHERE type = 'trigger'")
+        for name, _ in triggers:
+            run(f"DROP TRIGGER {quoted_name(name)}")
+        for table in added:
+            names = ", ".join(quoted_name(column.name) for column in table.columns)
+            marks = ", ".join("?" for _ in table.columns)
+            # OR ABORT overrides an ON CONFLICT clause of the schema, which would hide a conflict.
+            target = f"{quoted_name(table.name)} ({names})"
+            insert = f"INSERT OR ABORT INTO {target} VALUES ({marks})"  # noqa: S608 - quoted names
+            for row in table.rows:
+                run(insert, *row)
+        for _, definition in triggers:
+            run(definition)
+        content = bytearray(connection.serialize())
+    content[_JOURNAL_VERSIONS] = image[_JOURNAL_VERSIONS]
+    return bytes(content)
+
+
+def _in_memory(image: bytes) -> Reader:
     content = bytearray(image)
     # Turn off WAL mode in the header, because in-memory databases do not support it.
     content[_JOURNAL_VERSIONS] = b"\x01\x01"
-    with closing(Reader(PRIVATE_MEMORY)) as connection:
-        connection.deserialize(content)
-        return SqliteDatabase(Path(name)).read(partial(fetch_from_sqlite, connection)).tables
+    connection = Reader(PRIVATE_MEMORY, isolation_level=None)
+    connection.deserialize(content)
+    return connection

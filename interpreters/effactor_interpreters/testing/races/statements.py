@@ -18,6 +18,7 @@ _WRITE: Final = re.compile(
     r"|\bupdate (?:or \w+ )?(?P<table>[\w.]+)(?: as)?(?: \w+)? set (?P<columns>[^;]*)"
 )
 _ASSIGNED: Final = re.compile(r"(?:^|,) ?(\w+) ?=")
+_LOOKING: Final = ("select", "conflict")
 _AGGREGATE: Final = re.compile(r"\b(count|sum|max|min|avg) ?\(")
 _RANGE: Final = re.compile(r"(?<![-<>])[<>](?!>)|\b(?:between|overlaps)\b|&&")
 _AFTER_CONDITION: Final = re.compile(r" (?:order by|group by|limit) ")
@@ -43,6 +44,11 @@ def uses_rows(sql: str) -> bool:
 def is_read(sql: str) -> bool:
     """Return whether a statement reads rows without changing any."""
     return uses_rows(sql) and not written_tables(sql)
+
+
+def is_plain_insert(sql: str) -> bool:
+    """Return whether a statement adds rows without looking at any."""
+    return shape_of(sql).startswith("insert into") and words_of(sql).isdisjoint(_LOOKING)
 
 
 def bare_name(table: str) -> str:
