@@ -22,7 +22,8 @@ concurrently in the simulator, with many orders of their SQL statements.
 * `named_databases`: which Postgres and Redis databases may be rewritten
 * `pairs`: which requests are raced with each other, also across tests, and from which state
 * `later_rows`: adds to that state the rows that the test has added later, such as a second user
-* `pair_race`: races one pair; the time limit; the reasons why a pair is not raced
+* `pair_race`: races one pair; the reasons why a pair is not raced
+* `pair_runs`: one run of a pair, in a forked process; the time limit
 * `workers`: races an `async def` with a blocking driver as two workers of a server would run it
 * `separate_memory`: gives each of those workers its own variables, to confirm a finding
 * `child_process`: the forked child process, which is cut off from the parent's sockets

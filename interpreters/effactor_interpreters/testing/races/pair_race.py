@@ -24,49 +24,25 @@ Rejected: always forking for each run. With Prefect's server, that takes three t
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
-from contextlib import ExitStack, closing, suppress
-from dataclasses import dataclass, field, replace
+from collections.abc import Callable, Collection, Iterable, Sequence
+from contextlib import ExitStack, suppress
+from dataclasses import replace
 from functools import partial
 from http import HTTPStatus
-from mmap import mmap
-from pathlib import Path
-from tempfile import TemporaryDirectory, mkdtemp
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeAlias, TypeVar
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeAlias
 
-from typing_extensions import override
-
-from effactor._internal.quoting import error_text
 from effactor.actors._errors import Deadlock
-from effactor_interpreters.simulation.choices.conditions import Conditions
 from effactor_interpreters.simulation.choices.script import Chooser, default
-from effactor_interpreters.simulation.choices.servers import RealServers, ServerUrl
 from effactor_interpreters.simulation.drivers.installation import patch_drivers
-from effactor_interpreters.simulation.errors import EscapedEffect, NotComparable
-from effactor_interpreters.simulation.exploration.trials import without_gc
+from effactor_interpreters.simulation.errors import NotComparable
 from effactor_interpreters.simulation.reports.statement_order import statement_cause
-from effactor_interpreters.simulation.sandbox.escapes import LOOP_IN_THREAD, escape
 from effactor_interpreters.simulation.sandbox.guard import current_campaign, guarded
-from effactor_interpreters.simulation.scenario.run import MAX_STEPS, Setup
-from effactor_interpreters.simulation.scenario.server_setup import claim
-from effactor_interpreters.simulation.servers.requests import DatabaseRequest, RequestOutcome
-from effactor_interpreters.simulation.stepping.simulated_world import current_world
 from effactor_interpreters.testing.races.blocked_sockets import real_sockets
-from effactor_interpreters.testing.races.child_process import ChildFailed, ChildProcess
+from effactor_interpreters.testing.races.child_process import ChildFailed
 from effactor_interpreters.testing.races.classifier import (
     ONLY_BODIES_DIFFER,
     OutcomeClassifier,
-    class_and_place,
 )
-from effactor_interpreters.testing.races.databases import (
-    Database,
-    DatabaseAccessError,
-    Location,
-    ServerDatabase,
-    name_of,
-    server_database_at,
-)
-from effactor_interpreters.testing.races.errors import RaceFound
 from effactor_interpreters.testing.races.findings import (
     ERROR,
     Finding,
@@ -76,13 +52,20 @@ from effactor_interpreters.testing.races.findings import (
 )
 from effactor_interpreters.testing.races.fixes import Evidence
 from effactor_interpreters.testing.races.later_rows import LaterRows, not_combined
-from effactor_interpreters.testing.races.named_databases import NOT_NAMED
 from effactor_interpreters.testing.races.operations import changes_between
 from effactor_interpreters.testing.races.outcomes import OperationResult, Outcome, SerialRun
 from effactor_interpreters.testing.races.own_connections import (
-    forget_clones,
     separate_requests,
-    with_own_connections,
+)
+from effactor_interpreters.testing.races.pair_runs import (
+    RUN_STATE,
+    BehaviorMismatch,
+    NotCombined,
+    NotRaced,
+    PairRuns,
+    RaceSettings,
+    RewrittenDatabases,
+    RunReport,
 )
 from effactor_interpreters.testing.races.pairs import (
     ALWAYS_REFUSED,
@@ -93,17 +76,14 @@ from effactor_interpreters.testing.races.pairs import (
     Start,
 )
 from effactor_interpreters.testing.races.private_names import missing_private_name
-from effactor_interpreters.testing.races.recording import RecordedRequest, State
+from effactor_interpreters.testing.races.recording import RecordedRequest
 from effactor_interpreters.testing.races.report import (
     FoundRun,
-    ReportOptions,
     finding_in_words,
 )
-from effactor_interpreters.testing.races.run_state import LoggedError, RunState
-from effactor_interpreters.testing.races.scenario import Databases, RaceScenario
+from effactor_interpreters.testing.races.run_state import LoggedError
 from effactor_interpreters.testing.races.search import CONFIRMATIONS, Order
-from effactor_interpreters.testing.races.separate_memory import SeparateMemory
-from effactor_interpreters.testing.races.sqlite_copies import CONNECTOR, SqliteCopy
+from effactor_interpreters.testing.races.sqlite_copies import CONNECTOR
 from effactor_interpreters.testing.races.stale_reads import (
     cause_to_show,
     is_read_and_write,
@@ -115,24 +95,13 @@ from effactor_interpreters.testing.races.statement_orders import (
     StatementOrders,
     Turn,
 )
-from effactor_interpreters.testing.races.workers import TwoWorkers
 from effactor_interpreters.testing.server_options import without_passwords
 
 if TYPE_CHECKING:
-    from effactor.traces._record import TraceRecord
     from effactor_interpreters.simulation.scenario.simulation import Simulation
-
-T = TypeVar("T")
-
-RUN_SECONDS: Final = 60.0
-"""The time limit for one run, in real seconds. We assume that a slower run hangs."""
 
 _UNTRIED_WRITES: Final = "not every switch before a write was tried; raise --effactor-schedules"
 _ONLY_ONCE: Final = "if a mock or a cache in memory answers only once, let it answer twice"
-_OWN_LOOP: Final = "call asyncio.run in its place, or replace that call in the test"
-_NOT_A_COPY: Final = (
-    "an attached database cannot be raced, nor can a connection that was made before the request"
-)
 _NEVER_INTERLEAVED: Final = (
     "the statements of two requests never interleaved, as with a lock or a single thread; two "
     "workers may still race"
@@ -163,34 +132,6 @@ class Assignment(NamedTuple):
 
 RaceMessage: TypeAlias = PairResult | None
 """A message from the child process: the final result, or None as a heartbeat for each run."""
-
-
-class RaceSettings(NamedTuple):
-    """The settings for racing. *folder* holds the temporary copies of SQLite databases."""
-
-    schedules: int
-    seed: int
-    folder: Path
-    report: ReportOptions
-
-
-class RewrittenDatabases:
-    """The set of databases that child processes have written to.
-
-    It is kept in shared memory, so that the parent knows which databases to restore.
-    """
-
-    def __init__(self, urls: Sequence[ServerUrl]) -> None:
-        self.urls: Sequence[ServerUrl] = urls
-        # Add one byte, because `mmap` does not allow a length of 0.
-        self._flags = mmap(-1, len(self.urls) + 1)
-
-    def add(self, url: ServerUrl) -> None:
-        """Mark a database as modified. Call this before writing to it."""
-        self._flags[self.urls.index(url)] = True
-
-    def __contains__(self, url: ServerUrl) -> bool:
-        return url in self.urls and bool(self._flags[self.urls.index(url)])
 
 
 class PairRacer:
@@ -233,7 +174,7 @@ class PairRacer:
             if pair.name.refusal and not (result.repeats_refusal or result.findings):
                 try:
                     result = self._race_with_later_rows(start, assignment, tick, result)
-                except _NotCombined as obstacle:
+                except NotCombined as obstacle:
                     if result.has_no_start or result.crash:
                         reason = not_combined(str(obstacle))
                         uncombined = uncombined or PairResult(result.name, reason)
@@ -250,7 +191,7 @@ class PairRacer:
         *without* is the result without those rows. It stands unless we get a better result.
 
         Raises:
-            _NotCombined: If the request may need later rows that we cannot add.
+            NotCombined: If the request may need later rows that we cannot add.
         """
         writers = assignment.pair.writers
         later = LaterRows(start, writers[writers.index(start.own) + 1 :])
@@ -259,10 +200,10 @@ class PairRacer:
             try:
                 combined = later.start()
             except sqlite3.Error as error:
-                raise _NotCombined(f"SQLite refuses them: {error}") from None
+                raise NotCombined(f"SQLite refuses them: {error}") from None
             result = self._race_from(combined, assignment, tick, later)
         if later.obstacle and (result.has_no_start or result.crash):
-            raise _NotCombined(later.obstacle)
+            raise NotCombined(later.obstacle)
         return without if result.problem and not without.problem else result
 
     def _race_from(
@@ -275,7 +216,7 @@ class PairRacer:
         pair = assignment.pair
         name = pair.name_from(start)
         try:
-            runs = _Runs(start, self._settings, self._rewritten, tick)
+            runs = PairRuns(start, self._settings, self._rewritten, tick)
             if later is not None:
                 runs.call_in_fork(runs.check_combined_rows)
             try:
@@ -283,9 +224,9 @@ class PairRacer:
             except _BlocksLoop:
                 runs.has_two_workers = True
                 return _PairSearch(name, start, runs, assignment, later).result()
-        except _NotCombined:
+        except NotCombined:
             raise
-        except _BehaviorMismatch as other:
+        except BehaviorMismatch as other:
             # A resent request behaved differently than in its test. It might only lack a row
             # that the other request creates, so we normally try the next initial state. We
             # report the mismatch as real in two cases. Either both requests are the same, or
@@ -293,7 +234,7 @@ class PairRacer:
             # mismatch (`is_broken`).
             is_real = len(name.operations) == 1 or bool(name.refusal and other.is_broken)
             return PairResult(name, other.difference, not is_real, crash=other.crash)
-        except (_NotRaced, ChildFailed, ConnectionError) as error:
+        except (NotRaced, ChildFailed, ConnectionError) as error:
             # Do not report the error if the initial state came from an earlier test. That
             # test's application and tables may no longer exist.
             is_stale = name.has_two_users and start.own is not pair.starts[0].own
@@ -313,287 +254,15 @@ class PairRacer:
         patch_drivers(patches)
         CONNECTOR.protect_inherited(patches)
         separate_requests(patches, connections)
-        _RUN_STATE.install(patches)
+        RUN_STATE.install(patches)
 
 
-class _NotRaced(Exception):
-    """The pair of requests cannot be raced. The exception's message gives the reason."""
-
-
-class _NotCombined(_NotRaced):
-    """The rows that a test has added later cannot be used. The message says why."""
-
-
-@dataclass(eq=False)
-class _BehaviorMismatch(Exception):
-    """A request that was resent alone behaved differently than it did in its test.
-
-    Attributes:
-        crash: If the request failed or logged an exception, a description of the response and the
-            exception.
-        is_broken: False if the request might just need different initial rows. True if it failed,
-            was throttled, or already had the same initial rows as in its test.
-    """
-
-    difference: str
-    crash: str = ""
-    is_broken: bool = False
-
-
-class _RunsDiffer(_NotRaced):
+class _RunsDiffer(NotRaced):
     """Two runs of one serial order have ended differently."""
 
 
-class _BlocksLoop(_NotRaced):
+class _BlocksLoop(NotRaced):
     """A request blocks the event loop with a statement, so the pair needs two workers."""
-
-
-class _Raised(NamedTuple):
-    """A message from a forked process: the function that it ran raised *error*."""
-
-    error: _NotRaced | _BehaviorMismatch | ConnectionError
-
-
-class _Returned(NamedTuple):
-    """A message from a forked process: the function that it ran returned *value*."""
-
-    value: Any
-
-
-# ---------------------------------------------------------------- running a pair of requests once
-
-_RUN_STATE: Final = RunState()
-
-
-@dataclass(frozen=True, slots=True)
-class _RunReport:
-    """A picklable summary of one simulated run. It implements the `StatementRun` protocol.
-
-    Attributes:
-        value: The scenario's return value.
-        error: A `RaceFound`, a `Deadlock`, or an exception that says why the run is unusable.
-        records: The trace, filtered to database statements.
-        troubles: Descriptions of the run's failed connections and exceptions.
-        logged: The class and source location of each of those exceptions.
-        failed: The error messages of the database statements that failed.
-        has_blocked_loop: Whether a task has blocked an event loop that the requests share.
-        needs_two_processes: Whether one event loop cannot send the statements in this order.
-        has_waited_for_lock: Whether one of two workers has waited for a lock in memory.
-    """
-
-    value: Any
-    error: BaseException | None
-    records: Sequence[TraceRecord]
-    clients: Mapping[str, str]
-    token: str
-    turns: Sequence[Turn]
-    troubles: Sequence[str]
-    logged: Sequence[str]
-    failed: Sequence[str]
-    has_blocked_loop: bool
-    needs_two_processes: bool
-    has_waited_for_lock: bool
-    allowed: Mapping[str, int] = field(default_factory=dict[str, int])
-
-
-class _RestoringDatabases(Databases):
-    """Restores each server database to the recorded state when a run first uses it."""
-
-    def __init__(self, state: State, rewritten: RewrittenDatabases) -> None:
-        super().__init__()
-        self._state = state
-        self._rewritten = rewritten
-        self._servers: dict[ServerUrl, ServerDatabase] = {}
-
-    def read_schemas(self) -> None:
-        """Load and cache each database's schema now, so that the runs do not have to."""
-        for url in self._state.servers:
-            with closing(server_database_at(url)) as database:
-                self._servers[url] = database
-                database.read()
-
-    @override
-    def begin_use(self, location: Location) -> Database:
-        if isinstance(location, Path):
-            if not CONNECTOR.is_copy(location):
-                raise escape(name_of(location), _NOT_A_COPY)
-            return SqliteCopy(location)
-        for url, database in self._servers.items():
-            if url.endpoint == location.endpoint and url.database == location.database:
-                self._rewritten.add(url)
-                database.restore(self._state.servers[url])
-                return database
-        raise escape(name_of(location), NOT_NAMED)
-
-
-class _Runs:
-    """Runs two requests in the simulator, each time from the same initial database state.
-
-    Attributes:
-        has_two_workers: Whether each request gets an event loop of its own.
-    """
-
-    def __init__(
-        self,
-        start: Start,
-        settings: RaceSettings,
-        rewritten: RewrittenDatabases,
-        tick: Callable[[], None],
-    ) -> None:
-        self.settings = settings
-        self.has_two_workers = False
-        self._memory: SeparateMemory | None = None
-        self._start = start
-        self._state = start.state
-        self._tick = tick
-        self._folder = settings.folder
-        self._is_in_fork = False
-        # Passing a `reset` function also starts the simulated clock at the real time, so that the
-        # test's authentication tokens are still valid.
-        self.servers = RealServers(_one_for_each_server(self._state.servers), self._reset)
-        databases = _RestoringDatabases(self._state, rewritten)
-        databases.read_schemas()
-        self._databases = databases
-        own, other = (_sender(each) for each in start)
-        # For two identical requests, pass the same object twice. That is how `RaceScenario` knows
-        # that one serial order is enough.
-        operations = [own, own if start.own is start.other else other]
-        self.scenario = RaceScenario(operations, databases, setup=self._set_up)
-
-    def _set_up(self, _sim: Simulation) -> None:
-        world = current_world.get()
-        assert world is not None
-        # Let the requests start and signal durable runs in the real Postgres, as in their test.
-        world.reaches_servers = True
-        _RUN_STATE.workers = TwoWorkers(world, self._memory) if self.has_two_workers else None
-
-    def _reset(self) -> None:
-        folder = Path(mkdtemp(dir=self._folder))
-        CONNECTOR.redirect(self._state.images, self._state.with_foreign_keys, folder)
-        forget_clones()
-        _RUN_STATE.reset(self._start)
-
-    def run(
-        self,
-        scenario: Callable[[Simulation], object],
-        chooser: Chooser,
-        seed: int,
-        *,
-        separates_memory: bool = False,
-    ) -> _RunReport:
-        """Run a scenario once. With *separates_memory*, two workers share no variables."""
-        conditions = Conditions(max_delay=0, servers=self.servers)
-        setup = Setup(scenario, self.settings.seed + seed, MAX_STEPS, conditions)
-        run = self._run_with_separate_memory if separates_memory else self._run
-        return self.call_in_fork(partial(run, setup, chooser))
-
-    def _run(self, setup: Setup, chooser: Chooser) -> _RunReport:
-        return _report_of(setup, chooser, self.scenario)
-
-    def _run_with_separate_memory(self, setup: Setup, chooser: Chooser) -> _RunReport:
-        self._memory = SeparateMemory()
-        try:
-            return self._run(setup, chooser)
-        finally:
-            self._memory.restore()
-            self._memory = None
-
-    def check_combined_rows(self) -> None:
-        """Raise `_NotCombined` if a server refuses the initial state, as for a unique index."""
-        for url in self._state.servers:
-            try:
-                self._databases.begin_use(url).close()
-            except DatabaseAccessError as error:
-                raise _NotCombined(str(error)) from None
-
-    def call_in_fork(self, function: Callable[[], T]) -> T:
-        """Call *function* in a forked process. Nested calls reuse that process."""
-        if self._is_in_fork:
-            self._tick()
-            return function()
-        with (
-            TemporaryDirectory(dir=self.settings.folder) as folder,
-            closing(ChildProcess(partial(self._work, function), RUN_SECONDS)) as child,
-        ):
-            for message in child.run(Path(folder)):
-                self._tick()
-                if isinstance(message, _Raised):
-                    raise message.error
-                if message is not None:
-                    value: T = message.value
-                    return value
-        raise AssertionError
-
-    def _work(
-        self,
-        function: Callable[[], object],
-        folder: Path,
-        send: Callable[[_Raised | _Returned | None], None],
-    ) -> None:
-        self._is_in_fork = True
-        self._folder = folder
-        self._tick = partial(send, None)
-        try:
-            with ExitStack() as claims:
-                claim(self.servers, claims)
-                value = function()
-        except (_NotRaced, _BehaviorMismatch) as error:
-            send(_Raised(error))
-        except ConnectionError as error:
-            send(_Raised(ConnectionError(str(error))))
-        else:
-            send(_Returned(value))
-
-
-def _sender(request: RecordedRequest) -> Callable[[], object]:
-    return partial(with_own_connections, partial(request.sent.client.value, request.sent.content))
-
-
-def _one_for_each_server(urls: Iterable[ServerUrl]) -> tuple[ServerUrl, ...]:
-    """Return only the first database URL for each server.
-
-    The search locks every database that we return. It should not lock the server's other databases,
-    because they might belong to another pytest session.
-    """
-    first: dict[object, ServerUrl] = {}
-    for url in urls:
-        first.setdefault(url.endpoint, url)
-    return tuple(first.values())
-
-
-def _report_of(setup: Setup, chooser: Chooser, scenario: RaceScenario) -> _RunReport:
-    with without_gc():
-        run = setup.run(chooser)
-    troubles = [f"it could not connect to {address}" for address in run.refused]
-    logged = [class_and_place(each.error) for each in _RUN_STATE.errors]
-    troubles += [f"it raised {each}" for each in logged]
-    outcomes = [
-        each.subject for each in run.recorded.trace if isinstance(each.subject, RequestOutcome)
-    ]
-    workers = _RUN_STATE.workers
-    return _RunReport(
-        run.value,
-        run.error if isinstance(run.error, RaceFound | Deadlock | None) else _reason(run.error),
-        [record for record in run.recorded.trace if isinstance(record.subject, DatabaseRequest)],
-        run.clients,
-        run.token,
-        chooser.turns if isinstance(chooser, FollowingSchedule) else (),
-        troubles,
-        logged,
-        [each.error for each in outcomes if each.kind == "failed"],
-        has_blocked_loop=workers is None and scenario.has_blocked_loop,
-        needs_two_processes=workers is not None and workers.needs_two_processes,
-        has_waited_for_lock=workers is not None and workers.has_waited_for_lock,
-    )
-
-
-def _reason(error: BaseException) -> _NotRaced:
-    if not isinstance(error, EscapedEffect):
-        return _NotRaced(error_text(error))
-    if error.advice == LOOP_IN_THREAD:
-        return _NotRaced(f"it runs an event loop of its own at {error.site}; {_OWN_LOOP}")
-    advice = error.advice or "replace that call in the test"
-    return _NotRaced(f"it uses {error.call} at {error.site}; {advice}")
 
 
 def _without_exceptions(outcome: Outcome) -> Outcome:
@@ -602,15 +271,15 @@ def _without_exceptions(outcome: Outcome) -> Outcome:
     The exceptions are added to the run's list of logged errors instead.
     """
     raised = [LoggedError(n, each.raised) for n, each in outcome.results.items() if each.raised]
-    _RUN_STATE.errors[:0] = raised
+    RUN_STATE.errors[:0] = raised
     results = {index: replace(each, raised=None) for index, each in outcome.results.items()}
     return Outcome(results, outcome.before, outcome.after)
 
 
 def _record_turn(turn: Turn) -> None:
-    _RUN_STATE.owners.on_turn(turn)
-    if _RUN_STATE.workers is not None:
-        _RUN_STATE.workers.on_statement(turn.request.sender)
+    RUN_STATE.owners.on_turn(turn)
+    if RUN_STATE.workers is not None:
+        RUN_STATE.workers.on_statement(turn.request.sender)
 
 
 def _head_of(result: OperationResult) -> str:
@@ -618,7 +287,7 @@ def _head_of(result: OperationResult) -> str:
     return result.text if result.response is None else str(result.response.head)
 
 
-def _ending(result: OperationResult, run: _RunReport) -> str:
+def _ending(result: OperationResult, run: RunReport) -> str:
     return "; ".join([result.text, *run.troubles[:1]])
 
 
@@ -664,7 +333,7 @@ class _PairSearch:
         self,
         name: PairName,
         start: Start,
-        runs: _Runs,
+        runs: PairRuns,
         assignment: Assignment,
         later: LaterRows | None,
     ) -> None:
@@ -678,14 +347,14 @@ class _PairSearch:
         # Try the order (1, 0) first, because it is more likely to fail. We recorded the database
         # state just before request 0, so only request 0 is known to work from that state.
         orders: list[Order] = [(0, 1)] if self._are_alike else [(1, 0), (0, 1)]
-        self._serial_runs: dict[Order, list[_RunReport]] = {order: [] for order in orders}
+        self._serial_runs: dict[Order, list[RunReport]] = {order: [] for order in orders}
 
     def result(self) -> PairResult:
         """Race the requests in one forked process, or in a fork per run if runs affect each other.
 
         Raises:
-            _BehaviorMismatch: If a request does not work from this initial state.
-            _NotRaced: If the requests cannot be raced for another reason.
+            BehaviorMismatch: If a request does not work from this initial state.
+            NotRaced: If the requests cannot be raced for another reason.
         """
         result = self._runs.call_in_fork(self._search_in_one_process)
         if isinstance(result, PairResult):
@@ -700,7 +369,7 @@ class _PairSearch:
             # differently, the concurrent runs have left state in memory.
             if result.orders:
                 self._run_serial_orders(1, list(self._serial_runs)[:1])
-        except _BehaviorMismatch as other:
+        except BehaviorMismatch as other:
             if not any(self._serial_runs.values()):
                 raise  # this was the first run, so no earlier run can have caused the problem
             return _StateLeaked(other.crash)
@@ -743,7 +412,7 @@ class _PairSearch:
         if any(each.symptoms for each in findings):
             doubt = ""
         elif not findings and not plan.has_overlapped:
-            raise _NotRaced(_NEVER_INTERLEAVED)
+            raise NotRaced(_NEVER_INTERLEAVED)
         return PairResult(
             self._name,
             findings=findings,
@@ -773,7 +442,7 @@ class _PairSearch:
 
         def alone(sim: Simulation) -> str:
             self._runs.scenario.run(sim, [[0]], 0)
-            owners = _RUN_STATE.owners
+            owners = RUN_STATE.owners
             if not owners.has_only_middleware_written(request.operation.changes):
                 return ""
             is_ordinary = request.sent.response.status_code in _NEVER_A_LIMIT
@@ -795,7 +464,7 @@ class _PairSearch:
                 if run.has_blocked_loop:
                     raise _BlocksLoop
                 if run.error is not None:
-                    raise _NotRaced(str(run.error))
+                    raise NotRaced(str(run.error))
                 self._check_first_request(order[0], run)
                 runs.append(run)
         by_order = [[run.value for run in runs] for runs in self._serial_runs.values()]
@@ -826,13 +495,13 @@ class _PairSearch:
         is_on_same_route = request.sent.route == self._start.own.sent.route
         return [request, self._start.own] if is_on_same_route else [request]
 
-    def _check_first_request(self, index: int, run: _RunReport) -> None:
+    def _check_first_request(self, index: int, run: RunReport) -> None:
         alone: Outcome = run.value.after_first
         result = alone.results[index]
         if self._later is not None and index == 0:
             has_same_status = result.status == self._start.own.sent.response.status_code
             if not (has_same_status and self._later.are_unchanged_in(alone.after)):
-                raise _NotCombined(_AFFECTS_FIRST)
+                raise NotCombined(_AFFECTS_FIRST)
         if self._was_refused(index):
             # The service rejected this request in the original test. This time we sent it before
             # the other request of the pair, so we expect the service to accept it. As evidence, we
@@ -852,7 +521,7 @@ class _PairSearch:
         if not works:
             raise self._mismatch(index, run)
 
-    def _mismatch(self, index: int, run: _RunReport, difference: str = "") -> _BehaviorMismatch:
+    def _mismatch(self, index: int, run: RunReport, difference: str = "") -> BehaviorMismatch:
         result: OperationResult = run.value.after_first.results[index]
         in_test = self._start[index].sent.response
         text = (
@@ -862,13 +531,13 @@ class _PairSearch:
         # remembers the test's original requests.
         is_throttled = result.status == HTTPStatus.TOO_MANY_REQUESTS
         has_crashed = result.is_failure or bool(run.logged)
-        return _BehaviorMismatch(
+        return BehaviorMismatch(
             "; ".join([text, *run.troubles[:1]]),
             _ending(result, run) if has_crashed else "",
             is_broken=index == 0 or result.is_failure or is_throttled,
         )
 
-    def _check_effects(self, index: int, runs: Sequence[_RunReport]) -> None:
+    def _check_effects(self, index: int, runs: Sequence[RunReport]) -> None:
         """Check that the request, when resent alone, responds and writes as it did in its test.
 
         Raise an error otherwise. We need several *runs* to decide, because a redirect target may be
@@ -893,23 +562,23 @@ class _PairSearch:
             text = f"it changed {', '.join(missing[0])} in its test, and not when it was sent again"
             raise self._mismatch(index, runs[0], text)
 
-    def _check_second_answer(self, runs: Iterable[_RunReport]) -> None:
+    def _check_second_answer(self, runs: Iterable[RunReport]) -> None:
         """Raise if the second sequential request failed because a mock ran out of results."""
         for run in runs:
             serial: SerialRun = run.value
             ending = _ending(serial.after_both.results[serial.second], run)
             if ending == self._used_up:
                 text = f"the second of two requests gave {ending}; {_ONLY_ONCE}"
-                raise _BehaviorMismatch(text, ending, is_broken=True)
+                raise BehaviorMismatch(text, ending, is_broken=True)
 
     # ------------------------------------------------------------ concurrent runs
 
-    def _following(self, schedule: Schedule, wanted: _Verdict = _NOTHING) -> _RunReport:
+    def _following(self, schedule: Schedule, wanted: _Verdict = _NOTHING) -> RunReport:
         return self._concurrently(FollowingSchedule(schedule, _record_turn), wanted)
 
-    def _concurrently(self, chooser: Chooser, wanted: _Verdict) -> _RunReport:
+    def _concurrently(self, chooser: Chooser, wanted: _Verdict) -> RunReport:
         run = self._runs.run(self._scenario(wanted), chooser, 0)
-        if isinstance(run.error, _NotRaced):
+        if isinstance(run.error, NotRaced):
             raise run.error
         return run
 
@@ -930,10 +599,10 @@ class _PairSearch:
 
         def races(sim: Simulation) -> _Verdict:
             outcome = self._runs.scenario.run(sim, [(0, 1)], 0)[-1]
-            of_middleware = wanted.tables_of_middleware or _RUN_STATE.owners.tables_of_middleware(
+            of_middleware = wanted.tables_of_middleware or RUN_STATE.owners.tables_of_middleware(
                 outcome.after
             )
-            found = self._classifier.classify(outcome, _RUN_STATE, of_middleware)
+            found = self._classifier.classify(outcome, RUN_STATE, of_middleware)
             if found is None:
                 is_in_doubt = self._classifier.may_hide_two_successes(outcome)
                 return _Verdict(doubt=ONLY_BODIES_DIFFER if is_in_doubt else "")
@@ -943,7 +612,7 @@ class _PairSearch:
 
         return races
 
-    def _verdict_of(self, run: _RunReport) -> _Verdict:
+    def _verdict_of(self, run: RunReport) -> _Verdict:
         if run.has_waited_for_lock and (run.error is not None or run.failed):
             # That lock may be the only reason why a request waited until it hung or timed out.
             return _Verdict(doubt=_WAITS_FOR_LOCK)
@@ -959,7 +628,7 @@ class _PairSearch:
             return True
         chooser = FollowingSchedule(candidate.schedule, _record_turn)
         run = self._runs.run(self._scenario(_NOTHING), chooser, 0, separates_memory=True)
-        if isinstance(run.error, _NotRaced):
+        if isinstance(run.error, NotRaced):
             raise run.error
         again = self._verdict_of(run).finding
         symptoms = candidate.finding.symptoms
@@ -997,7 +666,7 @@ class _PairSearch:
         cause = None
         # Finding the cause takes more runs. If one of them is unusable, report the race without a
         # cause.
-        with suppress(_NotRaced):
+        with suppress(NotRaced):
             rerun = partial(self._concurrently, wanted=wanted)
             cause = statement_cause(failing, rerun, is_informative=is_read_and_write)
         stale = stale_read_in(failing.records, cause)

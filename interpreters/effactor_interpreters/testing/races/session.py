@@ -64,11 +64,9 @@ from effactor_interpreters.testing.races.ledger import Ledger
 from effactor_interpreters.testing.races.named_databases import NamedDatabases
 from effactor_interpreters.testing.races.operations import Operation
 from effactor_interpreters.testing.races.outcomes import changed_tables
-from effactor_interpreters.testing.races.pair_race import (
+from effactor_interpreters.testing.races.pair_race import Assignment, PairRacer, RaceMessage
+from effactor_interpreters.testing.races.pair_runs import (
     RUN_SECONDS,
-    Assignment,
-    PairRacer,
-    RaceMessage,
     RaceSettings,
     RewrittenDatabases,
 )
