@@ -365,3 +365,61 @@ def test_a_missing_private_name_is_the_reason_why_nothing_is_raced(tmp_path: Pat
     assert "not raced: effactor needs private names that differ in sqlalchemy 2." in output
     assert "sqlalchemy.orm.session._sessions is missing" in output
     assert output.endswith("exit status 1")
+
+
+# ---------------------------------------------------------------- a deletion and an edit
+
+FORUM: Final = """
+import sqlite3
+from contextlib import closing
+import pytest
+from flask import Flask
+
+app = Flask("forum")
+
+def connect():
+    return closing(sqlite3.connect("forum.db"))
+
+@pytest.fixture
+def client():
+    with connect() as db:
+        db.executescript('''
+            DROP TABLE IF EXISTS answer;
+            DROP TABLE IF EXISTS topic;
+            CREATE TABLE answer (id INTEGER PRIMARY KEY, topic_id INTEGER REFERENCES topic);
+            CREATE TABLE topic (id INTEGER PRIMARY KEY, is_open INTEGER);
+            INSERT INTO topic VALUES (1, 1);
+            INSERT INTO answer VALUES (1, 1);
+        ''')
+    return app.test_client()
+
+@app.delete("/topics/<int:key>")
+def delete(key):
+    with connect() as db, db:
+        db.execute("DELETE FROM answer WHERE topic_id = ?", [key])
+        db.execute("DELETE FROM topic WHERE id = ?", [key])
+    return ""
+
+@app.patch("/topics/<int:key>")
+def close(key):
+    with connect() as db, db:
+        if not db.execute("SELECT 1 FROM topic WHERE id = ?", [key]).fetchall():
+            return "", 404
+        db.execute("INSERT OR REPLACE INTO topic VALUES (?, 0)", [key])
+    return ""
+
+def test_delete(client):
+    assert client.delete("/topics/1").status_code == 200
+
+def test_close(client):
+    assert client.patch("/topics/1").status_code == 200
+"""
+
+
+def test_a_deletion_meets_an_edit_although_a_deleted_child_has_the_same_id(tmp_path: Path) -> None:
+    (tmp_path / "test_forum.py").write_text(FORUM, encoding="utf-8")
+    output = output_of(tmp_path, "--races")
+    (pair,) = [name for name, kind in kinds_in(output).items() if kind == "data"]
+    assert "DELETE" in pair
+    assert "PATCH" in pair
+    assert "#a-deleted-row-comes-back" in report_on(pair, output)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import sys
+from dataclasses import replace
 from types import SimpleNamespace
 from typing import Final
 
@@ -89,6 +90,18 @@ NEW_NAME: Final = insertion("SELECT * FROM t WHERE name = ?")
 REPEATED_NAME: Final = NEW_NAME._replace(
     serial_runs=[*NEW_NAME.serial_runs, serial(OLD, [*OLD, row(3, name="other")], (1, 0))]
 )
+SAVED_AFTER_DELETION: Final = evidence(
+    "SELECT * FROM t",
+    "DELETE FROM t",
+    "count(t)",
+    [row(1, 1), OTHER],
+    serial([row(1, 1), OTHER], [OTHER]),
+    serial([OTHER], [OTHER], (1, 0)),
+)
+ROLLED_BACK: Final = replace(
+    outcome([row(1, 1), OTHER], 0, 1),
+    results={0: OperationResult(), 1: OperationResult(status=500)},
+)
 CREATED: Final = Outcome({0: OperationResult()}, {}, outcome(OLD, 0).after)
 CASES: Final[dict[str, tuple[Evidence, Remedy | None]]] = {
     "a name": (insertion("SELECT * FROM t WHERE name = ? ORDER BY id"), fixes.UNIQUE),
@@ -124,6 +137,8 @@ CASES: Final[dict[str, tuple[Evidence, Remedy | None]]] = {
         two_edits("t.n", [row(1, 0, "a"), OTHER], [row(1, 1), OTHER], [row(1, 1, "a"), OTHER]),
         fixes.OWN_COLUMNS,
     ),
+    "a deleted row": (SAVED_AFTER_DELETION, fixes.NO_INSERT),
+    "a failed deletion": (SAVED_AFTER_DELETION._replace(concurrent=ROLLED_BACK), fixes.ONCE),
     "another row": (SKEW, fixes.LOCK_BOTH),
     "the same, reversed": (SKEW._replace(serial_runs=SKEW.serial_runs[::-1]), fixes.LOCK_BOTH),
     "no stale read": (LOST._replace(stale=None), None),
@@ -211,6 +226,7 @@ TITLES: Final[list[tuple[Evidence, str]]] = [
     (CASES["two successes with right rows"][0], "A coupon or a token is accepted twice"),
     (CASES["another column"][0], "One edit undoes another"),
     (update("error(StaleDataError)", row(1, 1), row(1, 1)), CRASH),
+    (SAVED_AFTER_DELETION, "A deleted row comes back"),
     (as_crash(SKEW), CRASH),
     (as_crash(CASES["a deadlock"][0]), "Two requests deadlock"),
     (as_crash(CASES["a locked file"][0]), "On SQLite: `database is locked`"),

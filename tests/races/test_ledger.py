@@ -365,6 +365,18 @@ def table_of(ledger: Ledger, *, is_verbose: bool = False) -> list[str]:
     return [" ".join(line.text.split()) for line in summary.lines()]
 
 
+def test_two_operations_of_one_route_have_different_labels() -> None:
+    name, size, color = (Change("t", "", column) for column in ("name", "size", "color"))
+    kinds = [(name,), (name, size), (size,), (size, color), (color,)]
+    operations = [Operation("PUT /a", changes) for changes in kinds]
+    ledger = Ledger([])
+    ledger.operations.update(dict.fromkeys(operations, "test"))
+    summary = Summary(ledger, is_toml=True)
+    names = {summary.name_of(twice(each)) for each in operations}
+    assert len(names) == len(operations)
+    assert "PUT /a [sets t.name, sets t.size] twice" in names
+
+
 def test_findings_and_operations_that_were_not_raced_come_first() -> None:
     findings = [("/a", finding()), ("/b", finding(VISITS)), ("/c", finding("POST /c t.x"))]
     ledger = ledger_of(findings, VISITS)

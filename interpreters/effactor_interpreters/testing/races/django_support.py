@@ -303,6 +303,7 @@ _FIX_EXAMPLES: Final = {
     fixes.CALCULATE: 'update(n=F("n") + 1), or select_for_update()',
     fixes.LOCK_ROW: "select_for_update() in atomic()",
     fixes.OWN_COLUMNS: "save(update_fields=[...])",
+    fixes.NO_INSERT: "filter(pk=...).update(...) instead of save(), and its result",
     fixes.LOCK: "select_for_update() in atomic()",
     fixes.LOCK_BOTH: "select_for_update() in atomic()",
     fixes.UNIQUE: "UniqueConstraint with get_or_create(), or except IntegrityError",

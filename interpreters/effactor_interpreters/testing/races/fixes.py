@@ -8,6 +8,7 @@ an audit log.
 |---------------------------------------------|--------------------------------|---------------|
 | inserted a row                              | looked for that very row       | `UNIQUE`      |
 | inserted a row                              | counted, or searched a range   | `LOCK`        |
+| deleted a row that this one saves again     |                                | `NO_INSERT`   |
 | changed a column that this one only rewrote |                                | `OWN_COLUMNS` |
 | changed another row than this one changes   |                                | `LOCK_BOTH`   |
 | changed a number there, which ends wrong    | refuses the second of two      | `TAKE_LAST`   |
@@ -76,6 +77,12 @@ OWN_COLUMNS: Final = Remedy(
     "write only the columns that the request changes: {}",
     "update(...).values(...), or a version_id_col",
     "UPDATE ... SET only_that = ?",
+)
+NO_INSERT: Final = Remedy(
+    "a-deleted-row-comes-back",
+    "update the row without inserting it, and refuse the request that changes no row: {}",
+    "update(...) instead of merge(), and its rowcount",
+    "UPDATE instead of INSERT ... ON CONFLICT",
 )
 LOCK: Final = Remedy(
     "the-last-item-is-sold-twice",
@@ -176,6 +183,8 @@ def remedy_for(evidence: Evidence) -> Remedy | None:
             continue
         if shape_of(stale.write.sql).startswith("insert") and _gains_rows(evidence, table):
             return _remedy_for_new_row(evidence, stale, table)
+        if _has_revived_row(evidence, table):
+            return NO_INSERT
         return _remedy_for_changed_row(evidence, stale, table)
     return None
 
@@ -192,6 +201,22 @@ def _gains_rows(evidence: Evidence, table: Table) -> bool:
     alone = [run.after_first for run in evidence.serial_runs]
     changes = [change for each in alone for change in changes_between(each.before, each.after)]
     return any(each.table == table.name and each.sign == "+" for each in changes)
+
+
+def _has_revived_row(evidence: Evidence, table: Table) -> bool:
+    """Return whether *table* still has a row that each sequential order deletes.
+
+    If a request has failed, its deletion may only have been rolled back.
+    """
+    assert evidence.concurrent is not None
+    before = evidence.concurrent.before.get(table.name)
+    has_failure = any(each.is_failure for each in evidence.concurrent.results.values())
+    if before is None or not table.key or has_failure:
+        return False
+    kept = set(before.values_of(table.key)) & set(table.values_of(table.key))
+    for run in evidence.serial_runs:
+        kept -= set(run.after_both.after[table.name].values_of(table.key))
+    return bool(kept)
 
 
 def _remedy_for_new_row(evidence: Evidence, stale: StaleRead, table: Table) -> Remedy | None:

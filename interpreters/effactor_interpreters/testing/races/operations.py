@@ -122,7 +122,10 @@ def target_row(parameters: Sequence[str], before: Tables, after: Tables) -> Targ
 
     The parameters are tried from right to left. Foreign key columns do not count as a match.
     """
-    rows = [row for row in row_changes(before, after) if row.old is not None]
+    changed = [row for row in row_changes(before, after) if row.old is not None]
+    tables = {row.table.name for row in changed}
+    # A child that is deleted with its parent may have the same id, so the parent comes first.
+    rows = sorted(changed, key=lambda row: _refers_to_other(row.table, tables))
     for parameter in reversed(parameters):
         for row in sorted(rows, key=lambda each: not _has_key(each, parameter)):
             assert row.old is not None
@@ -133,6 +136,12 @@ def target_row(parameters: Sequence[str], before: Tables, after: Tables) -> Targ
             if any(is_same_value(parameter, value) for value in own):
                 return TargetRow(row.table.name, values, None if row.new is None else row.columns())
     return None
+
+
+def _refers_to_other(table: Table, names: set[str]) -> bool:
+    """Return whether *table* has a foreign key to another of the tables with these *names*."""
+    others = names - {table.name}
+    return any(column.target in others for column in table.columns)
 
 
 def _has_key(row: RowChange, parameter: str) -> bool:

@@ -161,8 +161,14 @@ class Summary:
         def commonness(change: Change) -> tuple[int, bool]:
             return sum(change in each.changes for each in siblings), bool(change.column)
 
-        change = min(operation.changes, key=commonness)
-        return f"[{_VERBS[change.sign]} {change.target}]"
+        rarest = min(operation.changes, key=commonness)
+        shown = [rarest]
+        for other in siblings:
+            if other.changes and min(other.changes, key=commonness) == rarest:
+                # That sibling would get the same label, so add a change that it does not make.
+                shown += [each for each in operation.changes if each not in other.changes][:1]
+        phrases = (f"{_VERBS[each.sign]} {each.target}" for each in dict.fromkeys(shown))
+        return f"[{', '.join(phrases)}]"
 
     def _row(self, kind: str, entry: Entry, detail: str, markup: str = "") -> Iterator[Line]:
         result = entry.result
