@@ -7,11 +7,13 @@ Each route has a test of its own, and its path begins with the expected result.
 
 import asyncio
 import os
+import queue
 import sqlite3
 import threading
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
 from contextlib import closing, suppress
 from contextvars import ContextVar
+from functools import lru_cache
 from typing import Annotated, Any, ClassVar
 
 import psycopg
@@ -26,6 +28,8 @@ from starlette.routing import Route
 
 POSTGRES = os.environ["SHOP_DATABASE"]
 engine = create_engine(POSTGRES.replace("postgresql:", "postgresql+psycopg:"))
+small_engine = create_engine(engine.url, pool_size=2, max_overflow=0)
+narrow_engine = create_engine(engine.url, pool_size=1, max_overflow=0)
 cache: Any = redis.Redis.from_url(os.environ["SHOP_REDIS"])  # pyright: ignore[reportUnknownMemberType]
 app = FastAPI()
 layered = FastAPI()
@@ -92,6 +96,7 @@ app.routes.append(Route("/two/class", Taking))
 @app.post("/two/session-in-thread")
 async def with_session_in_thread(db: InThread) -> None:
     take_in(db)
+    db.commit()
 
 
 @app.post("/two/session-in-loop")
@@ -123,6 +128,12 @@ async def partly_async() -> None:
     async with await psycopg.AsyncConnection.connect(POSTGRES) as db:
         await db.execute(READ)
     take()
+
+
+@app.post("/two/pool-of-one")
+async def pool_of_one() -> None:
+    with Session(narrow_engine) as db, db.begin():
+        take_in(db)
 
 
 calls: list[str] = []
@@ -159,6 +170,31 @@ async def await_between() -> None:
     write(number - 1)
 
 
+@app.post("/one/commit-in-thread")
+async def commit_in_thread(db: InThread) -> None:
+    take_in(db)
+
+
+@app.post("/one/await-then-read")
+async def await_then_read() -> None:
+    [number] = sqlite(READ)
+    await asyncio.sleep(0)
+    sqlite("SELECT name FROM tag")
+    write(number - 1)
+
+
+pending: list[str] = []
+
+
+@app.post("/one/variable")
+async def variable_across_await() -> None:
+    pending.append(TAKE)
+    await asyncio.sleep(0.01)
+    for each in pending:
+        sqlite(each)
+    pending.pop()
+
+
 @app.post("/one/own-loop")
 def own_loop() -> None:
     asyncio.run(taking())
@@ -185,6 +221,14 @@ async def immediate() -> None:
         db.execute("UPDATE stock SET number = ?", [db.execute(READ).fetchone()[0] - 1])
 
 
+@app.post("/right/whole-pool")
+async def whole_pool() -> None:
+    with small_engine.begin() as outer:
+        outer.execute(text(READ))
+        with small_engine.begin() as inner:
+            inner.execute(text(TAKE))
+
+
 @app.post("/right/constraint")
 async def constraint() -> None:
     if sqlite("SELECT name FROM tag"):
@@ -199,6 +243,7 @@ async def constraint() -> None:
 
 thread_lock = threading.Lock()
 task_lock = asyncio.Lock()
+loop_lock = asyncio.Lock()
 
 
 @app.post("/lock/threading")
@@ -213,6 +258,26 @@ async def with_task_lock() -> None:
     sqlite(READ)
     async with task_lock:
         take()
+
+
+@app.post("/lock/crossed")
+async def with_crossed_locks(db: InLoop) -> None:
+    """Threads deadlock here, because they take the two locks in both orders. Processes do not."""
+    db.execute(text(READ))
+    with thread_lock:
+        db.execute(text(TAKE))
+    db.execute(text(READ))
+    with thread_lock:
+        db.execute(text(READ))
+
+
+@app.post("/loop/lock")
+async def with_async_driver() -> None:
+    """No statement blocks, so the requests share one event loop, and the lock."""
+    async with await psycopg.AsyncConnection.connect(POSTGRES, autocommit=True) as db:
+        await db.execute(READ)
+        async with loop_lock:
+            await db.execute(TAKE)
 
 
 class Buffer:
@@ -250,6 +315,41 @@ async def with_state(request: Request) -> None:
     request.app.state.step = 0
 
 
+def add_route_with_closure() -> None:
+    seen: set[object] = set()
+
+    @app.post("/memory/closure")
+    async def with_closure() -> None:
+        seen.add(object())
+        for _ in range(len(seen)):
+            sqlite(TAKE)
+        seen.clear()
+
+
+add_route_with_closure()
+pipeline = cache.pipeline()
+
+
+@app.post("/memory/pipeline")
+async def with_pipeline() -> None:
+    pipeline.decr("number")
+    sqlite(TAKE)
+    pipeline.execute()
+
+
+@lru_cache
+def outbox() -> queue.Queue[str]:
+    return queue.Queue()
+
+
+@app.post("/memory/cached-object")
+async def with_cached_object() -> None:
+    outbox().put(TAKE)
+    for _ in range(outbox().qsize()):
+        sqlite(TAKE)
+    outbox().get()
+
+
 # ---------------------------------------------------------------- two endpoints
 
 
@@ -272,14 +372,15 @@ def client() -> Iterator[TestClient]:
         connection.execute(text(tables))
     cache.set("number", 10)
     yield TestClient(app)
-    engine.dispose()
+    for each in (engine, small_engine, narrow_engine):
+        each.dispose()
 
 
 PATHS = [
     prefix + path
     for prefix, application in (("", app), ("/layered", layered))
     for path in (getattr(route, "path", "") for route in application.routes)
-    if path.startswith(("/two/", "/one/", "/right/", "/lock/", "/memory/"))
+    if path.startswith(("/two/", "/one/", "/right/", "/lock/", "/loop/", "/memory/"))
 ]
 
 

@@ -39,6 +39,7 @@ def output(
         "/two/background",
         "/two/redis",
         "/two/partly-async",
+        "/two/pool-of-one",
         "/two/counted",
         "/layered/two/middleware",
     ],
@@ -49,7 +50,16 @@ def test_the_report_of_a_blocking_endpoint_says_that_it_needs_two_processes(
     assert NEEDS in report_on(f"POST {path} twice", output)
 
 
-@pytest.mark.parametrize("path", ["/one/await-between", "/one/own-loop"])
+@pytest.mark.parametrize(
+    "path",
+    [
+        "/one/await-between",
+        "/one/commit-in-thread",
+        "/one/await-then-read",
+        "/one/variable",
+        "/one/own-loop",
+    ],
+)
 def test_a_race_that_one_process_can_have_is_not_said_to_need_two(output: str, path: str) -> None:
     assert NEEDS not in report_on(f"POST {path} twice", output)
 
@@ -66,17 +76,31 @@ def test_a_blocking_endpoint_is_raced_with_a_plain_def(output: str) -> None:
 
 
 def test_correct_endpoints_are_ok(output: str) -> None:
-    assert list(kinds_in(output, "/right/").values()) == ["ok"] * 4
+    assert list(kinds_in(output, "/right/").values()) == ["ok"] * 5
 
 
-@pytest.mark.parametrize("path", ["/lock/threading", "/lock/asyncio"])
+@pytest.mark.parametrize("path", ["/lock/threading", "/lock/asyncio", "/lock/crossed"])
 def test_a_lock_in_memory_is_not_called_ok(output: str, path: str) -> None:
     assert "waits for a lock in memory" in reason_for(f"POST {path} twice", output)
 
 
-@pytest.mark.parametrize("path", ["/memory/list", "/memory/global", "/memory/state"])
+@pytest.mark.parametrize(
+    "path",
+    [
+        "/memory/list",
+        "/memory/global",
+        "/memory/state",
+        "/memory/closure",
+        "/memory/pipeline",
+        "/memory/cached-object",
+    ],
+)
 def test_variables_that_two_workers_would_not_share_give_no_finding(output: str, path: str) -> None:
     assert "variables in memory" in reason_for(f"POST {path} twice", output)
+
+
+def test_an_async_driver_is_raced_in_one_event_loop(output: str) -> None:
+    assert kinds_in(output)["POST /loop/lock twice"] == "ok"
 
 
 def test_only_the_tests_of_faulty_endpoints_fail(output: str) -> None:

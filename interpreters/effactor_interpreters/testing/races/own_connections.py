@@ -2,8 +2,8 @@
 
 In production, two requests never share a transaction. So in a child process, each of the test's
 SQLAlchemy `Session` and `Connection` objects becomes a proxy, which forwards to a separate *clone*
-for each request. A pool with a single connection is likewise replaced by one pool per request.
-Django already has a connection for each thread.
+for each request. A pool with a single connection is likewise replaced by one pool per request,
+and so is every pool of two workers. Django already has a connection for each thread.
 
 A fixture that shares a session replaces the dependency that would commit it. So the clones commit
 after a successful response. That is a guess, which `pair_race` checks against what the request did
@@ -60,7 +60,8 @@ connection for the clone would fail.
 class _OwnObjects:
     """One request's sessions, connections and pools, keyed by the `id()` of the shared original."""
 
-    def __init__(self) -> None:
+    def __init__(self, *, is_worker: bool) -> None:
+        self.is_worker = is_worker
         self.sessions: dict[int, Foreign] = {}
         self.connections: dict[int, Foreign] = {}
         self.pools: dict[int, Foreign] = {}
@@ -83,9 +84,9 @@ _objects_by_request: Final[dict[str, _OwnObjects]] = {}
 """The sessions, connections and pools of each request in the current run, by request name."""
 
 
-def forget_clones() -> None:
+def forget_clones(*, has_two_workers: bool) -> None:
     """Forget the previous run's per-request sessions, connections and pools."""
-    _objects_by_request.update({name: _OwnObjects() for name in NAMES})
+    _objects_by_request.update({name: _OwnObjects(is_worker=has_two_workers) for name in NAMES})
 
 
 def _request_name() -> str:
@@ -158,7 +159,7 @@ def _from_own_pool(raw_connection: Foreign) -> Foreign:
         pool = engine.pool
         own.is_async |= engine.dialect.is_async
         is_single = isinstance(pool, pools.StaticPool | pools.SingletonThreadPool)
-        if not is_single and engine.dialect.name != "sqlite":
+        if not (is_single or own.is_worker) and engine.dialect.name != "sqlite":
             return raw_connection(engine, *args, **options)
         if id(pool) not in own.pools:
             own.pools[id(pool)] = new_pool(pool)

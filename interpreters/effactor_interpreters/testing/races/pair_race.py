@@ -16,7 +16,7 @@ Invariants:
 * A finding is reported only if more serial runs confirm it. Two runs can agree by chance, for
   example if a database's clock has a resolution of one second. A pair's last run is also a serial
   run.
-* If a task sends a statement with a blocking driver, all runs of the pair use two workers.
+* If a task sends a statement with a blocking driver, the pair is searched with two workers.
 
 Rejected: always forking for each run. With Prefect's server, that takes three times as long.
 """
@@ -60,6 +60,7 @@ from effactor_interpreters.testing.races.own_connections import (
 from effactor_interpreters.testing.races.pair_runs import (
     RUN_STATE,
     BehaviorMismatch,
+    Deployment,
     NotCombined,
     NotRaced,
     PairRuns,
@@ -222,7 +223,7 @@ class PairRacer:
             try:
                 return _PairSearch(name, start, runs, assignment, later).result()
             except _BlocksLoop:
-                runs.has_two_workers = True
+                runs.deployment = Deployment.TWO_WORKERS
                 return _PairSearch(name, start, runs, assignment, later).result()
         except NotCombined:
             raise
@@ -405,7 +406,7 @@ class _PairSearch:
             if verdict.finding is not None:
                 candidate = _Candidate(verdict.finding, schedule)
                 candidates.setdefault(verdict.finding.symptoms, candidate)
-        real = [each for each in candidates.values() if self._shows_with_separate_memory(each)]
+        real = [each for each in candidates.values() if self._is_real(each)]
         if len(real) < len(candidates):
             doubt = _SHARES_MEMORY
         findings = self._confirm_findings(real)
@@ -622,15 +623,22 @@ class _PairSearch:
         verdict: _Verdict = run.value
         return verdict._replace(doubt=_WAITS_FOR_LOCK) if run.has_waited_for_lock else verdict
 
-    def _shows_with_separate_memory(self, candidate: _Candidate) -> bool:
-        """Return False if a finding is due to variables that two workers would not share."""
-        if not self._runs.has_two_workers:
+    def _is_real(self, candidate: _Candidate) -> bool:
+        """Return False for a finding that neither two processes nor one event loop can have."""
+        if self._runs.deployment is Deployment.ONE_LOOP:
             return True
-        chooser = FollowingSchedule(candidate.schedule, _record_turn)
-        run = self._runs.run(self._scenario(_NOTHING), chooser, 0, separates_memory=True)
-        if isinstance(run.error, NotRaced):
-            raise run.error
-        again = self._verdict_of(run).finding
+        if self._shows_in(Deployment.SEPARATE_MEMORY, candidate):
+            return True
+        return self._shows_in_one_loop(candidate)
+
+    def _shows_in_one_loop(self, candidate: _Candidate) -> bool:
+        with suppress(NotRaced):  # the simulator cannot run everything while its loop is blocked
+            return self._shows_in(Deployment.ONE_LOOP, candidate)
+        return False
+
+    def _shows_in(self, deployment: Deployment, candidate: _Candidate) -> bool:
+        with self._runs.using(deployment):
+            again = self._verdict_of(self._following(candidate.schedule)).finding
         symptoms = candidate.finding.symptoms
         return again is not None and (not symptoms or not symptoms.isdisjoint(again.symptoms))
 
@@ -676,13 +684,16 @@ class _PairSearch:
         evidence = Evidence(
             finding, stale, serial_runs, verdict.outcome, failing.failed, is_on_sqlite
         )
+        # One event loop cannot produce some orders, but may still go wrong in the same way.
+        candidate = _Candidate(finding, schedule)
+        needs_two_processes = failing.needs_two_processes and not self._shows_in_one_loop(candidate)
         found = FoundRun(
             self._scenario(wanted),
             self._runs.servers,
             failing.token,
             cause,
             evidence,
-            failing.needs_two_processes,
+            needs_two_processes,
         )
         options = self._runs.settings.report
         explain = partial(finding_in_words, finding, self._name, self._start, found, options)

@@ -6,9 +6,10 @@ runs are made, and what their outcomes mean.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
-from contextlib import ExitStack, closing
+from collections.abc import Callable, Generator, Iterable, Mapping, Sequence
+from contextlib import ExitStack, closing, contextmanager
 from dataclasses import dataclass, field
+from enum import Enum, auto
 from functools import partial
 from mmap import mmap
 from pathlib import Path
@@ -207,12 +208,22 @@ class _RestoringDatabases(Databases):
         raise escape(name_of(location), NOT_NAMED)
 
 
-class PairRuns:
-    """Runs two requests in the simulator, each time from the same initial database state.
+class Deployment(Enum):
+    """What the two requests of a run share.
 
     Attributes:
-        has_two_workers: Whether each request gets an event loop of its own.
+        ONE_LOOP: The event loop and all memory, as in one process.
+        TWO_WORKERS: The variables, but neither the event loop nor SQLAlchemy's pools.
+        SEPARATE_MEMORY: Not even the variables. See `separate_memory` for its limits.
     """
+
+    ONE_LOOP = auto()
+    TWO_WORKERS = auto()
+    SEPARATE_MEMORY = auto()
+
+
+class PairRuns:
+    """Runs two requests in the simulator, each time from the same initial database state."""
 
     def __init__(
         self,
@@ -222,7 +233,7 @@ class PairRuns:
         tick: Callable[[], None],
     ) -> None:
         self.settings = settings
-        self.has_two_workers = False
+        self.deployment = Deployment.ONE_LOOP
         self._memory: SeparateMemory | None = None
         self._start = start
         self._state = start.state
@@ -246,38 +257,38 @@ class PairRuns:
         assert world is not None
         # Let the requests start and signal durable runs in the real Postgres, as in their test.
         world.reaches_servers = True
-        RUN_STATE.workers = TwoWorkers(world, self._memory) if self.has_two_workers else None
+        RUN_STATE.workers = TwoWorkers(world, self._memory) if self._has_two_workers else None
 
     def _reset(self) -> None:
         folder = Path(mkdtemp(dir=self._folder))
         CONNECTOR.redirect(self._state.images, self._state.with_foreign_keys, folder)
-        forget_clones()
+        forget_clones(has_two_workers=self._has_two_workers)
         RUN_STATE.reset(self._start)
 
+    @contextmanager
+    def using(self, deployment: Deployment) -> Generator[None]:
+        """Use another deployment for the runs in the block."""
+        usual = self.deployment
+        self.deployment = deployment
+        try:
+            yield
+        finally:
+            self.deployment = usual
+
     def run(
-        self,
-        scenario: Callable[[Simulation], object],
-        chooser: Chooser,
-        seed: int,
-        *,
-        separates_memory: bool = False,
+        self, scenario: Callable[[Simulation], object], chooser: Chooser, seed: int
     ) -> RunReport:
-        """Run a scenario once. With *separates_memory*, two workers share no variables."""
         conditions = Conditions(max_delay=0, servers=self.servers)
         setup = Setup(scenario, self.settings.seed + seed, MAX_STEPS, conditions)
-        run = self._run_with_separate_memory if separates_memory else self._run
-        return self.call_in_fork(partial(run, setup, chooser))
+        return self.call_in_fork(partial(self._run, setup, chooser))
 
     def _run(self, setup: Setup, chooser: Chooser) -> RunReport:
+        self._memory = SeparateMemory() if self.deployment is Deployment.SEPARATE_MEMORY else None
         return _report_of(setup, chooser, self.scenario)
 
-    def _run_with_separate_memory(self, setup: Setup, chooser: Chooser) -> RunReport:
-        self._memory = SeparateMemory()
-        try:
-            return self._run(setup, chooser)
-        finally:
-            self._memory.restore()
-            self._memory = None
+    @property
+    def _has_two_workers(self) -> bool:
+        return self.deployment is not Deployment.ONE_LOOP
 
     def check_combined_rows(self) -> None:
         """Raise `NotCombined` if a server refuses the initial state, as for a unique index."""

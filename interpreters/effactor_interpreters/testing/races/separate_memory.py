@@ -2,11 +2,14 @@
 
 Before a request gets a turn, we put back the contents that the user's objects had when its last
 turn ended. Those objects are the user's modules, classes, instances and closures, the `state` of a
-Starlette application, and the dicts, lists, sets and deques in them. The objects of other
-libraries stay shared.
+Starlette application, and the dicts, lists, sets and deques in them. If they hold an object of a
+library, such as a cache or a pipeline, its attributes count too. Deeper objects stay shared.
 
-Rejected: doing this in every run. A fake of another service is in memory too, but two workers
-would share that service. So the search shares all memory, and this only confirms its findings.
+Rejected:
+
+* Doing this in every run. A fake of another service is in memory too, but two workers would share
+  that service. So the search shares all memory, and this only confirms its findings.
+* Following the objects of libraries to any depth. They lead to the simulator's own state.
 """
 
 from __future__ import annotations
@@ -16,10 +19,11 @@ import sys
 from collections import deque
 from collections.abc import Container
 from contextlib import suppress
+from functools import cache
 from itertools import chain
 from operator import is_
 from types import CellType, FunctionType, ModuleType, SimpleNamespace
-from typing import Any, TypeAlias
+from typing import Any, Final, TypeAlias
 
 from effactor_interpreters.fibers.source_lines import is_user_file
 from effactor_interpreters.simulation.exploration.trials import without_gc
@@ -29,6 +33,9 @@ _Holder: TypeAlias = Any
 
 _Contents: TypeAlias = list[object]
 """The items of a collection. For a dict or a class, names and values take turns."""
+
+_CACHED_FUNCTION: Final[type[object]] = type(cache(len))
+"""The class of a function with `@cache` or `@lru_cache`."""
 
 
 class SeparateMemory:
@@ -46,10 +53,6 @@ class SeparateMemory:
             self._saved[self._request] = self._read()
             self._write(self._saved.get(request, self._initial))
             self._request = request
-
-    def restore(self) -> None:
-        """Undo the changes of both requests."""
-        self._write(self._initial)
 
     def _read(self) -> list[_Contents]:
         return [_contents_of(holder) for holder in self._holders]
@@ -77,8 +80,12 @@ def _holders_of_user() -> list[_Holder]:
             pending.append(each)
     holders: list[_Holder] = []
     seen = {id(sys.modules)}
-    while pending:
-        each = pending.pop()
+    # We visit these last, so that we know when we are inside of a library's object.
+    of_libraries: list[_Holder] = []
+    is_in_library = False
+    while pending or of_libraries:
+        is_in_library |= not pending
+        each = (pending or of_libraries).pop()
         kind = _class_of(each)
         if id(each) in seen:
             continue
@@ -89,9 +96,34 @@ def _holders_of_user() -> list[_Holder]:
         elif issubclass(kind, tuple):
             pending += each
         elif kind is SimpleNamespace or _has_variables(kind, modules):
-            with suppress(AttributeError):  # the class has `__slots__`
-                pending.append(object.__getattribute__(each, "__dict__"))
+            pending.append(_attributes_of(each))
+        elif kind is _CACHED_FUNCTION:
+            pending += _results_cached_by(each)
+        elif not is_in_library and _is_class_of_library(kind):
+            of_libraries.append(_attributes_of(each))
     return holders
+
+
+def _attributes_of(instance: object) -> object:
+    """Return an instance's `__dict__`, or None if it has only slots."""
+    with suppress(AttributeError):
+        return object.__getattribute__(instance, "__dict__")
+    return None
+
+
+def _results_cached_by(function: object) -> list[object]:
+    """List what a cached function refers to, without its dicts, which we must not refill."""
+    results: list[object] = []
+    for each in gc.get_referents(function):
+        results += each.values() if _class_of(each) is dict else [each]
+    return results
+
+
+def _is_class_of_library(kind: type) -> bool:
+    """Return whether a class is neither effactor's, nor that of a module, function or class."""
+    if issubclass(kind, type | ModuleType | FunctionType):
+        return False
+    return not str(kind.__module__).startswith("effactor")
 
 
 def _class_of(value: object) -> type[object]:
