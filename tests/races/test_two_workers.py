@@ -106,3 +106,10 @@ def test_an_async_driver_is_raced_in_one_event_loop(output: str) -> None:
 def test_only_the_tests_of_faulty_endpoints_fail(output: str) -> None:
     others = [name for name in failed_tests(output) if "/two/" not in name and "/one/" not in name]
     assert others == ["test_pair"]
+
+
+def test_an_async_view_of_django_is_raced_behind_the_synchronous_client(tmp_path: Path) -> None:
+    service = Path(__file__).with_name("blocking_django_with_races.py")
+    shutil.copy(service, tmp_path / "test_views.py")
+    kinds = kinds_in(output_of(tmp_path, "--races"))
+    assert kinds == {"POST /django/faulty twice": "data", "POST /django/correct twice": "ok"}

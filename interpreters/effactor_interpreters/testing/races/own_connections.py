@@ -137,6 +137,8 @@ def separate_requests(patches: Patches, connections: Iterable[Foreign]) -> None:
     if "asgiref.sync" in sys.modules:
         no_threads = sys.modules["asgiref.local"].Local()
         patches.put(sys.modules["asgiref.sync"].AsyncToSync, "executors", no_threads)
+        schedule = _with_tasks_of_request(SimulatedLoop.call_soon_threadsafe, count(1))
+        patches.put(SimulatedLoop, "call_soon_threadsafe", schedule)
     patches.put_inside(current_loop, asyncio, "run", partial(_run_in_loop, count(1)))
     sqlalchemy: Foreign = sys.modules.get("sqlalchemy")
     if sqlalchemy is None:
@@ -212,6 +214,28 @@ def _session_clone(cls: type[Any], shared: Foreign) -> Foreign:
         sys.modules["sqlalchemy.orm"].Session.__init__(clone, bind=bind)
         own.update({name: state[name] for name in _SESSION_OPTIONS & state.keys()})
     return clones[id(shared)]
+
+
+def _with_tasks_of_request(call_soon_threadsafe: Foreign, numbers: count[int]) -> Foreign:
+    """Make the task that `async_to_sync` starts, as for a Django view, a part of its request.
+
+    asgiref lets the loop call `create_task`, so the simulator cannot see who has asked for it:
+    https://github.com/django/asgiref/blob/3.14.0/asgiref/sync.py
+    """
+
+    def schedule(
+        loop: SimulatedLoop, callback: Foreign, *args: object, **options: object
+    ) -> object:
+        if callback != loop.create_task or current_request() is None:
+            return call_soon_threadsafe(loop, callback, *args, **options)
+        name = f"{_request_name()}/async_to_sync#{next(numbers)}"
+
+        def start() -> None:
+            callback(*args, name=name)
+
+        return call_soon_threadsafe(loop, start, **options)
+
+    return schedule
 
 
 def _run_in_loop(
