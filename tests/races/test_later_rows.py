@@ -22,13 +22,16 @@ app = flask.Flask("hall")
 URL = os.environ.get("HALL_POSTGRES")
 KEY = "SERIAL PRIMARY KEY" if URL else "INTEGER PRIMARY KEY AUTOINCREMENT"
 TABLES = {
-    "guest": f"id {KEY}, name TEXT UNIQUE, seats INTEGER DEFAULT 0",
+    "guest": f"id {KEY}, name TEXT UNIQUE, seats INTEGER DEFAULT 0, count INTEGER DEFAULT 1",
     "seat": "holder TEXT",
     "ticket": f"id {KEY}, name TEXT",
+    "discount": "id INTEGER PRIMARY KEY",
     "tag": "name TEXT",
     "stamp": "ticket_id INTEGER",
     "hall": "id INTEGER PRIMARY KEY, guests INTEGER, hits INTEGER",
     "voucher": "name TEXT",
+    "badge": "guest_id INTEGER REFERENCES guest (id)",
+    "visit": "path TEXT",
 }
 
 def sql(statement):
@@ -37,14 +40,16 @@ def sql(statement):
         db = psycopg.connect(URL, autocommit=True)
     else:
         db = sqlite3.connect("hall.db", isolation_level=None)
+        db.execute("PRAGMA foreign_keys = ON")
     with closing(db):
         cursor = db.execute(statement)
         return (cursor.fetchone() or [None])[0] if cursor.description else cursor.rowcount
 
 @pytest.fixture(autouse=True)
 def tables():
-    for table, columns in TABLES.items():
+    for table in reversed(TABLES):
         sql(f"DROP TABLE IF EXISTS {table}")
+    for table, columns in TABLES.items():
         sql(f"CREATE TABLE {table} ({columns})")
     sql("INSERT INTO seat VALUES (NULL)")
     sql("INSERT INTO hall VALUES (1, 1, 0)")
@@ -58,8 +63,19 @@ def is_known(name):
 
 def take():
     name = flask.request.headers["Authorization"]
-    if not is_known(name):
+    if "late" in flask.request.path and sql("SELECT holder FROM seat") is not None:
+        return "", 403
+    if "signed" not in flask.request.path and not is_known(name):
         return "", 500 if "crash" in flask.request.path else 401
+    if "login" in flask.request.path and name == "bob":
+        if sql("SELECT count FROM guest WHERE name = 'bob'") != 2:
+            return "", 401
+    if "shut" in flask.request.path:
+        if not sql("SELECT guests FROM hall"):
+            return "", 403
+        sql(f"INSERT INTO ticket (name) VALUES ('{name}')")
+        sql("UPDATE hall SET hits = hits + 1")
+        return ""
     if "tags" in flask.request.path and name == "bob":
         assert sql("SELECT count(*) FROM tag WHERE name = 'bob'") == 2
     if sql("SELECT holder FROM seat") is not None:
@@ -67,6 +83,11 @@ def take():
     condition = "WHERE holder IS NULL" if "right" in flask.request.path else ""
     if not sql(f"UPDATE seat SET holder = '{name}' {condition}"):
         return "", 403
+    if "signed" in flask.request.path:
+        sql(f"INSERT INTO badge VALUES ({1 if name == 'ann' else 2})")
+        return ""
+    if "discount" in flask.request.path:
+        sql("INSERT INTO discount DEFAULT VALUES")
     everyone = "OR TRUE" if "everyone" in flask.request.path else ""
     sql(f"UPDATE guest SET seats = seats + 1 WHERE name = '{name}' {everyone}")
     sql(f"INSERT INTO ticket (name) VALUES ('{name}')")
@@ -81,6 +102,11 @@ def sign_up():
         sql("SELECT holder FROM seat")
     sql("INSERT INTO guest (name) VALUES ('bob') ON CONFLICT DO NOTHING")
     sql("INSERT INTO ticket (name) VALUES ('welcome')")
+    return ""
+
+@app.post("/session")
+def log_in():
+    sql("UPDATE guest SET count = 2 WHERE name = 'bob'")
     return ""
 
 @app.before_request
@@ -121,6 +147,11 @@ story("crash", BOB)
 TRIGGER = f"CREATE TRIGGER greet AFTER INSERT ON guest BEGIN {TAG}; END"
 story("tags", BOB, TAG, before=[TRIGGER])
 story("signup", "/guests")
+story("login", BOB, "/session")
+story("shut", BOB, "/session", "UPDATE hall SET guests = 0")  # the first request is not the cause
+story("late", BOB)  # refuses before it looks for the guest
+story("signed", BOB)  # never looks for the guest, and refers to the guest's id
+story("discount", BOB)  # `guest.count` is no reference to a discount
 story("counted", "/guests?counted")
 story("closed", "/guests?closed")
 story("update", BOB, "UPDATE hall SET guests = 2")
@@ -135,6 +166,22 @@ def test_without_marker():
     add("bob")
     sql("UPDATE hall SET guests = 2")
     assert post("/right/update", "bob") == 403
+
+@app.post("/tags")
+def tag():
+    sql("INSERT INTO visit VALUES ('/tags')")
+    if "empty" in flask.request.args:
+        return "", 400
+    sql(TAG)
+    return ""
+
+@app.post("/search")
+def search():
+    sql("INSERT INTO visit VALUES ('/search')")
+    return str(sql("SELECT count(*) FROM tag"))
+
+def test_invalid():
+    assert [post("/tags"), post("/search"), post("/tags?empty", "bob")] == [200, 200, 400]
 
 def test_stranger():
     assert post("/right/plain") == 200
@@ -255,7 +302,9 @@ def assert_is_not_raced(way: str, obstacle: str, output: str) -> None:
         assert obstacle in reason
 
 
-@pytest.mark.parametrize("way", ["plain", "crash", "tags", "signup", "counted"])
+@pytest.mark.parametrize(
+    "way", ["plain", "crash", "tags", "signup", "login", "counted", "late", "signed", "discount"]
+)
 def test_a_later_user_is_raced(on_sqlite: str, way: str) -> None:
     assert_is_raced(way, on_sqlite)
 
@@ -267,6 +316,7 @@ def test_a_later_user_is_raced(on_sqlite: str, way: str) -> None:
         ("reference", "stamp.ticket_id refers to a row that did not exist"),
         ("closed", "POST /guests may need the first request's change of seat"),
         ("update", "an older row of hall was changed"),
+        ("shut", "an older row of hall was changed"),
         ("delete", "an older row of hall was changed or deleted"),
         ("everyone", "the first request would change them"),
         ("schema", "the table hall was created, altered or dropped"),
@@ -285,6 +335,11 @@ def test_the_table_advises_to_create_both_users_first(on_sqlite: str) -> None:
 
 def test_a_refusal_that_the_later_rows_do_not_explain_is_left_out(on_sqlite: str) -> None:
     assert "no earlier request" in reason_for("refused POST /right/plain", on_sqlite, "left out")
+
+
+def test_a_log_that_a_request_never_reads_is_no_reason_for_advice(on_sqlite: str) -> None:
+    refusal = "refused POST /tags [adds visit]"
+    assert "no earlier request" in reason_for(refusal, on_sqlite, "left out")
 
 
 def test_no_correct_route_has_a_finding(on_sqlite: str, on_postgres: str) -> None:

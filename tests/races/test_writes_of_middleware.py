@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 import pytest
-from race_sessions import kinds_in, output_of, reason_for
+from race_sessions import kinds_in, output_of, reason_for, table_in
 
 if TYPE_CHECKING:
     from redis_servers import RedisServer
@@ -86,15 +86,18 @@ def late(response):
             flask.g.db.commit()
     elif flask.request.path == "/hits":
         sql("UPDATE member SET hits = hits + 1")
+    elif flask.request.path == "/seen":
+        sql("UPDATE member SET hits = 7")
     elif flask.request.path not in ("/wsgi", "/counter", "/redis"):
         log()
     return response
 
 def borrow():
-    return "", lend(303 if flask.request.path == "/form" else 409)
+    return "", lend({"/form": 303, "/gone": 404, "/idle": 200}.get(flask.request.path, 409))
 
-for path in "/after", "/wsgi", "/counter", "/redis", "/hits", "/form", "/caused":
+for path in "/after", "/wsgi", "/counter", "/redis", "/hits", "/seen", "/form", "/caused":
     app.post(path)(borrow)
+app.post("/gone")(app.post("/idle")(borrow))
 
 @app.post("/login")
 def login():
@@ -107,12 +110,16 @@ def saved():
     flask.g.member.failures += 1
     return "", 403
 
-@pytest.mark.parametrize("path", ["/after", "/wsgi", "/counter", "/redis", "/hits"])
+@pytest.mark.parametrize("path", ["/after", "/wsgi", "/counter", "/redis", "/hits", "/seen"])
 def test_filled(path):
     refused(path)
 
 def test_form():
     refused("/form", 303)
+
+@pytest.mark.parametrize(("path", "status"), [("/after", 409), ("/gone", 404), ("/idle", 200)])
+def test_again(path, status):
+    refused(path, status)
 
 def test_caused():
     assert post("/caused").status_code == 200
@@ -181,7 +188,18 @@ def library(tmp_path_factory: pytest.TempPathFactory, redis_server: RedisServer)
 
 @pytest.mark.parametrize(
     "route",
-    ["/after", "/wsgi", "/counter", "/redis", "/hits", "/form", "/asgi", "/blocking", "/django"],
+    [
+        "/after",
+        "/wsgi",
+        "/counter",
+        "/redis",
+        "/hits",
+        "/seen",
+        "/form",
+        "/asgi",
+        "/blocking",
+        "/django",
+    ],
 )
 def test_a_limit_that_a_factory_has_filled_is_left_out(library: str, route: str) -> None:
     reason = reason_for(f"refused POST {route}", library, "left out")
@@ -205,4 +223,12 @@ def test_a_refusal_that_an_earlier_request_has_caused_is_only_raced_with_it(libr
 
 def test_a_refusal_that_has_read_nothing_gets_no_advice_on_limits(library: str) -> None:
     assert reason_for("refused POST /login", library, "left out") == ""
-    assert "has caused this refusal (3 requests; list with -v)" in library
+    assert "has caused this refusal (4 requests; list with -v)" in library
+
+
+def test_a_404_gets_no_advice_on_limits(library: str) -> None:
+    assert "/gone" not in table_in(library)
+
+
+def test_a_request_that_is_accepted_is_an_operation(library: str) -> None:
+    assert kinds_in(library, "/idle") == {"POST /idle twice": "ok"}

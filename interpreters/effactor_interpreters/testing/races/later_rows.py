@@ -27,7 +27,7 @@ from effactor_interpreters.testing.races import django_support
 from effactor_interpreters.testing.races.databases import Snapshot
 from effactor_interpreters.testing.races.operations import Change, RowChange, row_changes
 from effactor_interpreters.testing.races.outcomes import Column, Row, Table, Tables
-from effactor_interpreters.testing.races.pairs import Start, has_unseen_statements, uses_table
+from effactor_interpreters.testing.races.pairs import Start, has_unseen_statements
 from effactor_interpreters.testing.races.recording import RecordedRequest, State
 from effactor_interpreters.testing.races.sqlite_copies import image_with, tables_in
 from effactor_interpreters.testing.races.statements import bare_name, is_plain_insert, names_table
@@ -94,7 +94,7 @@ class LaterRows:
         """Whether the later request may behave differently with the added rows."""
         tables = [table for each in self._added.values() for table in each.values() if table.rows]
         is_for_someone = self._has_rows_of_test or self._may_have_two_users()
-        return is_for_someone and any(self._may_read(each.name) for each in tables)
+        return is_for_someone and any(self._may_need(each.name) for each in tables)
 
     def start(self) -> Start:
         """Return the two requests, starting from the earlier rows plus the added rows.
@@ -225,18 +225,31 @@ class LaterRows:
         its own user. So we allow a table that has only been updated, if we add rows to it.
         """
         grown = {name for tables in added.values() for name in tables}
-        queries = [sql for sql in request.statements if not is_plain_insert(sql)]
         for change in self._start.own.operation.changes:
             if change in self._routine or (change.column and change.table in grown):
                 continue
-            if not request.statements or any(names_table(sql, change.table) for sql in queries):
+            if not request.statements or _reads(request, change.table):
                 route = request.sent.route
                 raise _Obstacle(f"{route} may need the first request's change of {change.table}")
 
-    def _may_read(self, table: str) -> bool:
+    def _may_need(self, table: str) -> bool:
+        """Return whether the later request may need rows of *table* if it comes first.
+
+        It then gets further than in its test. On the same route, the earlier request shows how far.
+        """
         own, other = self._start
-        is_unknown = table.startswith(_REDIS) or has_unseen_statements(own)
-        return is_unknown or uses_table(other, table)
+        if table.startswith(_REDIS) or has_unseen_statements(own) or _reads(other, table):
+            return True
+        if own.sent.route != other.sent.route:
+            return False
+        return _reads(own, table) or table in self._referenced_by_first()
+
+    def _referenced_by_first(self) -> set[str]:
+        """Return the tables to which the earlier request's rows have foreign keys."""
+        own = self._start.own
+        tables = [table for each in self._added for table in self._tables(own.after, each).values()]
+        written = [table for table in tables if table.name in own.operation.tables]
+        return {column.target for table in written for column in table.columns}
 
     def _may_have_two_users(self) -> bool:
         own, other = self._start
@@ -250,7 +263,7 @@ class LaterRows:
         """
         own, other = self._start
         is_on_same_route = own.sent.route == other.sent.route
-        if not any(map(self._may_read, grown)):
+        if not any(map(self._may_need, grown)):
             return step.request is None and is_on_same_route and own.user != other.user
         if step.request is not None:
             is_on_other_route = step.request.sent.route != other.sent.route
@@ -263,6 +276,10 @@ class LaterRows:
 
 class _Obstacle(Exception):
     """A step could not have come before the earlier request. The message says why."""
+
+
+def _reads(request: RecordedRequest, table: str) -> bool:
+    return any(names_table(sql, table) and not is_plain_insert(sql) for sql in request.statements)
 
 
 def _is_insert(change: RowChange) -> bool:
@@ -293,12 +310,13 @@ def _check_references(earlier: Tables, added: Tables, in_test: Tables) -> None:
 def _referenced_column(column: Column, target: Table) -> str:
     """Return the column of *target* to which *column* may refer, or "".
 
-    Many schemas declare no foreign keys, so we also take `team_id` to refer to the table `teams`.
+    Many schemas declare no foreign keys, so we also take `team_id` to refer to the table `teams`,
+    or to `league_team`.
     """
     stem, _, suffix = column.name.lower().rpartition("_")
     noun = (stem or suffix).removesuffix("y")
-    endings = tuple(noun + each for each in ("", "s", "es", "y", "ies"))
-    is_named = not column.target and bare_name(target.name).endswith(endings)
+    endings = tuple(f"_{noun}{each}" for each in ("", "s", "es", "y", "ies"))
+    is_named = not column.target and f"_{bare_name(target.name)}".endswith(endings)
     if not (is_named or column.target == target.name):
         return ""
     return suffix if any(each.name == suffix for each in target.columns) else target.key

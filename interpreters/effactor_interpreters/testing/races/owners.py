@@ -218,6 +218,9 @@ class StatementOwners:
         # A middleware may save what the endpoint has changed, as with a session or an ORM's object.
         # The endpoint or an earlier middleware must then have loaded it.
         uses = [each for each in self._statements if _may_use(each, table)]
+        if not (write.is_flush or write.database == _REDIS):
+            # The middleware's own SQL cannot save an object that only the endpoint has loaded.
+            uses = [each for each in uses if each.middleware]
         is_insert = shape_of(write.sql).startswith("insert")
         return all(each.middleware and (is_insert or each.has_endpoint_begun) for each in uses)
 

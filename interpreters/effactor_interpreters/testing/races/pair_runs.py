@@ -31,9 +31,7 @@ from effactor_interpreters.simulation.scenario.server_setup import claim
 from effactor_interpreters.simulation.servers.requests import DatabaseRequest, RequestOutcome
 from effactor_interpreters.simulation.stepping.simulated_world import current_world
 from effactor_interpreters.testing.races.child_process import ChildProcess
-from effactor_interpreters.testing.races.classifier import (
-    class_and_place,
-)
+from effactor_interpreters.testing.races.classifier import class_and_place
 from effactor_interpreters.testing.races.databases import (
     Database,
     DatabaseAccessError,
@@ -44,25 +42,15 @@ from effactor_interpreters.testing.races.databases import (
 )
 from effactor_interpreters.testing.races.errors import RaceFound
 from effactor_interpreters.testing.races.named_databases import NOT_NAMED
-from effactor_interpreters.testing.races.own_connections import (
-    forget_clones,
-    with_own_connections,
-)
-from effactor_interpreters.testing.races.pairs import (
-    Start,
-)
+from effactor_interpreters.testing.races.own_connections import forget_clones, with_own_connections
+from effactor_interpreters.testing.races.pairs import Start
 from effactor_interpreters.testing.races.recording import RecordedRequest, State
-from effactor_interpreters.testing.races.report import (
-    ReportOptions,
-)
+from effactor_interpreters.testing.races.report import ReportOptions
 from effactor_interpreters.testing.races.run_state import RunState
 from effactor_interpreters.testing.races.scenario import Databases, RaceScenario
 from effactor_interpreters.testing.races.separate_memory import SeparateMemory
 from effactor_interpreters.testing.races.sqlite_copies import CONNECTOR, SqliteCopy
-from effactor_interpreters.testing.races.statement_orders import (
-    FollowingSchedule,
-    Turn,
-)
+from effactor_interpreters.testing.races.statement_orders import FollowingSchedule, Turn
 from effactor_interpreters.testing.races.workers import TwoWorkers
 
 if TYPE_CHECKING:

@@ -283,8 +283,7 @@ def _has_error_status(request: RecordedRequest) -> bool:
     return request.sent.response.status_code >= HTTPStatus.BAD_REQUEST
 
 
-def uses_table(request: RecordedRequest, table: str) -> bool:
-    """Return whether the request's recorded SQL mentions the table."""
+def _uses_table(request: RecordedRequest, table: str) -> bool:
     return any(names_table(sql, table) for sql in request.statements)
 
 
@@ -293,7 +292,7 @@ def has_unseen_statements(writer: RecordedRequest) -> bool:
 
     That happens with Redis, with triggers, and with a Postgres driver that is used without an ORM.
     """
-    return not all(uses_table(writer, table) for table in writer.operation.tables)
+    return not all(_uses_table(writer, table) for table in writer.operation.tables)
 
 
 def _may_cause_refusal(writer: RecordedRequest, refused: RecordedRequest) -> bool:
@@ -309,7 +308,7 @@ def _may_cause_refusal(writer: RecordedRequest, refused: RecordedRequest) -> boo
     # view can hide the table's name.
     if writer.sent.route == refused.sent.route:
         return any(map(uses_rows, refused.statements))
-    return any(uses_table(refused, table) for table in writer.operation.tables)
+    return any(_uses_table(refused, table) for table in writer.operation.tables)
 
 
 def pairs_of_two_users(new: RecordedRequest, known: Sequence[RecordedRequest]) -> list[Pair]:
