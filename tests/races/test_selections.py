@@ -105,7 +105,7 @@ def test_the_tests_of_the_working_directory_are_a_selection(
 
 
 LIBRARY: Final = """
-import os, flask, pytest, sqlalchemy
+import os, flask, psycopg, pytest, sqlalchemy
 
 app = flask.Flask("library")
 engine = sqlalchemy.create_engine(os.getenv("DATABASE", "sqlite:///library.db"))
@@ -126,11 +126,8 @@ def lend(key):
     sql("UPDATE book SET loans = loans + 1")
     return {}
 
-@app.post("/raw")
-def lend_without_an_orm():
-    import psycopg
-    with psycopg.connect(os.environ["DATABASE"].replace("+psycopg", "")) as db:
-        db.execute("UPDATE book SET loans = loans + 1")
+@app.post("/preview")
+def preview():
     return {}
 
 @pytest.fixture
@@ -143,15 +140,29 @@ def client():
 def test_reading(client):
     assert client.get("/search").status_code == 200
     assert client.post("/search").status_code == 200
+    assert client.post("/preview").status_code == 200
 
 @pytest.mark.parametrize("key", [2, 3])
 def test_unknown_book(client, key):
     assert client.post(f"/books/{key}").status_code == 404
 """
 WRITING: Final = """
-@pytest.mark.parametrize("path", ["/books/1", "/raw"])
-def test_writing(client, path):
-    assert client.post(path).status_code == 200
+def test_writing(client):
+    assert client.post("/books/1").status_code == 200
+"""
+WITHOUT_ORM: Final = """
+import os, flask, psycopg
+
+app = flask.Flask("library")
+
+@app.post("/books")
+def add():
+    with psycopg.connect(os.environ["DATABASE"].replace("+psycopg", "")) as db:
+        db.execute("CREATE TABLE book AS SELECT 1 AS id")
+    return {}
+
+def test_writing():
+    assert app.test_client().post("/books").status_code == 200
 """
 BASELINE: Final = "-oeffactor_accepted_races=POST /books/{key} book.loans"
 
@@ -176,14 +187,14 @@ def test_a_whole_suite_that_only_reads_or_is_refused_fails(tmp_path: Path) -> No
     assert table_in(output).count("test_unknown_book") == 2
 
 
-@pytest.mark.parametrize("path", ["/books/1", "/raw"])
+@pytest.mark.parametrize("source", [LIBRARY + WRITING, WITHOUT_ORM], ids=["orm", "driver"])
 def test_a_selection_that_writes_to_another_database_than_the_named_one_fails(
-    postgres_server: PostgresNode, tmp_path: Path, path: str
+    postgres_server: PostgresNode, tmp_path: Path, source: str
 ) -> None:
-    (tmp_path / "test_library.py").write_text(LIBRARY + WRITING, encoding="utf-8")
+    (tmp_path / "test_library.py").write_text(source, encoding="utf-8")
     used = postgres_server.new_database().replace("postgresql:", "postgresql+psycopg:")
     named = postgres_server.new_database()
-    test = f"test_library.py::test_writing[{path}]"
+    test = "test_library.py::test_writing"
     output = output_of(tmp_path, test, f"--races={named}", DATABASE=used)
     assert "nothing was raced: it changed no row" in output
     assert output.endswith("exit status 1")

@@ -290,6 +290,8 @@ class Recorder:
 def _may_write(statements: set[str]) -> bool:
     if any(map(uses_rows, statements)):
         return any(map(written_tables, statements))
+    if "sqlalchemy" in sys.modules or "django.db" in sys.modules:
+        return False
     # We do not see what a request sends through one of these drivers without an ORM.
     return any(name in sys.modules for name in ("asyncpg", "psycopg", "psycopg2", "redis"))
 
