@@ -220,8 +220,8 @@ class PairRuns:
         rewritten: RewrittenDatabases,
         tick: Callable[[], None],
     ) -> None:
-        self.settings = settings
-        self.deployment = Deployment.ONE_LOOP
+        self.settings: RaceSettings = settings
+        self.deployment: Deployment = Deployment.ONE_LOOP
         self._memory: SeparateMemory | None = None
         self._start = start
         self._state = start.state
@@ -230,7 +230,9 @@ class PairRuns:
         self._is_in_fork = False
         # Passing a `reset` function also starts the simulated clock at the real time, so that the
         # test's authentication tokens are still valid.
-        self.servers = RealServers(_one_for_each_server(self._state.servers), self._reset)
+        self.servers: RealServers = RealServers(
+            _one_for_each_server(self._state.servers), self._reset
+        )
         databases = _RestoringDatabases(self._state, rewritten)
         databases.read_schemas()
         self._databases = databases
@@ -238,7 +240,7 @@ class PairRuns:
         # For two identical requests, pass the same object twice. That is how `RaceScenario` knows
         # that one serial order is enough.
         operations = [own, own if start.own is start.other else other]
-        self.scenario = RaceScenario(operations, databases, setup=self._set_up)
+        self.scenario: RaceScenario = RaceScenario(operations, databases, setup=self._set_up)
 
     def _set_up(self, _sim: Simulation) -> None:
         world = current_world.get()
