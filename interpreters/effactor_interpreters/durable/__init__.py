@@ -44,6 +44,7 @@ Child runs and limits:
 * `run_steps`: the four steps that an engine performs for them, and their reserved signals
 * `child_ids`: the default id of a child run
 * `own_permits`: notices a run that may be waiting for its own permit
+* `warned_runs`: lets a process log a warning only once for each run
 * `permits`: stores and resizes limits, including rate limits, and decides who gets the next permit
 
 What operators see:

@@ -32,6 +32,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.durable.programs import ProgramCall, Programs
     from effactor_interpreters.durable.state_machine import Machine
     from effactor_interpreters.durable.steps import DurableStep, JournalName
+    from effactor_interpreters.durable.warned_runs import WarnedRuns
     from effactor_interpreters.runtime.state.system import System
     from effactor_interpreters.storage.store import Store
     from effactor_interpreters.storage.user_connections import UserConnection
@@ -192,6 +193,7 @@ class Environment(NamedTuple):
     programs: Programs
     performer: Performer
     own_permit_warnings: OwnPermitWarnings
+    warned_of_replays: WarnedRuns
     observers: Sequence[RunObserver] = ()
     only: tuple[str, ...] | None = None
     is_on_temporal: bool = False

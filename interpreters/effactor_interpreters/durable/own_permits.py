@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple, final
 
 from effactor._internal.quoting import quoted
 from effactor_interpreters.durable.performer import LOG
+from effactor_interpreters.durable.warned_runs import WarnedRuns
 from effactor_interpreters.storage.transactions import execute
 
 if TYPE_CHECKING:
@@ -23,7 +24,6 @@ if TYPE_CHECKING:
 
     from effactor_interpreters.storage.transactions import Transaction
 
-_REMEMBERED_RUNS: Final = 10_000
 
 _QUEUED: Final = """
     SELECT run, limit_name, ticket FROM effactor_tickets WHERE run {IN $1} AND usable_at IS NULL
@@ -173,14 +173,12 @@ class OwnPermitWarnings:
     """Logs one warning for a run, however many of its branches or attempts ask for the permit."""
 
     def __init__(self) -> None:
-        self._warned_runs: dict[str, None] = {}
+        self._warned_runs = WarnedRuns()
 
     def warn(self, run: str, reason: str, line: str = "") -> None:
         """Log *reason*, unless *run* has a warning already. *line* is where the run waits."""
         if run in self._warned_runs:
             return
-        self._warned_runs[run] = None
-        if len(self._warned_runs) > _REMEMBERED_RUNS:
-            del self._warned_runs[next(iter(self._warned_runs))]
+        self._warned_runs.add(run)
         at_line = f" at {line}" if line else ""
         LOG.warning("the run %s asks for a permit%s: %s", quoted(run), at_line, reason)
