@@ -1,4 +1,4 @@
-"""The connections to Postgres: lost answers, a silent server, sessions and hints."""
+"""Connections to Postgres: lost answers, closes while idle, a silent server, sessions and hints."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ import pytest
 from faulty_network import FaultyNetwork
 from lives import simulated
 from overlaps import Tables, new_tables
-from waiting import until
+from waiting import block_until, until
 
 from effactor.errors import StoreFailed
 from effactor_interpreters.storage import postgres
@@ -19,7 +19,7 @@ from effactor_interpreters.storage.postgres_hints import NotifyHints
 from effactor_interpreters.storage.transactions import execute, lock
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncIterator
+    from collections.abc import AsyncIterator, Awaitable, Callable
 
     from postgres_node import PostgresNode
 
@@ -61,6 +61,96 @@ async def test_a_write_whose_answer_is_lost_is_not_repeated_unless_its_caller_al
     with pytest.raises(CommitUnknown):
         await tables.database.write(insert, is_one_statement=is_one_statement)
     assert await tables.value("SELECT count(*) FROM effactor_rests") == 1
+
+
+# ---------------------------------------------------------------- closed while idle
+
+ADD_ROW = partial(execute, "INSERT INTO effactor_rests (limit_name) VALUES (gen_random_uuid())")
+CLIENTS = """FROM pg_stat_activity WHERE datname = current_database()
+    AND backend_type = 'client backend' AND application_name <> 'psql'"""
+
+
+async def check_each_kind_of_call(tables: Tables, close_idle: Callable[[], object]) -> None:
+    """Let *close_idle* end several idle connections before each call. No call fails or repeats."""
+    database = tables.database
+    database.idle_timeout = 3600  # or the check for stalled sessions may find the close for us
+    calls: list[Callable[[], Awaitable[object]]] = [
+        partial(database.write, ADD_ROW, is_one_statement=True),
+        partial(database.write, ADD_ROW, is_one_statement=True, is_urgent=True),
+        partial(database.write, ADD_ROW, is_one_statement=True, is_repeatable=True),
+        partial(database.write, ADD_ROW),
+        partial(tables.value, SESSION),
+    ]
+    for call in calls:
+        await call()  # it opens the reserved connection, if it uses that
+        await asyncio.gather(*(tables.value(SESSION) for _ in range(3)))
+        close_idle()
+        await call()
+    assert await tables.value("SELECT count(*) FROM effactor_rests") == 8
+
+
+async def test_sessions_that_were_terminated_unnoticed_cost_no_error(
+    postgres_server: PostgresNode, postgres_url: str
+) -> None:
+    def terminate() -> None:
+        """Block the loop until the sessions have ended, so that it cannot notice that."""
+        assert postgres_server.sql(f"SELECT pg_terminate_backend(pid) {CLIENTS}", postgres_url)
+        block_until(lambda: not postgres_server.sql(f"SELECT pid {CLIENTS}", postgres_url))
+
+    async with new_tables(postgres_url) as tables:
+        await check_each_kind_of_call(tables, terminate)
+
+
+@pytest.mark.parametrize("is_noticed", [False, True])
+async def test_the_idle_session_timeout_of_the_server_costs_no_error(
+    postgres_server: PostgresNode, postgres_url: str, is_noticed: bool
+) -> None:
+    def have_ended() -> bool:
+        return not postgres_server.sql(f"SELECT pid {CLIENTS}", postgres_url)
+
+    async with new_tables(postgres_url) as tables:
+        for _ in range(2):
+            await tables.value("SELECT set_config('idle_session_timeout', '1ms', false)")
+            block_until(have_ended)
+            if is_noticed:
+                async with new_tables(postgres_url):  # the loop reads all sockets meanwhile
+                    pass
+            await tables.database.write(ADD_ROW, is_one_statement=True)
+        assert await tables.value("SELECT count(*) FROM effactor_rests") == 2
+
+
+@pytest.mark.parametrize("close", [FaultyNetwork.cut, FaultyNetwork.reset, FaultyNetwork.forget])
+async def test_idle_connections_that_a_proxy_has_closed_cost_no_error(
+    tables: Tables, network: FaultyNetwork, close: Callable[[FaultyNetwork], None]
+) -> None:
+    await check_each_kind_of_call(tables, partial(close, network))
+
+
+async def test_idle_connections_to_pgbouncer_and_behind_it_can_be_closed_without_an_error(
+    postgres_server: PostgresNode, postgres_url: str, pgbouncer_url: str
+) -> None:
+    network = FaultyNetwork(pgbouncer_url)
+
+    def close_both() -> None:
+        network.forget()
+        assert postgres_server.sql(f"SELECT pg_terminate_backend(pid) {CLIENTS}", postgres_url)
+        block_until(lambda: not postgres_server.sql(f"SELECT pid {CLIENTS}", postgres_url))
+
+    async with network.open() as url, new_tables(url) as tables:
+        await check_each_kind_of_call(tables, close_both)
+
+
+async def test_a_connection_that_was_closed_before_the_tables_were_checked_costs_no_error(
+    network: FaultyNetwork,
+) -> None:
+    async with network.open() as url:
+        database = postgres.PostgresDatabase("test", url)
+        try:
+            assert not await database.has_tables()
+            network.forget()
+            await database.start()
+        finally:
+            await database.close()
 
 
 # ---------------------------------------------------------------- a silent server

@@ -1,4 +1,4 @@
-"""The line for the connections of Postgres, with virtual time and a fake of asyncpg's pool."""
+"""The pool of connections to Postgres, with virtual time and a fake server."""
 
 from __future__ import annotations
 
@@ -6,43 +6,67 @@ import asyncio
 from typing import TYPE_CHECKING, Any
 
 import pytest
+from lives import simulated
 
 from effactor.interpreters import simulate
-from effactor_interpreters.storage.postgres_pool import ConnectionPool
+from effactor_interpreters.storage.postgres_pool import TOO_MANY_CONNECTIONS, ConnectionPool
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
+    from effactor_interpreters.storage.postgres_pool import AsyncpgConnection
+
 TIMEOUT = 10
 
 
-class PoolOfOne:
-    """As in asyncpg, the connections are in a queue, where a newcomer can overtake."""
+class ServerIsFull(Exception):
+    sqlstate = TOO_MANY_CONNECTIONS
 
+
+class Connection:
     def __init__(self) -> None:
-        self.idle: asyncio.LifoQueue[object] = asyncio.LifoQueue()
-        self.idle.put_nowait(object())
+        self.is_open = True
+        self.has_transaction = False
 
-    async def acquire(self) -> object:
-        return await self.idle.get()
+    def is_closed(self) -> bool:
+        return not self.is_open
 
-    async def release(self, connection: object, *, timeout: float) -> None:
-        self.idle.put_nowait(connection)
+    def is_in_transaction(self) -> bool:
+        return self.has_transaction
+
+    def terminate(self) -> None:
+        self.is_open = False
 
 
-async def create_pool(**_options: object) -> PoolOfOne:
-    return PoolOfOne()
+class Server:
+    """Accepts up to *limit* connections at once, and takes *delay* seconds to answer each."""
+
+    def __init__(self, limit: int = 100, delay: float = 0) -> None:
+        self.made: list[Connection] = []
+        self._limit = limit
+        self._delay = delay
+
+    @property
+    def open(self) -> list[Connection]:
+        return [connection for connection in self.made if connection.is_open]
+
+    async def connect(self) -> Any:  # the pool needs only a part of `AsyncpgConnection`
+        await asyncio.sleep(self._delay)
+        if len(self.open) >= self._limit:
+            raise ServerIsFull
+        self.made.append(Connection())
+        return self.made[-1]
 
 
 async def use(pool: ConnectionPool, seconds: float) -> None:
     connection = await pool.acquire(TIMEOUT)
     await asyncio.sleep(seconds)
-    await pool.release(connection)
+    pool.release(connection)
 
 
 def with_a_pool(scenario: Callable[[ConnectionPool], Awaitable[object]]) -> Any:
     async def run() -> object:
-        return await scenario(ConnectionPool(create_pool, 1))
+        return await scenario(ConnectionPool(Server().connect, 1))
 
     result = simulate(run)
     assert result.ok, result.error
@@ -82,7 +106,152 @@ def test_a_cancelled_borrower_passes_its_turn_on(has_its_turn: bool) -> None:
         first.cancel()
         if not has_its_turn:
             await asyncio.wait([first])
-        await pool.release(connection)
+        pool.release(connection)
         await second
 
     with_a_pool(scenario)
+
+
+@simulated
+async def test_connections_that_are_no_longer_needed_are_closed_after_five_idle_minutes() -> None:
+    server = Server()
+    pool = ConnectionPool(server.connect, 3)
+    await asyncio.gather(use(pool, 1), use(pool, 100), use(pool, 200))
+    counts: list[int] = []
+    for _ in range(5):  # at 200, 290, 380, 470 and 560 seconds
+        await use(pool, 0)
+        counts.append(len(server.open))
+        await asyncio.sleep(90)
+    assert counts == [3, 3, 2, 1, 1]
+    assert len(server.made) == 3
+
+
+@pytest.mark.parametrize("is_reserved", [False, True])
+@simulated
+async def test_only_a_reserved_connection_outlasts_five_idle_minutes(is_reserved: bool) -> None:
+    server = Server()
+    pool = ConnectionPool(server.connect, 1, is_reserved=is_reserved)
+    for seconds_in_use in 0, 1000, 0:
+        await use(pool, 0)
+        await use(pool, seconds_in_use)
+        await asyncio.sleep(299)
+        assert server.open
+        await asyncio.sleep(2)
+        assert bool(server.open) is is_reserved
+
+
+@simulated
+async def test_idle_connections_that_are_known_to_be_closed_are_skipped() -> None:
+    server = Server()
+    pool = ConnectionPool(server.connect, 3)
+    await asyncio.gather(use(pool, 1), use(pool, 2), use(pool, 3))
+    for connection in server.made:
+        connection.terminate()
+    assert not (await pool.acquire(TIMEOUT)).is_closed()
+
+
+@simulated
+async def test_a_connection_with_an_open_transaction_is_closed_when_it_is_released() -> None:
+    server = Server()
+    pool = ConnectionPool(server.connect, 1)
+    connection = await pool.acquire(TIMEOUT)
+    server.made[0].has_transaction = True
+    pool.release(connection)
+    assert not server.open
+
+
+@simulated
+async def test_expiry_closes_idle_connections_at_once_and_the_others_when_released() -> None:
+    server = Server()
+    pool = ConnectionPool(server.connect, 2)
+    connection = await pool.acquire(TIMEOUT)
+    await use(pool, 0)
+    pool.expire()
+    assert server.open == server.made[:1]
+    pool.release(connection)
+    assert not server.open
+    await use(pool, 0)
+    assert server.open
+
+
+@pytest.mark.parametrize("is_cancelled", [False, True])
+@simulated
+async def test_a_pool_that_is_closed_while_it_connects_keeps_nothing(is_cancelled: bool) -> None:
+    server = Server(delay=2)
+    pool = ConnectionPool(server.connect, 2)
+    connection = await pool.acquire(TIMEOUT)
+    connecting = asyncio.create_task(use(pool, 0))
+    await asyncio.sleep(1)
+    pool.release(connection)
+    pool.close()
+    if is_cancelled:
+        connecting.cancel()
+    await asyncio.wait([connecting])
+    assert not server.open
+
+
+@simulated
+async def test_refused_borrowers_are_served_in_order() -> None:
+    pool = ConnectionPool(Server(limit=1).connect, 5)
+    served: list[int] = []
+
+    async def use_twice(number: int) -> None:
+        await asyncio.sleep(number / 10)
+        for _ in range(2):
+            await use(pool, 1)
+            served.append(number)
+
+    await asyncio.gather(*map(use_twice, range(4)))
+    assert served == [0, 1, 2, 3] * 2
+
+
+@simulated
+async def test_a_refused_borrower_takes_a_connection_that_was_released_meanwhile() -> None:
+    pool = ConnectionPool(Server(limit=1, delay=2).connect, 2)
+    await use(pool, 0)
+    await asyncio.gather(use(pool, 1), use(pool, 1))
+
+
+@pytest.mark.parametrize("limit", [1, 2], ids=["full server", "full pool"])
+@pytest.mark.parametrize("victim", range(3))
+@simulated
+async def test_a_cancellation_at_any_await_loses_no_connection(limit: int, victim: int) -> None:
+    async def borrow(pool: ConnectionPool) -> None:
+        connection = await pool.acquire(TIMEOUT)
+        try:
+            await asyncio.sleep(0)
+            await asyncio.sleep(0)
+        finally:
+            pool.release(connection)
+
+    for iterations in range(20):
+        server = Server(limit)
+        pool = ConnectionPool(server.connect, 2)
+        tasks = [asyncio.create_task(borrow(pool)) for _ in range(3)]
+        for _ in range(iterations):
+            await asyncio.sleep(0)
+        tasks.pop(victim).cancel()
+        await asyncio.gather(*tasks)
+        await asyncio.sleep(1)
+        assert not pool.is_in_use
+        pool.close()
+        assert not server.open
+
+
+def test_a_new_event_loop_gets_new_connections_and_no_more_than_the_size() -> None:
+    server = Server()
+    pool = ConnectionPool(server.connect, 2)
+
+    async def on_the_first_loop() -> AsyncpgConnection:
+        connection = await pool.acquire(TIMEOUT)
+        await use(pool, 0)
+        return connection
+
+    async def on_the_second_loop() -> None:
+        await use(pool, 0)
+        pool.abort(abandoned)
+        await asyncio.gather(*(use(pool, 0) for _ in range(4)))
+
+    abandoned = asyncio.run(on_the_first_loop())
+    asyncio.run(on_the_second_loop())
+    assert [connection.is_open for connection in server.made] == [False, False, True, True]

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import socket
+import struct
 from contextlib import ExitStack, asynccontextmanager, suppress
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
@@ -33,6 +34,13 @@ class _Connection:
     client: asyncio.StreamWriter
     server: asyncio.StreamWriter
     request: bytes = b""  # the latest
+    is_forgotten: bool = False
+
+    def reset_on_close(self) -> None:
+        """Make the client get RST instead of FIN."""
+        no_lingering = struct.pack("ii", 1, 0)
+        client_socket = self.client.get_extra_info("socket")
+        client_socket.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, no_lingering)
 
 
 class FaultyNetwork:
@@ -45,6 +53,7 @@ class FaultyNetwork:
         self._is_whole.set()
         self._awaited: HeldAnswer | None = None
         self._tasks: set[asyncio.Task[None]] = set()
+        self._connections: list[_Connection] = []
 
     @asynccontextmanager
     async def open(self) -> AsyncGenerator[str]:
@@ -75,6 +84,17 @@ class FaultyNetwork:
         for task in self._tasks:
             task.cancel()
 
+    def reset(self) -> None:
+        """End all connections with RST. New ones can be made."""
+        for connection in self._connections:
+            connection.reset_on_close()
+        self.cut()
+
+    def forget(self) -> None:
+        """Answer the next request on each present connection with RST, as a load balancer does."""
+        for connection in self._connections:
+            connection.is_forgotten = True
+
     def hold_answer(self, *markers: str) -> HeldAnswer:
         """Keep one future answer of the server from the process."""
         self._awaited = HeldAnswer(tuple(marker.encode() for marker in markers))
@@ -96,6 +116,8 @@ class FaultyNetwork:
             answers, server = await asyncio.open_connection("127.0.0.1", self._server_port)
             exits.callback(server.transport.abort)
             connection = _Connection(client, server)
+            self._connections.append(connection)
+            exits.callback(self._connections.remove, connection)
             directions = [
                 asyncio.create_task(self._pass_requests(requests, connection)),
                 asyncio.create_task(self._pass_answers(answers, connection)),
@@ -114,6 +136,9 @@ class FaultyNetwork:
 
     async def _pass_requests(self, requests: asyncio.StreamReader, connection: _Connection) -> None:
         while request := await self._receive(requests):
+            if connection.is_forgotten:
+                connection.reset_on_close()
+                return
             connection.request = request
             connection.server.write(request)
 

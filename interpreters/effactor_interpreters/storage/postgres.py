@@ -7,6 +7,8 @@ Invariants:
   where asyncpg waits whenever it prepares one. So each process also terminates the stalled
   transactions of other processes.
 * A transaction is retried only if it has stored nothing, or if its caller allows that.
+* A connection that was closed while it was idle costs the caller no error. Each transaction begins
+  with a statement that we may repeat on a new connection, and a script directly follows a read.
 * Lease renewals and notifications each have a dedicated connection, in addition to `pool_size`.
 * A frozen server delays a statement for at most `STATEMENT_TIMEOUT`, and hardly delays `close`.
   Only the scripts that create or migrate the tables get more time.
@@ -33,11 +35,7 @@ from effactor_interpreters.storage.postgres_migrations import (
     script_to_apply,
     script_to_create,
 )
-from effactor_interpreters.storage.postgres_pool import (
-    TOO_MANY_CONNECTIONS,
-    ConnectionPool,
-    without_reset,
-)
+from effactor_interpreters.storage.postgres_pool import TOO_MANY_CONNECTIONS, ConnectionPool
 from effactor_interpreters.storage.postgres_schema import (
     DEFAULT_SCHEMA,
     SCHEMA_NAME,
@@ -231,20 +229,18 @@ class PostgresDatabase:
         settings = _settings_of(where, url)
         self.schema: str = settings.schema
         cache_size = _PREPARED_STATEMENTS if settings.prepares else 0
-        create_pool = partial(
-            asyncpg.create_pool,
+        connect = partial(
+            asyncpg.connect,
             settings.url,
-            connection_class=without_reset(asyncpg.Connection),
             statement_cache_size=cache_size,
             max_cached_statement_lifetime=_PLAN_LIFETIME,
         )
-        # Never close idle reserved connections, because a full server might refuse to reopen them.
-        create_reserved = partial(create_pool, max_inactive_connection_lifetime=0)
-        self._pool = ConnectionPool(create_pool, settings.pool_size)
-        self._urgent_pool = ConnectionPool(create_reserved, 1)
-        self._hint_pool = ConnectionPool(create_reserved, 1)
+        self._pool = ConnectionPool(connect, settings.pool_size)
+        self._urgent_pool = ConnectionPool(connect, 1, is_reserved=True)
+        self._hint_pool = ConnectionPool(connect, 1, is_reserved=True)
         self._notify_hints = NotifyHints(self, self._hint_pool)
         self.hints: Hints = self._notify_hints
+        self._has_reached_server = False
         # The store's unique id; None until the tables are checked.
         self._identity: str | None = None
         # Whether the last call of `_check_tables` found migrations that were not yet applied.
@@ -280,7 +276,9 @@ class PostgresDatabase:
 
     async def has_tables(self) -> bool:
         """Return whether effactor's tables exist, without creating them."""
-        return await self._transact(partial(_store_exists, self.schema), is_repeatable=True)
+        exists = await self._transact(partial(_store_exists, self.schema), is_repeatable=True)
+        self._has_reached_server = True
+        return exists
 
     async def migrate(self) -> None:
         """Apply the missing migration statements, each in its own transaction."""
@@ -311,7 +309,7 @@ class PostgresDatabase:
             except BaseException:
                 self._pool.abort(connection)
                 raise
-            await self._pool.release(connection)
+            self._pool.release(connection)
         except Exception as error:
             reason = _DriverError(error, timeout=timeout).reason
         else:
@@ -428,7 +426,7 @@ class PostgresDatabase:
         may_be_committed = False
         while True:
             try:
-                return await self._attempt(pool, make, begins=begins)
+                return await self._attempt(pool, make, begins=begins, is_repeatable=is_repeatable)
             except _DriverError as error:
                 reason = error.reason
                 if self._needs_migration(error.sqlstate):
@@ -436,12 +434,12 @@ class PostgresDatabase:
                 may_repeat = error.is_transient and (is_repeatable or not error.may_be_committed)
                 may_be_committed = may_be_committed or error.may_be_committed
                 if error.invalidates_pool:
-                    await pool.expire()
+                    pool.expire()
                 if error.has_no_connection and may_share:
                     # This transaction normally uses a dedicated connection, but the server is too
                     # full to reopen it. Retry with the general pool.
                     pool = self._pool
-            if not may_repeat or self._identity is None or clock() >= deadline:
+            if not may_repeat or not self._has_reached_server or clock() >= deadline:
                 break
             await asyncio.sleep(_RETRY_PAUSE)
         # Raise outside of `except` so that asyncpg's error is not chained: its frames hold the
@@ -451,7 +449,12 @@ class PostgresDatabase:
         raise StoreFailed(self.path, reason)
 
     async def _attempt(
-        self, pool: ConnectionPool, make: Callable[[], Transaction[A]], *, begins: bool
+        self,
+        pool: ConnectionPool,
+        make: Callable[[], Transaction[A]],
+        *,
+        begins: bool,
+        is_repeatable: bool,
     ) -> A:
         try:
             connection = await pool.acquire(STATEMENT_TIMEOUT)
@@ -468,6 +471,11 @@ class PostgresDatabase:
                 await _command(
                     connection, f"BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL {timeout}"
                 )
+            elif not is_repeatable:
+                # If the statement itself found the connection closed, we could not tell whether it
+                # was stored. Only a round trip finds out: a proxy may tell us of the close only
+                # when we send something.
+                await _command(connection, "SELECT 1")
             try:
                 result = await _run(
                     connection, self.schema, make(), mark=mark, commits_each=not begins
@@ -485,7 +493,7 @@ class PostgresDatabase:
             return result
         finally:
             if is_clean:
-                await pool.release(connection)
+                pool.release(connection)
             else:
                 pool.abort(connection)
 

@@ -80,7 +80,7 @@ class NotifyHints(Hints):
             self._unsent.clear()
             notify = partial(execute, "SELECT pg_notify($1, $2)", _CHANNEL, payload)
             with suppress(StoreFailed):
-                await self._database.write(notify, is_one_statement=True)
+                await self._database.write(notify, is_one_statement=True, is_repeatable=True)
             await asyncio.sleep(_NOTIFY_PAUSE)
 
     async def _keep_listening(self) -> None:

@@ -1,22 +1,23 @@
-"""`ConnectionPool`: wraps asyncpg's pool, to queue fairly and survive forks and new event loops.
-
-`without_reset` overrides a method that is private in asyncpg 0.29 and public in later releases, so
-there is nothing to check.
+"""`ConnectionPool`: hands out connections in order, and survives forks and new event loops.
 
 Invariants:
 
 * We keep no session state, because a pooler may switch sessions between transactions. So a
-  connection does not need a reset when it is released.
+  connection does not need a reset when it is released. One with an open transaction is closed.
 * A connection is aborted if a statement on it has failed or was cancelled. asyncpg would wait for
   the server to confirm the cancellation, which a frozen server never does.
 * Callers are served in order, and keep waiting as long as the server answers those ahead of them.
-  asyncpg's pool lets new callers jump the queue, and its timeout would mistake a long queue for a
-  dead server. All connections would then be replaced, which makes the queue even longer.
-* If the server refuses another connection, callers share the connections that the pool already
-  has. asyncpg would try to connect again for each caller, even while other connections are idle.
+  A fixed timeout would mistake a long queue for a dead server. All connections would then be
+  replaced, which makes the queue even longer.
+* If the server refuses another connection, callers share the connections that the pool already has.
+* A connection that has been idle for `_MAX_IDLE_SECONDS` is closed, unless the pool is reserved.
 * A forked child makes its own connections, and leaves its parent's connections alone.
 
-The queueing code can go once asyncpg's own pool is fair, and copes with a full server:
+The pool skips an idle connection that is known to be closed. It cannot know of every such
+connection, so the caller must expect the first statement to fail.
+
+Rejected: asyncpg's pool. It lets new callers jump the queue, tries to connect to a full server for
+each caller, and starts a task and a timer for each release:
 https://github.com/MagicStack/asyncpg/blob/v0.32.0/asyncpg/pool.py
 """
 
@@ -26,7 +27,8 @@ import asyncio
 import math
 from collections import deque
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any, Final, Protocol, final
+from contextvars import Context
+from typing import TYPE_CHECKING, Final, NamedTuple, Protocol, final
 
 from effactor_interpreters.storage.forks import never_finalize, watch_forks
 
@@ -38,7 +40,7 @@ if TYPE_CHECKING:
 
 TOO_MANY_CONNECTIONS: Final = "53300"
 """The SQLSTATE error code of a server that has reached its connection limit."""
-_CLOSE_TIMEOUT: Final = 10.0  # the time limit in seconds for closing an expired connection
+_MAX_IDLE_SECONDS: Final = 300.0
 
 
 class AsyncpgConnection(Protocol):
@@ -71,32 +73,17 @@ class AsyncpgConnection(Protocol):
     def add_termination_listener(self, callback: Callable[[object], None], /) -> None:
         """Call a function when the connection has ended."""
 
+    def is_closed(self) -> bool:
+        """Return whether the event loop has seen the end of the connection."""
+        ...
+
     def terminate(self) -> None:
         """Close the connection immediately, without waiting for the server."""
 
 
-class _AsyncpgPool(Protocol):
-    async def acquire(self) -> AsyncpgConnection: ...
-    async def release(self, connection: AsyncpgConnection, /, *, timeout: float) -> None: ...
-    async def expire_connections(self) -> None: ...
-    def terminate(self) -> None: ...
-
-
-def without_reset(connection_class: type) -> type:
-    """Return a connection subclass that skips asyncpg's reset query when it is released.
-
-    That query would add a statement to every step.
-    """
-
-    def no_query(_connection: object) -> str:
-        return ""
-
-    # Override the method under both of its names, because it is private in asyncpg 0.29. Later
-    # releases have a `reset` option for pools, and that option can replace this subclass once we
-    # drop 0.29:
-    # https://github.com/MagicStack/asyncpg/blob/v0.32.0/asyncpg/connection.py
-    methods = {"get_reset_query": no_query, "_get_reset_query": no_query}
-    return type("ConnectionWithoutReset", (connection_class,), methods)
+class _IdleConnection(NamedTuple):
+    connection: AsyncpgConnection
+    since: float  # the `loop.time()` of its release
 
 
 @final
@@ -104,12 +91,13 @@ class _WaitQueue:
     """A first-in, first-out semaphore for the tasks that want a connection.
 
     Attributes:
+        free: The number of slots that no task has.
         last_answer: The `loop.time()` at which a healthy connection was last released.
     """
 
     def __init__(self, size: int) -> None:
         self.last_answer = -math.inf
-        self._free = size
+        self.free = size
         self._turns: deque[asyncio.Future[None]] = deque()
 
     async def enter(self, timeout: float) -> float:
@@ -118,8 +106,8 @@ class _WaitQueue:
         The timeout restarts whenever a healthy connection is released, because that shows that the
         server is alive.
         """
-        if self._free:
-            self._free -= 1
+        if self.free:
+            self.free -= 1
             return timeout
         loop = asyncio.get_running_loop()
         began = loop.time()
@@ -143,96 +131,55 @@ class _WaitQueue:
             if not turn.cancelled():
                 turn.set_result(None)
                 return
-        self._free += 1
-
-
-@final
-class _CheckedOutConnections:
-    """Counts the connections in use.
-
-    If the server refuses to open more, tasks wait here until one of those connections is released.
-    """
-
-    def __init__(self) -> None:
-        self._count = 0
-        self._refused: deque[asyncio.Future[AsyncpgConnection | None]] = deque()
-
-    async def borrow(self, pool: _AsyncpgPool) -> AsyncpgConnection:
-        """Get a connection from the pool.
-
-        If the server accepts no more connections, wait until another task releases one.
-        """
-        while True:
-            if not self._refused:
-                try:
-                    connection = await pool.acquire()
-                except Exception as error:
-                    if not _is_refusal(error) or not self._count:
-                        raise
-                else:
-                    self._count += 1
-                    return connection
-            handed_on = await self._wait_for_one()
-            if handed_on is not None:
-                return handed_on
-
-    async def _wait_for_one(self) -> AsyncpgConnection | None:
-        turn: asyncio.Future[AsyncpgConnection | None] = asyncio.get_running_loop().create_future()
-        self._refused.append(turn)
-        try:
-            return await turn
-        except asyncio.CancelledError:
-            if turn in self._refused:
-                self._refused.remove(turn)
-            elif not turn.cancelled() and (connection := turn.result()) is not None:
-                self.abort(connection)
-            raise
-
-    def hand_over(self, connection: AsyncpgConnection) -> bool:
-        """Pass a released connection directly to a waiting task. Return False if none waits."""
-        while self._refused:
-            turn = self._refused.popleft()
-            if not turn.done():
-                turn.set_result(connection)
-                return True
-        self._count -= 1
-        return False
-
-    def abort(self, connection: AsyncpgConnection) -> None:
-        """Terminate a connection, and wake the tasks that the server has refused a connection.
-
-        They can try again, because the server now has a free slot.
-        """
-        # asyncpg raises here if the server has already closed the connection.
-        with suppress(Exception):
-            connection.terminate()
-        self._count -= 1
-        while self._refused:
-            turn = self._refused.popleft()
-            if not turn.done():
-                turn.set_result(None)
+        self.free += 1
 
 
 @final
 class ConnectionPool:
     """A pool that opens its connections on demand."""
 
-    def __init__(self, create_pool: Callable[..., Awaitable[Any]], size: int) -> None:
-        """*create_pool* is `asyncpg.create_pool`, with the URL and options already bound."""
-        self._create_pool = create_pool
+    def __init__(
+        self,
+        connect: Callable[[], Awaitable[AsyncpgConnection]],
+        size: int,
+        *,
+        is_reserved: bool = False,
+    ) -> None:
+        """Create a pool of up to *size* connections.
+
+        Args:
+            connect: `asyncpg.connect`, with the URL and options already bound.
+            size: The largest number of open connections.
+            is_reserved: Whether to keep idle connections for ever, because a full server might
+                refuse to reopen them.
+        """
+        self._connect = connect
         self._size = size
-        self._pool: _AsyncpgPool | None = None
-        self._loop: asyncio.AbstractEventLoop | None = None
-        self._queue = _WaitQueue(size)
-        self._checked_out = _CheckedOutConnections()
-        self._borrowers = 0
+        self._is_reserved = is_reserved
         self._is_closed = False
+        self._reset(None)
         watch_forks(self)
+
+    def _reset(self, loop: asyncio.AbstractEventLoop | None) -> None:
+        """Forget all connections and waiting tasks, which work only on the loop that made them."""
+        self._loop = loop
+        self._queue = _WaitQueue(self._size)
+        # The oldest is first. We reuse the newest, so that those we no longer need grow old.
+        self._idle: deque[_IdleConnection] = deque()
+        self._idle_timer: asyncio.TimerHandle | None = None
+        self._in_use: set[AsyncpgConnection] = set()
+        # The connections that were in use at the last `expire`. They are closed when released.
+        self._expired: set[AsyncpgConnection] = set()
+        # The tasks that have a slot, but that the server has refused a connection. Each gets a
+        # released connection, or None if it should try to connect again.
+        self._refused: deque[asyncio.Future[AsyncpgConnection | None]] = deque()
 
     @property
     def is_in_use(self) -> bool:
         """Whether any task holds a connection or is waiting for one."""
-        return self._borrowers > 0
+        return self._queue.free < self._size
+
+    # ------------------------------------------------------------ checking out
 
     async def acquire(self, timeout: float) -> AsyncpgConnection:
         """Check out a connection. Return it with `release` or `abort`.
@@ -241,47 +188,117 @@ class ConnectionPool:
             TimeoutError: If no connection is opened or released for *timeout* seconds.
         """
         loop = asyncio.get_running_loop()
-        if self._pool is None or self._loop is not loop:
-            self._terminate()
-            # With `min_size=0` this await never suspends, so no other task can create a second pool
-            # meanwhile.
-            pool: _AsyncpgPool = await self._create_pool(min_size=0, max_size=self._size)
-            self._pool = pool
-            self._loop = loop
-            self._queue = _WaitQueue(self._size)
-            self._checked_out = _CheckedOutConnections()
-        self._borrowers += 1
+        if self._loop is not loop:
+            self._close_idle()
+            for abandoned in self._in_use:
+                _terminate(abandoned)
+            self._reset(loop)
+        queue = self._queue  # `_reset` may replace it while we wait
         try:
-            return await _acquire_in_turn(self._pool, self._queue, self._checked_out, timeout)
-        except BaseException as error:
-            self._borrower_left()
-            if _is_refusal(error) and not self._borrowers:
-                # The server has refused a new connection, and no task is using the pool. Our own
-                # idle connections may be using up the server's limit, so close them. Otherwise
-                # asyncpg would keep trying to connect instead of reusing them.
-                self._terminate()
+            seconds_left = await queue.enter(timeout)
+            try:
+                return self._take_idle() or await self._open_or_share(seconds_left)
+            except BaseException:
+                queue.leave()
+                raise
+        except BaseException:
+            self._finish_closing()
             raise
 
-    async def release(self, connection: AsyncpgConnection) -> None:
-        """Return a connection to the pool. It must have no open transaction."""
-        self._queue.last_answer = asyncio.get_running_loop().time()
+    def _take_idle(self) -> AsyncpgConnection | None:
+        while self._idle:
+            connection = self._idle.pop().connection
+            if not connection.is_closed():
+                self._in_use.add(connection)
+                return connection
+        return None
+
+    async def _open_or_share(self, timeout: float) -> AsyncpgConnection:
+        """Open a connection. If the server accepts no more, wait until a task releases one."""
+        async with asyncio.timeout(timeout):
+            while True:
+                if not self._refused and (connection := await self._open()):
+                    return connection
+                if connection := await self._wait_for_release() or self._take_idle():
+                    return connection
+
+    async def _open(self) -> AsyncpgConnection | None:
+        """Open a connection. Return None if the server is full, but we can wait for one of ours."""
         try:
-            if not self._checked_out.hand_over(connection) and self._pool is not None:
-                await self._pool.release(connection, timeout=_CLOSE_TIMEOUT)
-        finally:
-            self._queue.leave()
-            self._borrower_left()
+            connection = await self._connect()
+        except Exception as error:
+            if getattr(error, "sqlstate", None) != TOO_MANY_CONNECTIONS:
+                raise
+            released_meanwhile = self._take_idle()
+            if not self._in_use:
+                raise
+            return released_meanwhile
+        self._in_use.add(connection)
+        return connection
+
+    async def _wait_for_release(self) -> AsyncpgConnection | None:
+        turn: asyncio.Future[AsyncpgConnection | None] = asyncio.get_running_loop().create_future()
+        self._refused.append(turn)
+        try:
+            return await turn
+        except asyncio.CancelledError:
+            if turn in self._refused:
+                self._refused.remove(turn)
+            elif not turn.cancelled() and (connection := turn.result()) is not None:
+                self._discard(connection)
+            raise
+
+    # ------------------------------------------------------------ checking in
+
+    def release(self, connection: AsyncpgConnection) -> None:
+        """Return a connection whose last statement the server has answered."""
+        if self._loop is None or connection not in self._in_use:
+            return  # it was checked out before a fork, or on an earlier loop
+        now = self._loop.time()
+        self._queue.last_answer = now
+        if connection in self._expired or connection.is_closed() or connection.is_in_transaction():
+            self._discard(connection)
+        elif not self._hand_over(connection):
+            self._in_use.remove(connection)
+            self._idle.append(_IdleConnection(connection, now))
+            if self._idle_timer is None and not self._is_reserved:
+                self._close_old_connections(self._loop, now)
+        self._queue.leave()
+        self._finish_closing()
 
     def abort(self, connection: AsyncpgConnection) -> None:
         """Close a checked-out connection immediately, which rolls back its transaction."""
-        self._checked_out.abort(connection)
+        if connection not in self._in_use:
+            return  # it was checked out before a fork, or on an earlier loop
+        self._discard(connection)
         self._queue.leave()
-        self._borrower_left()
+        self._finish_closing()
 
-    async def expire(self) -> None:
+    def _hand_over(self, connection: AsyncpgConnection) -> bool:
+        """Pass a released connection directly to a refused task. Return False if none waits."""
+        while self._refused:
+            turn = self._refused.popleft()
+            if not turn.done():
+                turn.set_result(connection)
+                return True
+        return False
+
+    def _discard(self, connection: AsyncpgConnection) -> None:
+        """Close a connection, and wake the refused tasks, because the server now has room."""
+        _terminate(connection)
+        self._in_use.discard(connection)
+        self._expired.discard(connection)
+        while self._refused:
+            turn = self._refused.popleft()
+            if not turn.done():
+                turn.set_result(None)
+
+    # ------------------------------------------------------------ closing
+
+    def expire(self) -> None:
         """Replace all connections. When one has broken, the others usually have too."""
-        if self._pool is not None:
-            await self._pool.expire_connections()
+        self._expired = set(self._in_use)
+        self._close_idle()
 
     def open(self) -> None:
         """Undo `close`, so that idle connections are kept open again."""
@@ -293,40 +310,40 @@ class ConnectionPool:
         The pool still works afterwards, but keeps no idle connections.
         """
         self._is_closed = True
-        if not self._borrowers:
-            self._terminate()
+        self._finish_closing()
 
     def after_fork(self) -> None:
         """Forget the inherited connections without closing them, as the parent still uses them."""
-        if self._pool is not None:
-            never_finalize(self._pool)
-        self._pool = None
-        self._borrowers = 0
+        if self._loop is not None:
+            never_finalize((self._loop, self._idle, self._in_use))
+        self._reset(None)
 
-    def _borrower_left(self) -> None:
-        self._borrowers = max(0, self._borrowers - 1)  # a fork may have reset the count to 0
-        if self._is_closed and not self._borrowers:
-            self._terminate()
+    def _finish_closing(self) -> None:
+        if self._is_closed and not self.is_in_use:
+            self._close_idle()
 
-    def _terminate(self) -> None:
-        pool = self._pool
-        self._pool = None
-        if pool is not None:
-            with suppress(RuntimeError):  # the pool's event loop is already closed
-                pool.terminate()
+    def _close_idle(self) -> None:
+        while self._idle:
+            _terminate(self._idle.pop().connection)
+        if self._idle_timer is not None:
+            self._idle_timer.cancel()
+            self._idle_timer = None
+
+    def _close_old_connections(self, loop: asyncio.AbstractEventLoop, now: float) -> None:
+        """Close the connections that have been idle for too long, and set a timer for the next."""
+        self._idle_timer = None
+        while self._idle:
+            due = self._idle[0].since + _MAX_IDLE_SECONDS
+            if due > now:
+                # An empty context, so that the timer does not keep a caller's variables alive.
+                self._idle_timer = loop.call_at(
+                    due, self._close_old_connections, loop, due, context=Context()
+                )
+                return
+            _terminate(self._idle.popleft().connection)
 
 
-async def _acquire_in_turn(
-    pool: _AsyncpgPool, queue: _WaitQueue, checked_out: _CheckedOutConnections, timeout: float
-) -> AsyncpgConnection:
-    seconds_left = await queue.enter(timeout)
-    try:
-        async with asyncio.timeout(seconds_left):  # asyncpg's `timeout=` would create a task
-            return await checked_out.borrow(pool)
-    except BaseException:
-        queue.leave()
-        raise
-
-
-def _is_refusal(error: BaseException) -> bool:
-    return getattr(error, "sqlstate", None) == TOO_MANY_CONNECTIONS
+def _terminate(connection: AsyncpgConnection) -> None:
+    # asyncpg raises here if the connection has already ended, or if its event loop is closed.
+    with suppress(Exception):
+        connection.terminate()
