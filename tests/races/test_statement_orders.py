@@ -105,6 +105,8 @@ OTHER_CASES: Final[dict[str, tuple[str, list[list[str]], str]]] = {
     ),
     "a first read": ("/sqlite", [transaction(READ), [OTHER_WRITE, OTHER_WRITE]], "10001"),
     "writes in a transaction": ("/sqlite", [transaction(WRITE, WRITE), [READ]], "00100 00010"),
+    "a query without a table": ("/sqlite", [[OTHER_READ, OTHER_READ], ["SELECT 1"]], "001"),
+    "a query of a view": ("/sqlite", [[WRITE, WRITE], ["SELECT n FROM view"]], "010"),
     "all commands conflict": ("/redis", [["GET a", "GET a"], ["GET b"]], "010"),
 }
 

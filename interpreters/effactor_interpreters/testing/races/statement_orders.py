@@ -353,10 +353,7 @@ class StatementOrders(Strategy):
                 just_begun.discard(connection)
                 locked = uncommitted.pop(connection, frozenset[str]())
                 effects.append(_Effect(locked=locked, published=locked))
-            # Exclude Redis: SET only changes a setting in SQL, but it writes data in Redis.
-            elif action is ProtocolAction.FETCH_MORE_ROWS or (
-                _NO_EFFECT.match(text) and turn.database != "/redis"
-            ):
+            elif action is ProtocolAction.FETCH_MORE_ROWS or _has_no_effect(turn):
                 effects.append(_Effect())
             else:
                 effect = self._effect_of(turn)
@@ -381,6 +378,19 @@ class StatementOrders(Strategy):
         return (
             _Effect(named) if is_plain_read and turn.database != "/redis" else _Effect(named, named)
         )
+
+
+def _has_no_effect(turn: Turn) -> bool:
+    """Return whether a statement can neither see nor affect what another connection does."""
+    if turn.database == "/redis":
+        return False  # SET only changes a setting in SQL, but it writes data in Redis
+    if _NO_EFFECT.match(turn.request.text):
+        return True
+    # Django asks each new connection to SQLite for its features. On Postgres, such a query without
+    # a table may take an advisory lock.
+    words = words_of(turn.request.sql or turn.request.text)
+    is_query = turn.request.text.lower().startswith("select")
+    return turn.database == _FILE and is_query and "from" not in words
 
 
 def _is_about_to_write(
