@@ -138,6 +138,16 @@ CASES: Final[dict[str, tuple[Evidence, Remedy | None]]] = {
         fixes.OWN_COLUMNS,
     ),
     "a deleted row": (SAVED_AFTER_DELETION, fixes.NO_INSERT),
+    "a count that deletes its row at zero": (
+        evidence(
+            "SELECT * FROM t",
+            "UPDATE t SET n = 1",
+            "count(t)",
+            [row(1, 1), OTHER],
+            serial([row(1, 1), OTHER], [OTHER]),
+        ),
+        fixes.LOCK_ROW,
+    ),
     "a failed deletion": (SAVED_AFTER_DELETION._replace(concurrent=ROLLED_BACK), fixes.ONCE),
     "another row": (SKEW, fixes.LOCK_BOTH),
     "the same, reversed": (SKEW._replace(serial_runs=SKEW.serial_runs[::-1]), fixes.LOCK_BOTH),

@@ -204,9 +204,10 @@ def _gains_rows(evidence: Evidence, table: Table) -> bool:
 
 
 def _has_revived_row(evidence: Evidence, table: Table) -> bool:
-    """Return whether *table* still has a row that each sequential order deletes.
+    """Return whether *table* still has a row that a request deletes, alone and in each order.
 
-    If a request has failed, its deletion may only have been rolled back.
+    If only both requests together delete the row, as when a count reaches zero, the row was never
+    gone. If a request has failed, its deletion may only have been rolled back.
     """
     assert evidence.concurrent is not None
     before = evidence.concurrent.before.get(table.name)
@@ -214,9 +215,16 @@ def _has_revived_row(evidence: Evidence, table: Table) -> bool:
     if before is None or not table.key or has_failure:
         return False
     kept = set(before.values_of(table.key)) & set(table.values_of(table.key))
-    for run in evidence.serial_runs:
-        kept -= set(run.after_both.after[table.name].values_of(table.key))
-    return bool(kept)
+    runs = evidence.serial_runs
+    for run in runs:
+        kept -= _keys_after(run.after_both, table)
+    return any(kept - _keys_after(run.after_first, table) for run in runs)
+
+
+def _keys_after(outcome: Outcome, table: Table) -> set[object]:
+    if table.name not in outcome.after:
+        return set()
+    return set(outcome.after[table.name].values_of(table.key))
 
 
 def _remedy_for_new_row(evidence: Evidence, stale: StaleRead, table: Table) -> Remedy | None:
