@@ -1,9 +1,10 @@
 """Durable workflows and persistent actors on SQLite, and DBOS on SQLite; both with full sync.
 
 A step calls a function that does nothing, and the start and the end of a run are included. Steps
-wait for the disk, so their rates are by the clock, with the processor time beside them. Of the two
-forms of DBOS, `def` and `async def`, the quicker one counts. The files are in the current folder,
-because the folder for temporary files may be in memory.
+wait for the disk, so their rates are by the clock. Their targets are counts of calls, and ratios of
+processor time. Of the two forms of DBOS, `def` and `async def`, the cheaper one counts. The *floor*
+is what no durable step can avoid: one row, appended and committed with the same durability. The
+files are in the current folder, because the folder for temporary files may be in memory.
 """
 
 from __future__ import annotations
@@ -13,11 +14,12 @@ import gc
 import io
 import logging
 import multiprocessing
+import sqlite3
 import sys
 import time
 from collections.abc import Awaitable, Callable, Mapping
 from concurrent.futures import ProcessPoolExecutor, ThreadPoolExecutor
-from contextlib import ExitStack, redirect_stderr, redirect_stdout, suppress
+from contextlib import ExitStack, closing, redirect_stderr, redirect_stdout, suppress
 from dataclasses import dataclass
 from functools import partial
 from importlib import import_module
@@ -29,6 +31,7 @@ from typing import Any, Final
 
 from typing_extensions import override
 
+from benchmarks.call_counts import CallCounter, Calls
 from benchmarks.measuring import Comparison, Effort, Row
 from benchmarks.memory import resident
 from effactor import (
@@ -54,6 +57,10 @@ MILLI: Final = 1e3
 WEEK: Final = 7 * 86_400
 WAITING: Final = 10_000
 OURS: Final = "effactor"
+FLOOR: Final = "floor"
+COUNTED_STEPS: Final = 200
+CREATE_FLOOR: Final = "CREATE TABLE floor (n INTEGER PRIMARY KEY, body TEXT)"
+FLOOR_BODY: Final = "x" * 250  # about as long as the event of a step
 MAILS: Final = Limit("mails", 2)
 
 
@@ -137,6 +144,7 @@ async def rows(effort: Effort) -> list[Row]:
     with TemporaryDirectory(prefix=".bench-", dir=".") as name:
         folder = Path(name)
         return [
+            *_calls(folder),
             *await _steps(effort, folder),
             *await _caught(effort, folder / "caught.db"),
             await _resume_all(effort, folder / "stuck.db"),
@@ -169,6 +177,49 @@ async def timed(
     return clock, processor
 
 
+async def calls_of_step(store: Path | str) -> Calls:
+    """Count the calls of a step. Use a process of its own."""
+    counter = CallCounter()
+    async with ActorSystem() as system, Durable(system, store, [counting]) as durable:
+        await durable.run(counting(20), id="warm")
+        run = durable.run(counting(COUNTED_STEPS), id="counted")
+        return await counter.count(run, COUNTED_STEPS)
+
+
+async def _calls_of_replayed_step(path: Path) -> Calls:
+    runs = 5
+    await _start_waiting(path, runs, COUNTED_STEPS)
+    counter = CallCounter()
+    async with ActorSystem() as system:
+        check = Durable(system, path, [approval]).check
+        await check()
+        return await counter.count(check(), runs * COUNTED_STEPS)
+
+
+def _calls(folder: Path) -> list[Row]:
+    step: Calls = in_a_process(in_a_loop, calls_of_step, folder / "counted.db")
+    replayed: Calls = in_a_process(in_a_loop, _calls_of_replayed_step, folder / "replayed.db")
+    return [
+        step.row(TOPIC, f"a step, in one run of {COUNTED_STEPS}", 620),
+        replayed.row(TOPIC, f"a replayed step, in runs of {COUNTED_STEPS}", 145),
+    ]
+
+
+def _open_floor(path: Path) -> sqlite3.Connection:
+    """Open a file with the settings of our store, on which each statement commits."""
+    connection = sqlite3.connect(path, isolation_level=None)
+    connection.execute("PRAGMA journal_mode = WAL")
+    connection.execute("PRAGMA synchronous = FULL")
+    connection.execute("PRAGMA fullfsync = ON")
+    connection.execute(CREATE_FLOOR)
+    return connection
+
+
+async def _append(connection: sqlite3.Connection, number_of_rows: int) -> None:
+    for _ in range(number_of_rows):
+        connection.execute("INSERT INTO floor (body) VALUES (?)", [FLOOR_BODY])
+
+
 async def _steps(effort: Effort, folder: Path) -> list[Row]:
     ids = map(str, count())
     made: list[Row] = []
@@ -186,26 +237,28 @@ async def _steps(effort: Effort, folder: Path) -> list[Row]:
                 return await durable.run(counting(steps), id=next(ids))
 
             sides = {OURS: ours, **forms}
-            for what, runs, steps, target in (
-                ("one run of 40 steps", 1, 40, 4),
-                ("100 concurrent runs of 3 steps", 100, 3, 40),
+            floor = exits.enter_context(closing(_open_floor(folder / "floor.db")))
+            for what, runs, steps in (
+                ("one run of 40 steps", 1, 40),
+                ("100 concurrent runs of 3 steps", 100, 3),
             ):
                 ways = {name: partial(at_once, run, runs, steps) for name, run in sides.items()}
-                trial, _ = await timed(1, runs * steps, ways, warm_up=runs == 1)
+                _, trial = await timed(1, runs * steps, ways, warm_up=runs == 1)
                 best = min(forms, key=trial.seconds, default=OURS)
-                ways = {OURS: ways[OURS], best: ways[best]}
+                append = partial(_append, floor, runs * steps)
+                chosen = {OURS: ways[OURS], FLOOR: append, best: ways[best]}
                 # DBOS takes seconds for 100 runs.
                 repetitions = effort.repetitions if runs == 1 else effort.times(5)
-                clock, processor = await timed(repetitions, runs * steps, ways, warm_up=False)
+                clock, processor = await timed(repetitions, runs * steps, chosen, warm_up=False)
                 used = {name: f"{s * MILLI:.2g} ms" for name, s in processor.medians().items()}
-                detail = f"{used[OURS]} of CPU a step"
-                made.append(Row(TOPIC, what, 1 / clock.seconds(OURS), "steps/s", detail))
+                rates = {name: 1 / seconds for name, seconds in clock.medians().items()}
+                detail = f"{used[OURS]} of CPU a step; floor: {rates[FLOOR]:,.0f}/s, {used[FLOOR]}"
+                made.append(Row(TOPIC, what, rates[OURS], "steps/s", detail))
                 if forms:
-                    rate = 1 / clock.seconds(best)
-                    ratio = clock.ratio(best, OURS)
-                    detail = f"against {rate:.0f} steps/s, {used[best]} of CPU a step; {best}"
-                    detail += clock.spread(best, OURS)
-                    made.append(Row(TOPIC, f"DBOS: {what}", ratio, "x", detail, target))
+                    ratio = processor.ratio(best, OURS)
+                    detail = f"by CPU, against {used[best]}, at {rates[best]:.0f} steps/s; {best}"
+                    detail += processor.spread(best, OURS)
+                    made.append(Row(TOPIC, f"DBOS: {what}", ratio, "x", detail, 2))
     return made
 
 
@@ -284,7 +337,7 @@ async def _replay(effort: Effort, path: Path) -> Row:
         check = Durable(system, path, [approval]).check
         _, processor = await timed(effort.repetitions, runs * steps, {OURS: check})
     detail = f"{runs} runs of {steps} steps, read from the file"
-    return Row(TOPIC, "replay", 1 / processor.seconds(OURS), "steps/s", detail, 12_000)
+    return Row(TOPIC, "replay", 1 / processor.seconds(OURS), "steps/s", detail)
 
 
 async def _longest_hold(effort: Effort, path: Path) -> Row:

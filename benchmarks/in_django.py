@@ -1,19 +1,27 @@
-"""A Django project on Postgres: a start from a view, an `@atomic` step, and a backlog.
+"""A Django project on Postgres: starts from views, an import, an `@atomic` step, and a backlog.
 
 Processor time is that of the process and of the server together. The view inserts a row in a
 transaction, on a connection that stays open. We start the run in that transaction. DBOS takes no
 connection of Django, so its client enqueues after the commit. No worker runs meanwhile.
+
+An import starts many runs in one transaction. Its time lasts until all of them are in the table of
+runs, so it includes the work that is left for after the commit. The delay of a first step is by the
+clock, from just before the commit, with an idle worker in another process.
 
 Each sample has a process of its own, because Django can be configured only once.
 """
 
 from __future__ import annotations
 
+import multiprocessing
 import sys
 import time
 from collections.abc import Callable
 from importlib import import_module
 from importlib.util import find_spec
+from multiprocessing.connection import Connection
+from random import Random
+from statistics import median
 from typing import Any, Final
 from urllib.parse import urlsplit
 
@@ -27,12 +35,14 @@ from benchmarks.durable import MILLI, OURS, in_a_loop, in_a_process
 from benchmarks.measuring import Comparison, Effort, Row
 from benchmarks.on_postgres import SETTINGS, Server, support
 from benchmarks.transactions import DBOS, STEPS
-from effactor import Do, Timeout, free_thread, program
+from effactor import Do, Timeout, free_call, free_thread, program
 from effactor.django import atomic, durable, worker
 
 TOPIC = "django"
 
 VIEWS: Final = 300
+IMPORTED: Final = 400
+FIRST_STEPS: Final = 100
 BACKLOG: Final = 300
 STEP_SECONDS: Final = 10
 STEP_TARGET: Final = 1.2
@@ -68,7 +78,16 @@ def slow() -> Do[int, Timeout]:
     return (yield from free_thread(charge).timeout(3 * STEP_SECONDS))
 
 
-def _set_up(server: Server, **options: object) -> None:
+def read_clock() -> float:
+    return time.monotonic()  # which all processes of a machine share
+
+
+@program
+def first_step() -> Do[float]:
+    return (yield from free_call(read_clock))
+
+
+def _configure(server: Server, **options: object) -> None:
     url = urlsplit(server.url)
     database = {
         "ENGINE": "django.db.backends.postgresql",
@@ -85,6 +104,10 @@ def _set_up(server: Server, **options: object) -> None:
         EFFACTOR_WORKFLOWS=[__name__],
     )
     django.setup()
+
+
+def _set_up(server: Server, **options: object) -> None:
+    _configure(server, **options)
     call_command("migrate", verbosity=0)
     _execute("CREATE TABLE account AS SELECT 0 AS cents")
 
@@ -112,6 +135,59 @@ def _cost_of_view(side: str, server: Server) -> float:
     for number in range(VIEWS):
         view(str(number))
     return (server.processor_time() - before) / VIEWS
+
+
+def _cost_of_import(server: Server) -> float:
+    _set_up(server)
+    with worker():  # as in any service that has run once
+        pass
+
+    def import_runs(ids: list[str]) -> None:
+        with transaction.atomic():
+            for run in ids:
+                durable.start(save_up(1), id=run)
+        durable.runs(limit=1)  # without a worker, a reader admits the committed starts
+
+    import_runs([f"warm-{number}" for number in range(20)])
+    before = server.processor_time()
+    import_runs([str(number) for number in range(IMPORTED)])
+    cost = server.processor_time() - before
+    if _execute("SELECT count(*) FROM effactor.effactor_runs") != 20 + IMPORTED:
+        raise AssertionError("not each start was admitted")
+    return cost
+
+
+def _work(server: Server, parent: Connection) -> None:
+    """Say when the worker has started, and run it until the parent answers."""
+    _configure(server)
+    with worker():
+        parent.send("started")
+        parent.recv()
+
+
+def _delay_of_first_step(server: Server, runs: int) -> float:
+    """Return the median time from the commit of a start to the first step of its run."""
+    _set_up(server)
+    context = multiprocessing.get_context("spawn")
+    child, parent = context.Pipe()
+    process = context.Process(target=_work, args=[server, parent], daemon=True)
+    process.start()
+    parent.close()  # so that `recv` raises if the worker dies
+    child.recv()
+    random = Random(0)
+    commits: dict[str, float] = {}
+    for run in map(str, range(runs)):
+        with transaction.atomic():
+            durable.start(first_step(), id=run)
+            commits[run] = read_clock()
+        # The pauses vary, so that the commits fall anywhere between two polls of the worker.
+        time.sleep(random.uniform(0.05, 0.15))
+    # Ask for the results only after the last polls, because a reader admits starts for the worker.
+    time.sleep(1)
+    delays: list[float] = [durable.result(run) - commit for run, commit in commits.items()]
+    child.send("stop")
+    process.join()
+    return median(delays)
 
 
 def _cost_of_step(side: str, server: Server) -> float:
@@ -146,6 +222,7 @@ async def rows(effort: Effort) -> list[Row]:
         sides = [OURS]
     views = Comparison({side: [] for side in sides}, {})
     steps = Comparison({OURS: [], POOLED: [], UNPOOLED: []}, {})
+    imports: list[float] = []
     with support("postgres_node").new_postgres(settings=SETTINGS) as node:
 
         def new_server() -> Server:
@@ -154,10 +231,12 @@ async def rows(effort: Effort) -> list[Row]:
         for _ in range(effort.repetitions):
             for side in sides:
                 views.samples[side].append(in_a_process(_cost_of_view, side, new_server()))
+            imports.append(in_a_process(_cost_of_import, new_server()))
             of_session = in_a_process(in_a_loop, transactions.cost_of, OURS, new_server())
             steps.samples[OURS].append(of_session)
             for side in POOLED, UNPOOLED:
                 steps.samples[side].append(in_a_process(_cost_of_step, side, new_server()))
+        delay = in_a_process(_delay_of_first_step, new_server(), effort.times(FIRST_STEPS))
         backlog = in_a_process(_backlog, new_server(), effort.times(BACKLOG))
     what = "a view that inserts a row and starts a run"
     made = [Row(TOPIC, what, views.seconds(OURS) * MILLI, "ms", "of CPU")]
@@ -165,6 +244,9 @@ async def rows(effort: Effort) -> list[Row]:
         detail = f"against {views.seconds(DBOS) * MILLI:.3g} ms"
         detail += views.spread(DBOS, OURS)
         made.append(Row(TOPIC, f"DBOS: {what}", views.ratio(DBOS, OURS), "x", detail, 1))
+    what = f"an import of {IMPORTED} starts, until they are admitted"
+    made.append(Row(TOPIC, what, median(imports), "s", "of CPU"))
+    made.append(Row(TOPIC, "from a commit to the first step", delay * MILLI, "ms", "the median"))
     for side in POOLED, UNPOOLED:
         detail = f"{steps.seconds(side) * MILLI:.3g} ms against {steps.seconds(OURS) * MILLI:.3g}"
         what = f"an @atomic {side}, over a @transaction"

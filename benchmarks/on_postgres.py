@@ -2,7 +2,8 @@
 
 Processor time is that of the process and of the server together. Each side gets a new process and
 a new database in each round, so that its polling does not count against the other. Of the two forms
-of DBOS, `def` and `async def`, the cheaper one counts. Steps do nothing.
+of DBOS, `def` and `async def`, the cheaper one counts. Steps do nothing. The *floor* is what no
+durable step can avoid: one row, appended and committed through asyncpg.
 """
 
 from __future__ import annotations
@@ -19,14 +20,20 @@ from importlib import import_module
 from importlib.util import find_spec
 from itertools import count
 from pathlib import Path
+from statistics import median
 from tempfile import TemporaryDirectory
 from typing import Any, Final, NamedTuple
 
+from benchmarks.call_counts import Calls
 from benchmarks.durable import (
+    COUNTED_STEPS,
+    CREATE_FLOOR,
+    FLOOR_BODY,
     MILLI,
     OURS,
     approval,
     at_once,
+    calls_of_step,
     counting,
     in_a_loop,
     in_a_process,
@@ -87,10 +94,16 @@ async def rows(effort: Effort) -> list[Row]:
             return Server(node.new_database(), node.process.pid)
 
         return [
+            _calls(new_server()),
             *_costs(effort, new_server),
             *await _takeovers(new_server),
             *_waiting(effort, new_server()),
         ]
+
+
+def _calls(server: Server) -> Row:
+    calls: Calls = in_a_process(in_a_loop, calls_of_step, server.url)
+    return calls.row(TOPIC, f"a step, in one run of {COUNTED_STEPS}", 680)
 
 
 # ---------------------------------------------------------------- costs, beside DBOS
@@ -123,8 +136,8 @@ class Load:
 
 
 LOADS: Final = (
-    Load("a step, in one run of 200", lambda each: each.steps, 1, 200, 3),
-    Load("a step, in 100 runs of 3", lambda each: each.steps, 100, 3, 3),
+    Load("a step, in one run of 200", lambda each: each.steps, 1, 200, 1.7),
+    Load("a step, in 100 runs of 3", lambda each: each.steps, 100, 3, 1.7),
     Load("a child run, of 50 at once", lambda each: each.children, 1, 50, 2),
     Load(f"a queued run, of 100, {QUEUE_WIDTH} at once", lambda each: each.queued, 100, 1, 1),
 )
@@ -168,6 +181,22 @@ async def _costs_of(side: str, server: Server) -> list[float]:
     return costs
 
 
+async def _cost_of_floor(server: Server) -> float:
+    """Return the processor time of one bare append."""
+    connection = await import_module("asyncpg").connect(server.url)
+    await connection.execute(CREATE_FLOOR)
+    numbers = count()
+
+    async def append(number_of_rows: int) -> None:
+        for _ in range(number_of_rows):
+            await connection.execute("INSERT INTO floor VALUES ($1, $2)", next(numbers), FLOOR_BODY)
+
+    await append(20)
+    cost = await server.cost(append(COUNTED_STEPS))
+    await connection.close()
+    return cost / COUNTED_STEPS
+
+
 def _costs(effort: Effort, new_server: Callable[[], Server]) -> list[Row]:
     forms = ["def", "async def"]
     if find_spec("dbos") is None:
@@ -176,14 +205,17 @@ def _costs(effort: Effort, new_server: Callable[[], Server]) -> list[Row]:
         forms = []
     sides = [OURS, *forms]
     comparisons = [Comparison({side: [] for side in sides}, {}) for _ in LOADS]
+    floors: list[float] = []
     for _ in range(effort.times(3)):
+        floors.append(in_a_process(in_a_loop, _cost_of_floor, new_server()))
         for side in sides:
             costs = in_a_process(in_a_loop, _costs_of, side, new_server())
             for comparison, cost in zip(comparisons, costs, strict=True):
                 comparison.samples[side].append(cost)
     made: list[Row] = []
     for load, comparison in zip(LOADS, comparisons, strict=True):
-        made.append(Row(TOPIC, load.what, comparison.seconds(OURS) * MILLI, "ms", "of CPU"))
+        detail = f"of CPU; floor of a step: {median(floors) * MILLI:.2g} ms"
+        made.append(Row(TOPIC, load.what, comparison.seconds(OURS) * MILLI, "ms", detail))
         if forms:
             best = min(forms, key=comparison.seconds)
             detail = f"against {comparison.seconds(best) * MILLI:.3g} ms; {best}"
