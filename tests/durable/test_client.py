@@ -330,11 +330,10 @@ def test_an_error_of_our_statements_leaves_the_transaction_usable(
     holder = connect()
     connection = connect()
     with client_of(postgres_url) as client:
-        client.start(waiting(), id="r")
-        client.signal("r", "go", connection=holder)
+        client.start(waiting(), id="r", connection=holder)
         execute(connection, "CREATE TABLE public.orders (); SET LOCAL lock_timeout = 1")
         with pytest.raises(connection.OperationalError, match="lock timeout"):
-            client.signal("r", "go", connection=connection)
+            client.start(waiting(), id="r", connection=connection)
         connection.commit()
     assert postgres_server.sql("SELECT count(*) FROM public.orders", postgres_url) == ["0"]
 

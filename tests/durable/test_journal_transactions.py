@@ -264,7 +264,7 @@ def test_marks_are_stored_with_the_events(tables: DirectTables, write: Write) ->
 
 def test_the_starts_of_new_runs_are_stored_without_waits(tables: DirectTables) -> None:
     tables.insert("runs", id="s")
-    tables.write(journal.write_starts({"s": CALL}, STARTED))
+    tables.write(journal.write_one_for_each({"s": journal.start_event(CALL, STARTED)}))
     assert events_of(tables, "s") == [START]
     assert tables.column("events", "waits") == ["[]", "[]"]
 

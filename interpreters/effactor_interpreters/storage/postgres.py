@@ -27,7 +27,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Final, NamedTuple, TypeVar, final
 
 from effactor._internal.arguments import import_optional
-from effactor_interpreters.storage.database import POLL_INTERVAL, CommitUnknown, Hints
+from effactor_interpreters.storage.database import POLL_INTERVAL, CommitUnknown, DataRejected, Hints
 from effactor_interpreters.storage.errors import StoreFailed
 from effactor_interpreters.storage.postgres_hints import NotifyHints
 from effactor_interpreters.storage.postgres_migrations import (
@@ -115,6 +115,8 @@ _ADVICE: Final = {
 _CONNECTION_ENDED: Final = ("08", "57P", "25P03")
 # SQLSTATE prefixes that are worth a retry: conflict or deadlock, lack of resources, cancellation.
 _TRANSIENT: Final = ("40", "53", "57")
+# SQLSTATE prefixes which blame the data: a bad value, a violated constraint, an exceeded size.
+_BAD_DATA: Final = ("22", "23", "54")
 
 
 def sqlstate_of(error: BaseException | None) -> str | None:
@@ -429,6 +431,7 @@ class PostgresDatabase:
                 return await self._attempt(pool, make, begins=begins, is_repeatable=is_repeatable)
             except _DriverError as error:
                 reason = error.reason
+                is_bad_data = error.sqlstate.startswith(_BAD_DATA)
                 if self._needs_migration(error.sqlstate):
                     reason = self._migration_advice()
                 may_repeat = error.is_transient and (is_repeatable or not error.may_be_committed)
@@ -446,6 +449,8 @@ class PostgresDatabase:
         # password.
         if may_be_committed and (begins or not is_repeatable):
             raise CommitUnknown(self.path, f"{reason}; the change may have been stored")
+        if is_bad_data:
+            raise DataRejected(self.path, reason)
         raise StoreFailed(self.path, reason)
 
     async def _attempt(

@@ -69,6 +69,13 @@ _SPELLINGS: Final = {
     # `AT_MOST_NOW` caps a timestamp at the server's current time. Otherwise, a process whose clock
     # is ahead would delay work that should be due immediately.
     "AT_MOST_NOW": _Spelling(f"least(%::float8, {_SERVER_TIME})", "%"),
+    "IS_SERIALIZABLE": _Spelling(
+        "(current_setting('transaction_isolation') = 'serializable')", "false"
+    ),
+    # A flag has a name with a dot. It lasts until its transaction or savepoint is rolled back, or
+    # until the commit. SQLite has no flags.
+    "SET_FLAG": _Spelling("set_config(%, 'on', true)", "%"),
+    "HAS_FLAG": _Spelling("coalesce(current_setting(%, true) = 'on', false)", "(% IS NULL)"),
     "SERIAL": _Spelling(
         "bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY", "INTEGER PRIMARY KEY AUTOINCREMENT"
     ),

@@ -1,8 +1,8 @@
 """`UserConnection`: runs our SQL inside a user's open transaction, passed as `connection=`.
 
 Our statements run in a savepoint, so a failure leaves the user's transaction usable. They change no
-session settings, and neither commit nor roll back. Database errors are raised as the exceptions of
-the user's library, so that the user's retry logic recognizes them.
+setting of the user's, and neither commit nor roll back. Database errors are raised as the
+exceptions of the user's library, so that the user's retry logic recognizes them.
 
 No database library is imported here: if the user has a connection, its library is already loaded.
 """

@@ -270,7 +270,7 @@ CREATE TABLE migrations (
     statement bigint,
     PRIMARY KEY (migration, statement)
 ) WITHOUT ROWID;
-INSERT INTO "migrations" VALUES(1,36);
+INSERT INTO "migrations" VALUES(1,40);
 CREATE TABLE outbox (
     sender text ,
     receiver text ,
@@ -322,6 +322,22 @@ INSERT INTO "replies" VALUES('card/bob','bob/own/-1',946684898.5,'Charge a1d0946
 INSERT INTO "replies" VALUES('card/ada','ada/own/-1',946684898.5,'Charge a1d0946c83e9b598','{"$failed":{"$released_runs:DeclinedError":{"!args":["code 1"],".code":1}}}');
 INSERT INTO "replies" VALUES('card/bob','unrecorded/1cd2d760/2',946684899.5,'Charge 898f8e424a3839f5','{"$ok":12}');
 INSERT INTO "replies" VALUES('card/ada','messages/cf32704e/2',946684899.5,'Charge 898f8e424a3839f5','{"$ok":12}');
+CREATE TABLE requests (
+    n INTEGER PRIMARY KEY AUTOINCREMENT,
+    run text  NOT NULL,
+    at float8,
+    kind text,
+    name text,
+    body text,
+    link text,
+    key text,
+    seed text,
+    program text,
+    call text,
+    digest text,
+    call_body text,
+    error text
+);
 CREATE TABLE rests (
     n INTEGER PRIMARY KEY AUTOINCREMENT,
     limit_name text ,
@@ -423,6 +439,12 @@ CREATE INDEX runs_owned ON runs (owner) WHERE owner IS NOT NULL;
 CREATE INDEX runs_by_start ON runs (started, id);
 CREATE INDEX runs_by_state ON runs (state, started, id);
 CREATE INDEX runs_by_program ON runs (program, state, started, id);
+CREATE INDEX requests_of_run ON requests (run, n)
+    WHERE error IS NULL;
+CREATE INDEX requests_line ON requests (kind, n)
+    WHERE error IS NULL;
+CREATE UNIQUE INDEX requests_start ON requests (run)
+    WHERE kind = 'start' AND error IS NULL;
 CREATE INDEX rounds_failed ON rounds (failed_at)
     WHERE failed_at IS NOT NULL;
 CREATE INDEX children_of_parent ON children (parent);

@@ -127,6 +127,7 @@ class RunsApp:
                 raise _unreadable_address()
             with redact_with(self._redact):
                 try:
+                    await self._admit_committed_calls(request.query_params.get("id", ""))
                     return await endpoint(request)
                 except NoSuchRun as error:
                     return error_page(404, str(error))
@@ -134,6 +135,13 @@ class RunsApp:
                     return error_page(503, str(error))
 
         return answer
+
+    async def _admit_committed_calls(self, run: str) -> None:
+        """Let a page show what users have committed, for its *run* or else for all runs."""
+        if run:
+            await self._engine.admitter.admit(run)
+        else:
+            await self._engine.admitter.admit_all()
 
     async def _user(self, request: Request, action: Action) -> str | None:
         answer = self._allow(request, action)

@@ -14,6 +14,8 @@ These modules define SQL transactions, and do no I/O:
   timeout; how many unread signals a run holds
 * `commands`: any process creates, repairs, terminates and prunes runs; a start with a used id
 * `rounds`: a signal with `start=` begins a run under a used id; when the next round begins
+* `request_table`: a start or a signal with `connection=` only leaves a request; what still waits
+* `admission`: performs the committed requests, or sets them aside
 * `routing`: which replica takes which workflow, with `only=`; workflows that have no worker
 * `run_formats`: keeps an earlier release away from the runs that it cannot read
 * `children`: runs start and cancel other runs, and get their outcomes
@@ -25,6 +27,7 @@ These modules define SQL transactions, and do no I/O:
 These modules execute the transactions:
 
 * `engine`: the `Engine`, which implements the methods of `Durable`; opening, suspending and closing
+* `admitter`: who admits requests, and when; batches for imports
 * `replica_leases`: a process's lease, which is a file lock or a row; its renewal and its end
 * `replica`: claims runs while the lease lasts; how many runs are in memory, the capacity that is
   reserved for started runs, and how long an idle run stays in memory

@@ -69,8 +69,8 @@ def start_all(starts: Sequence[ChildStart], now: float) -> Transaction[set[str]]
     """
     # If several starts use the same id, iterating in reverse makes the first start win.
     first_by_id = {start.new.id: start for start in reversed(starts)}
-    calls = {run: start.new.call for run, start in first_by_id.items()}
-    started = [first_by_id[run] for run in (yield from commands.create_all(calls, now))]
+    new_runs = [commands.NewRun(run, start.new.call, now) for run, start in first_by_id.items()]
+    started = [first_by_id[run] for run in (yield from commands.create_all(new_runs))]
     rows = [(start.new.id, start.parent, start.step, start.is_awaited) for start in started]
     yield from execute_many(_INSERT_CHILD, rows)
     steps = {start.step for start in started}

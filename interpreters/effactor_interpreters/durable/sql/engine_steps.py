@@ -55,6 +55,7 @@ if TYPE_CHECKING:
     from effactor.coordination._limit import Limit
     from effactor_interpreters.durable.performer import StepOutcome
     from effactor_interpreters.durable.programs import Programs
+    from effactor_interpreters.durable.sql.admitter import Admitter
     from effactor_interpreters.durable.sql.inbox import StoredItem
     from effactor_interpreters.durable.steps import DurableStep
     from effactor_interpreters.storage.database import Database
@@ -74,6 +75,9 @@ class StepHost(Protocol):
 
     @property
     def database(self) -> Database: ...
+
+    @property
+    def admitter(self) -> Admitter: ...
 
     def now(self) -> float:
         """Return the seconds since 1970."""
@@ -174,6 +178,8 @@ class EngineSteps:
     async def _commit_first_steps(self, queue: _StepQueue) -> None:
         steps = list(islice(queue.steps, _STEPS_PER_COMMIT))
         database = self._host.database
+        # If a user has committed a start of the same id, that start goes first.
+        await self._host.admitter.admit(*_chosen_ids(steps))
         try:
             committed = await database.write(partial(self._perform_all, steps), is_repeatable=True)
         except BaseException:
@@ -257,6 +263,12 @@ class EngineSteps:
             outcomes[request.key] = outcome._replace(own_permit_reason=reasons.get(request.key, ""))
         arrivals = yield from _send_permits(changes.grants, values, now)
         return _CommittedSteps(outcomes, arrivals)
+
+
+def _chosen_ids(steps: list[_QueuedStep]) -> list[str]:
+    """List the ids that workflows have passed as `id=`. Nobody else knows a generated id yet."""
+    operations = [queued.step.operation for queued in steps]
+    return [each.id for each in operations if isinstance(each, StartRun) and each.id is not None]
 
 
 def _own_permit_reasons(

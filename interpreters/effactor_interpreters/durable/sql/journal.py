@@ -409,7 +409,7 @@ def finish(
 def finish_before_beginning(runs: list[str], ending: Ending, now: float) -> Transaction[None]:
     """End runs that no worker has started, and empty their inboxes. Their rows must be locked."""
     if runs:
-        yield from _write_one_for_each(dict.fromkeys(runs, ending.as_event(1, now)))
+        yield from write_one_for_each(dict.fromkeys(runs, ending.as_event(1, now)))
         yield from execute("DELETE FROM effactor_inbox WHERE run {IN $1}", runs)
         yield from execute_many(_END_RUN, [(run, ending.state, now, ending.reason) for run in runs])
 
@@ -422,12 +422,8 @@ def write_events(run: str, events: Sequence[JournalEvent], waits: str = "[]") ->
     yield from upgrade_format(run, events)
 
 
-def write_starts(calls: Mapping[str, ProgramCall], now: float) -> Transaction[None]:
-    """Store the start events of new runs. *calls* maps each run id to its call."""
-    yield from _write_one_for_each({run: start_event(call, now) for run, call in calls.items()})
-
-
-def _write_one_for_each(events: Mapping[str, JournalEvent]) -> Transaction[None]:
+def write_one_for_each(events: Mapping[str, JournalEvent]) -> Transaction[None]:
+    """Store one event for each run id. The runs must be new, or their rows must be locked."""
     yield from execute_many(_WRITE_EVENT, [_row(run, event, "[]") for run, event in events.items()])
     for run, event in events.items():
         yield from upgrade_format(run, [event])

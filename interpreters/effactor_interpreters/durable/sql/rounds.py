@@ -73,6 +73,11 @@ _BEGIN_AFTER_PAUSE: Final = f"""
 _BEGIN_AT_ONCE: Final = f"""
     UPDATE effactor_runs SET {_ROUND_BEGINS}, first_generation = generation WHERE id = $1
 """  # noqa: S608 - of constants
+_READ_NEXT_START: Final = """
+    SELECT later.program, later.call, later.digest, body
+    FROM effactor_rounds AS later JOIN effactor_runs ON id = run
+    WHERE run = $1 AND state <> 'cancelled' AND next_round <> 'no'
+"""
 _STORE_START: Final = """
     INSERT INTO effactor_rounds (run, program, call, digest, body) VALUES ($1, $2, $3, $4, $5)
     ON CONFLICT (run) DO UPDATE SET program = $2, call = $3, digest = $4, body = $5
@@ -126,16 +131,19 @@ _FIND_OLD_KEY: Final = f"""
 """  # noqa: S608 - of constants
 
 
-class _LockedRun(NamedTuple):
+class LockedRun(NamedTuple):
+    """The columns of a run that decide where a signal goes."""
+
     call: str
     is_unfinished: bool
     next_round: str | None
     inbox_count: int
 
 
-def _lock(run: str) -> Transaction[_LockedRun | None]:
+def lock(run: str) -> Transaction[LockedRun | None]:
+    """Lock the run's row until the commit. Return None if the run does not exist."""
     rows = yield from execute(_LOCK_RUN, run)
-    return readable(_LockedRun(*rows[0])) if rows else None
+    return readable(LockedRun(*rows[0])) if rows else None
 
 
 def no_rounds_error(run: str, call_text: str) -> ValueError:
@@ -172,16 +180,34 @@ def deliver(
     else:
         yield from execute(_BEGIN_AFTER_PAUSE, run, call.name, text, call.digest, now, number)
         yield from journal.delete([run])
-        yield from journal.write_starts({run: call}, now)
+        yield from journal.write_one_for_each({run: journal.start_event(call, now)})
     yield from inbox.insert(run, [item.numbered(number, now)])
     return DeliveryOutcome(is_stored=True, number=number, has_begun_round=True)
 
 
-def _lock_or_create(run: str, call: ProgramCall, now: float) -> Transaction[_LockedRun | None]:
+def deliver_after_end(
+    item: NewItem, key: str | None, ended: LockedRun, seed: str, now: float
+) -> Transaction[None]:
+    """Store a signal without `start=`, whose round has ended between the call and its commit.
+
+    Like a signal that came just before the end, it begins the next round. If the round was
+    cancelled or terminated, it waits for a signal with `start=`. The id must not have had *key*.
+    """
+    for start in (yield from execute(_READ_NEXT_START, item.run)):
+        yield from deliver(item, key, readable(ProgramCall(*start)), seed, now)
+        return
+    number = ended.inbox_count + 1
+    if key is not None:
+        yield from inbox.add_key(item, number, key, now)
+    yield from execute("UPDATE effactor_runs SET inbox_count = $2 WHERE id = $1", item.run, number)
+    yield from inbox.insert(item.run, [item.numbered(number, now)])
+
+
+def _lock_or_create(run: str, call: ProgramCall, now: float) -> Transaction[LockedRun | None]:
     """Lock and return the run's row. If the run does not exist, create it and return None."""
     # The loop repeats if another sender creates the run between the two statements.
-    while (found := (yield from _lock(run))) is None:
-        if (yield from commands.create_all({run: call}, now)):
+    while (found := (yield from lock(run))) is None:
+        if (yield from commands.create_all([commands.NewRun(run, call, now)])):
             return None
     return found
 
@@ -214,7 +240,7 @@ def end(update: journal.RunUpdate, ended: RoundEnd, now: float) -> Transaction[l
     run = update.ownership.run
     # We need not check here that we still own the run. The `journal` functions below check it, and
     # roll back the whole transaction if we do not.
-    found = yield from _lock(run)
+    found = yield from lock(run)
     start = yield from _close_round(run, ended.ending, now)
     yield from inbox.delete(run, update.inbox_fed)
     update = update._replace(inbox_fed=[])
@@ -257,7 +283,7 @@ def prepare_termination(run: str, ending: Ending, now: float) -> Transaction[boo
 
     Return False, and do nothing, if *run* is not an unfinished round.
     """
-    found = yield from _lock(run)
+    found = yield from lock(run)
     if found is None or found.next_round is None or not found.is_unfinished:
         return False
     unread: list[JournalEvent] = []

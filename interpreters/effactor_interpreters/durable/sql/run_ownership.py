@@ -178,15 +178,20 @@ _CLAIM_BEGUN: Final = _claim_where(_HAS_BEGUN)
 _CLAIM_NEW: Final = _claim_where(_IS_NEW)
 _CLAIM_BEGUN_OF_PROGRAM: Final = _claim_where(in_queue("$4", is_new=False))
 _CLAIM_NEW_OF_PROGRAM: Final = _claim_where(in_queue("$4", is_new=True))
-# The poll queries return three kinds of rows:
+# The poll queries return four kinds of rows:
 # - (NULL, next wake of started runs, next wake of new runs, workflow) for a queue;
 # - (id, inbox count, NULL, NULL) for one of our runs that has new inbox items;
-# - (id, 0, NULL, NULL) for one of our runs that was terminated.
+# - (id, 0, NULL, NULL) for one of our runs that was terminated;
+# - ('', NULL, NULL, NULL) if users' transactions have left requests. No run has the empty id.
 _POLL_OWN_RUNS: Final = """
     SELECT id, inbox_count, NULL, NULL FROM effactor_runs
     WHERE owner = $1 AND inbox_count > inbox_read
     UNION ALL
     SELECT run, 0, NULL, NULL FROM effactor_terminations WHERE owner = $1
+    UNION ALL
+    SELECT '', NULL, NULL, NULL WHERE (
+        SELECT n FROM effactor_requests WHERE error IS NULL ORDER BY kind, n LIMIT 1
+    ) IS NOT NULL
 """
 _POLL: Final = f"""
     SELECT NULL, {first_wake_where(f"{_IS_FOR_ME} AND {_HAS_BEGUN}")},
@@ -325,12 +330,14 @@ class PollResult(NamedTuple):
         new: The queues of runs that have never started, earliest first.
         inbox_counts: The `inbox_count` of each of its runs that has new items, by run id.
         has_terminations: Whether any of its runs was terminated. See `take_terminations`.
+        has_requests: Whether any request is waiting to be admitted. See `admission.py`.
     """
 
     begun: list[QueueHead]
     new: list[QueueHead]
     inbox_counts: dict[str, int]
     has_terminations: bool
+    has_requests: bool = False
 
 
 class Refusal(NamedTuple):
@@ -484,6 +491,7 @@ def poll(name: str, *, by_program: bool = False) -> Transaction[PollResult]:
         _earliest_first(new),
         {run: int(count) for run, count in counts.items() if _is_inbox_count(count)},
         has_terminations=0 in counts.values(),
+        has_requests="" in counts,
     )
 
 

@@ -109,6 +109,31 @@ CREATE TABLE IF NOT EXISTS effactor_inbox (
     PRIMARY KEY (run, n)
 ) {WITHOUT_ROWID};
 
+-- The starts and signals from users' transactions, until they are admitted. It is empty on SQLite.
+-- durable/sql/request_table.py explains the protocol. A later kind of request needs its own table.
+CREATE TABLE IF NOT EXISTS effactor_requests (
+    n {SERIAL},
+    run text {BYTEWISE} NOT NULL,
+    at float8,
+    kind text,  -- 'signal' or 'start'
+    name text,  -- this column and the next four belong to a signal
+    body text,
+    link text,
+    key text,  -- JSON
+    seed text,  -- of the round that the signal may begin
+    program text,  -- this column and the next three are the call to start, if there is one
+    call text,
+    digest text,
+    call_body text,
+    error text  -- why it was set aside; NULL while it waits
+);
+CREATE INDEX IF NOT EXISTS effactor_requests_of_run ON effactor_requests (run, n)
+    WHERE error IS NULL;
+CREATE INDEX IF NOT EXISTS effactor_requests_line ON effactor_requests (kind, n)
+    WHERE error IS NULL;
+CREATE UNIQUE INDEX IF NOT EXISTS effactor_requests_start ON effactor_requests (run)
+    WHERE kind = 'start' AND error IS NULL;
+
 -- The keys of the signals that a run has got, so that a repeated one counts once.
 CREATE TABLE IF NOT EXISTS effactor_signal_keys (
     run text {BYTEWISE},

@@ -170,6 +170,36 @@ CREATE TABLE effactor.effactor_replies (
 
 
 
+CREATE TABLE effactor.effactor_requests (
+    n bigint NOT NULL,
+    run text NOT NULL COLLATE pg_catalog."C",
+    at double precision,
+    kind text,
+    name text,
+    body text,
+    link text,
+    key text,
+    seed text,
+    program text,
+    call text,
+    digest text,
+    call_body text,
+    error text
+);
+
+
+
+ALTER TABLE effactor.effactor_requests ALTER COLUMN n ADD GENERATED ALWAYS AS IDENTITY (
+    SEQUENCE NAME effactor.effactor_requests_n_seq
+    START WITH 1
+    INCREMENT BY 1
+    NO MINVALUE
+    NO MAXVALUE
+    CACHE 1
+);
+
+
+
 CREATE TABLE effactor.effactor_rests (
     n bigint NOT NULL,
     limit_name text COLLATE pg_catalog."C",
@@ -296,136 +326,136 @@ INSERT INTO effactor.effactor_actors VALUES ('account/ada', 1, '5', 'account', '
 
 
 
-INSERT INTO effactor.effactor_channels VALUES ('account/ada', '/virtual/released_features.Reader/one', '["virtual", "released_features.Reader", "released_features:Reader"]', '', 915118927.194149, 1, 0);
-INSERT INTO effactor.effactor_channels VALUES ('account/ada', '/reader', '["actor", "/reader", ""]', '', 915118927.205667, 2, 0);
-INSERT INTO effactor.effactor_channels VALUES ('account/ada', 'topic notes', '["topic", "notes", "released_features:Account"]', '', 915118927.198518, 1, 0);
-INSERT INTO effactor.effactor_channels VALUES ('account/ada', 'program noted', '["program", "noted", ""]', '', 915118927.206192, 1, 0);
+INSERT INTO effactor.effactor_channels VALUES ('account/ada', '/virtual/released_features.Reader/one', '["virtual", "released_features.Reader", "released_features:Reader"]', '', 915200119.050387, 1, 0);
+INSERT INTO effactor.effactor_channels VALUES ('account/ada', '/reader', '["actor", "/reader", ""]', '', 915200119.050997, 2, 0);
+INSERT INTO effactor.effactor_channels VALUES ('account/ada', 'topic notes', '["topic", "notes", "released_features:Account"]', '', 915200119.05116, 1, 0);
+INSERT INTO effactor.effactor_channels VALUES ('account/ada', 'program noted', '["program", "noted", ""]', '', 915200119.053898, 1, 0);
 
 
 
-INSERT INTO effactor.effactor_checkpoints VALUES ('writing', '054a57a743fe539a', '3cc1908e56569776', '', 'draft', '1', 915118925.136395, 0, '{"$ok":"checkpoint in deployment 1"}');
-INSERT INTO effactor.effactor_checkpoints VALUES ('writing', '1eb0ea397dd9cd87', '7920b2333f6ef39c', '', 'help', '1', 915118925.19041, 0, '{"$ok":"subtask in deployment 1"}');
+INSERT INTO effactor.effactor_checkpoints VALUES ('writing', 'c5170ab382431fdc', '902202844d613e8c', '', 'draft', '1', 915200118.18474, 0, '{"$ok":"checkpoint in deployment 1"}');
+INSERT INTO effactor.effactor_checkpoints VALUES ('writing', '2d41d70f3bdbdd00', '78d8a4b0e28e6bc4', '', 'help', '1', 915200118.189487, 0, '{"$ok":"subtask in deployment 1"}');
 
 
 
-INSERT INTO effactor.effactor_children VALUES ('independent', 'parent', 'parent/f511a24d/0', false);
-INSERT INTO effactor.effactor_children VALUES ('parent/f511a24d/1', 'parent', 'parent/f511a24d/1', false);
-INSERT INTO effactor.effactor_children VALUES ('failed child', 'parent', 'parent/f511a24d/3', false);
-INSERT INTO effactor.effactor_children VALUES ('child', 'parent', 'parent/f511a24d/5', true);
-INSERT INTO effactor.effactor_children VALUES ('child of a cleanup', 'cleaning', 'cleaning/880ba784/1', true);
+INSERT INTO effactor.effactor_children VALUES ('independent', 'parent', 'parent/1f17abd9/0', false);
+INSERT INTO effactor.effactor_children VALUES ('parent/1f17abd9/1', 'parent', 'parent/1f17abd9/1', false);
+INSERT INTO effactor.effactor_children VALUES ('failed child', 'parent', 'parent/1f17abd9/3', false);
+INSERT INTO effactor.effactor_children VALUES ('child', 'parent', 'parent/1f17abd9/5', true);
+INSERT INTO effactor.effactor_children VALUES ('child of a cleanup', 'cleaning', 'cleaning/c0af3003/1', true);
 
 
 
-INSERT INTO effactor.effactor_events VALUES ('parent', 0, 915118924.512363, 'start', 'parent', 'parent()', '["f511a24d97f9484288ac628f9936b6fe",[],{},{}]', '', '{"begun":[{"position":"0","kind":"step","name":"start waiting","digest":"08bc9b73604f7d0a","text":"start the run waiting() as ''independent''"}]}', true, '[["0","step","start the run waiting() as ''independent''",null,""]]');
-INSERT INTO effactor.effactor_events VALUES ('yearly', 0, 915118924.533281, 'start', 'yearly', 'yearly()', '["fcc38f3aebd34884a6b022ab0f17cb47",[],{},{}]', '', '{"begun":[{"position":"0","kind":"group","name":"race","text":"race"},{"position":"0.0.0","kind":"sleep","name":"sleep","text":"sleep 1.56719e+07 s","arguments":{"cron":"0 3 1 7 * Europe/Berlin"},"branch":"e39525d748a06e2c"},{"position":"0.1.0","kind":"signal","name":"signal go","text":"signal ''go''"}]}', true, '[["0.1.0","signal","signal ''go''",null,""],["0.0.0","timer","timer 15671875.466719 s",930790800.0,""]]');
-INSERT INTO effactor.effactor_events VALUES ('cleaning', 0, 915118924.548901, 'start', 'cleaning', 'cleaning()', '["880ba78424a54c3bb3ac2a2f864516dc",[],{},{}]', '', '{"begun":[{"position":"0","kind":"signal","name":"signal never","text":"signal ''never''"}]}', true, '[["0","signal","signal ''never''",null,""]]');
-INSERT INTO effactor.effactor_events VALUES ('parent', 1, 915118924.555689, 'step', '0', 'start the run waiting() as ''independent''', '{"$ok":"independent"}', 'succeeded', '{"begun":[{"position":"1","kind":"step","name":"run noted","digest":"2e222d50ec69cd20","text":"start the child run noted(''child'')"}]}', true, '[["1","step","start the child run noted(''child'')",null,""]]');
-INSERT INTO effactor.effactor_events VALUES ('failing_cleanup', 0, 915118924.589819, 'start', 'failing_cleanup', 'failing_cleanup()', '["c7e4924493c8425db138692ac090a05b",[],{},{}]', '', '{"begun":[{"position":"0","kind":"step","name":"call raise_at_first","digest":"b59e044d84bdda96","text":"call raise_at_first(9)","arguments":{"attempts":"9"}}]}', true, '[["0","step","call raise_at_first(9)",null,""]]');
-INSERT INTO effactor.effactor_events VALUES ('parent', 2, 915118924.697648, 'step', '1', 'start the child run noted(''child'')', '{"$ok":"parent/f511a24d/1"}', 'succeeded', '{"begun":[{"position":"2","kind":"signal","name":"signal \texit\tparent/f511a24d/1","text":"child run ''parent/f511a24d/1''"}]}', true, '[["","only children","",null,""],["2","signal","child run ''parent/f511a24d/1''",null,"parent/f511a24d/1"]]');
-INSERT INTO effactor.effactor_events VALUES ('independent', 0, 915118924.639605, 'start', 'waiting', 'waiting()', '["ccb430237febab3bcedb111315e015ca",[],{},{}]', '', '{"begun":[{"position":"0","kind":"signal","name":"signal go","text":"signal ''go''"}]}', true, '[["0","signal","signal ''go''",null,""]]');
-INSERT INTO effactor.effactor_events VALUES ('writing', 0, 915118924.680618, 'start', 'writing', 'writing()', '["750f9f0bc6c4414b9d1b72b0313f2279",[],{},{}]', '', '{"begun":[{"position":"0","kind":"step","name":"call book","digest":"aec11b400a3ea65d","text":"call book(''transaction'')","arguments":{"name":"''transaction''"}}]}', true, '[["0","step","call book(''transaction'')",null,""]]');
-INSERT INTO effactor.effactor_events VALUES ('parent/f511a24d/1', 0, 915118924.757186, 'start', 'noted', 'noted(''child'')', '["ff1538aa5ac6f764837c659dd4c34324",["child"],{},{}]', '', '{"begun":[{"position":"0","kind":"step","name":"call effect","digest":"85d4bf9dfe71bdd2","text":"call effect(''child'')","arguments":{"name":"''child''"}}]}', true, '[["0","step","call effect(''child'')",null,""]]');
-INSERT INTO effactor.effactor_events VALUES ('retrying', 0, 915118924.732461, 'start', 'retrying', 'retrying()', '["45e3edc635204bbdb149b750add7340f",[],{},{}]', '', '{"begun":[{"position":"0","kind":"step","name":"call attempt_number","digest":"0406a3da341ab5b8","text":"call attempt_number()"}]}', true, '[["0","step","call attempt_number()",null,""]]');
-INSERT INTO effactor.effactor_events VALUES ('retrying', 1, 915118924.781164, 'step', '0', 'call attempt_number()', '{"$ok":1}', 'succeeded', '{"begun":[{"position":"1","kind":"step","name":"call attempt_number","digest":"0406a3da341ab5b8","text":"call attempt_number()","repeats":"0","earlier_attempts":1,"rejected_results":1}],"attempts":[2]}', true, '[["1","step","call attempt_number()",null,""]]');
-INSERT INTO effactor.effactor_events VALUES ('parent/f511a24d/1', 1, 915118924.779134, 'step', '0', 'call effect(''child'')', '{"$ok":"child in deployment 1"}', 'succeeded', '{"has_ended":true}', true, '[]');
-INSERT INTO effactor.effactor_events VALUES ('parent/f511a24d/1', 2, 915118924.787661, 'end', 'succeeded', '', '{"$ok":"child in deployment 1"}', '', '{}', true, '[]');
-INSERT INTO effactor.effactor_events VALUES ('impatient', 0, 915118924.776574, 'start', 'impatient', 'impatient()', '["19814928a23e4d9c87dfce9e02544178",[],{},{}]', '', '{"begun":[{"position":"0","kind":"signal","name":"signal go","text":"signal ''go''"}]}', true, '[["0","signal","signal ''go''",null,""],["0","timer","timer 0.01 s",915118924.786574,""]]');
-INSERT INTO effactor.effactor_events VALUES ('retrying', 2, 915118924.826856, 'step', '1', 'call attempt_number()', '{"$ok":2}', 'succeeded', '{"begun":[{"position":"2","kind":"group","name":"race","text":"race"},{"position":"3","kind":"group","name":"gather","text":"gather"},{"position":"3.0.0","kind":"step","name":"call attempt_number","digest":"0406a3da341ab5b8","text":"call attempt_number()"},{"position":"3.1.0","kind":"step","name":"call attempt_number","digest":"0406a3da341ab5b8","text":"call attempt_number()"}],"cancelled_pauses":["2.0.0~0"]}', true, '[["3.0.0","step","call attempt_number()",null,""],["3.1.0","step","call attempt_number()",null,""],["3.0.0","timer","timer 600.0 s",915119524.826856,""],["3.1.0","timer","timer 600.0 s",915119524.826856,""]]');
-INSERT INTO effactor.effactor_events VALUES ('resumed', 0, 915118924.844512, 'start', 'resumed', 'resumed()', '["22b0406e6d3b4a0fb97c156d5cad668f",[],{},{}]', '', '{"begun":[{"position":"0","kind":"step","name":"ask /moody Charge","digest":"7ef0a765f93fad8e:83760fcce0fc19d2:3d6298d29d2a18f0","text":"ask /moody Charge(cents=1, currency=''EUR'')","arguments":{"message":"Charge(cents=1, currency=''EUR'')"}}]}', true, '[["0","step","ask /moody Charge(cents=1, currency=''EUR'')",null,""]]');
-INSERT INTO effactor.effactor_events VALUES ('retrying', 3, 915118924.862581, 'continued', '3.0.0', 'waits for a thread', '', 'postponed', '{}', true, '[]');
-INSERT INTO effactor.effactor_events VALUES ('retrying', 4, 915118924.86283, 'continued', '3.1.0', 'waits for a thread', '', 'postponed', '{}', true, '[["3.0.0","step","call attempt_number()",null,""],["3.1.0","step","call attempt_number()",null,""],["3.0.0","timer","timer 600.0 s",null,""],["3.1.0","timer","timer 600.0 s",null,""]]');
-INSERT INTO effactor.effactor_events VALUES ('parent', 3, 915118924.964428, 'signal', '	exit	parent/f511a24d/1', 'child run ''parent/f511a24d/1''', '{"$ok":"child in deployment 1"}', 'succeeded', '{"begun":[{"position":"3","kind":"step","name":"run declining","digest":"53c55248caa73d70","text":"start the child run declining() as ''failed child''"}],"received":{"2":3}}', true, '[["3","step","start the child run declining() as ''failed child''",null,""]]');
-INSERT INTO effactor.effactor_events VALUES ('other steps', 0, 915118925.179887, 'start', 'other_steps', 'other_steps()', '["fb7447b466f847daa23261eb859516cc",[],{},{}]', '', '{"begun":[{"position":"0","kind":"step","name":"look up /spare","digest":"536fd5a56c585c00","text":"look up /spare"}]}', true, '[["0","step","look up /spare",null,""]]');
-INSERT INTO effactor.effactor_events VALUES ('failed child', 0, 915118925.274021, 'start', 'declining', 'declining()', '["25a4d0a3de2c64627b41f0764280dbd5",[],{},{}]', '', '{"has_ended":true}', true, '[]');
-INSERT INTO effactor.effactor_events VALUES ('impatient', 1, 915118924.886179, 'timeout', '0', 'timeout of 0.01 s', '', '[0,1,0.01]', '{"was_held":true,"continued_at":915118926.481458,"was_ignored":true}', true, '[]');
-INSERT INTO effactor.effactor_events VALUES ('retrying', 5, 915118924.995172, 'continued', '3.0.0', 'has a thread', '', '', '{}', true, '[["3.0.0","step","call attempt_number()",null,""],["3.1.0","step","call attempt_number()",null,""],["3.0.0","timer","timer 600.0 s",915119524.995172,""],["3.1.0","timer","timer 600.0 s",null,""]]');
-INSERT INTO effactor.effactor_events VALUES ('retrying', 6, 915118925.029417, 'step', '3.0.0', 'call attempt_number()', '{"$ok":1}', 'succeeded', '{}', true, '[]');
-INSERT INTO effactor.effactor_events VALUES ('retrying', 7, 915118925.046839, 'continued', '3.1.0', 'has a thread', '', '', '{}', true, '[]');
-INSERT INTO effactor.effactor_events VALUES ('retrying', 8, 915118925.057678, 'step', '3.1.0', 'call attempt_number()', '{"$ok":1}', 'succeeded', '{"begun":[{"position":"4","kind":"step","name":"call rare_values","digest":"0406a3da341ab5b8","text":"call rare_values()"}]}', true, '[["4","step","call rare_values()",null,""]]');
-INSERT INTO effactor.effactor_events VALUES ('other steps', 1, 915118925.194973, 'step', '0', 'look up /spare', '{"$ok":{"$ActorRef":"/spare"}}', 'succeeded', '{"begun":[{"position":"1","kind":"step","name":"tell /spare str","digest":"ff93d2a6741786e1","text":"tell /spare ''told''","arguments":{"message":"''told''"}}]}', true, '[["1","step","tell /spare ''told''",null,""]]');
-INSERT INTO effactor.effactor_events VALUES ('limited', 1, 915118925.207431, 'step', '0', 'take a permit of Limit ''rate''', '{"$ok":["limited/e007f4d7/0",0.0]}', 'succeeded', '{"begun":[{"position":"1","kind":"step","name":"permit: return rate","digest":"30d0a8de8ac00f4d","text":"return a permit of Limit ''rate''"}]}', true, '[["1","step","return a permit of Limit ''rate''",null,""]]');
-INSERT INTO effactor.effactor_events VALUES ('other steps', 6, 915118925.264615, 'step', '5', 'join /spare', '{"$ok":null}', 'succeeded', '{"begun":[{"position":"6","kind":"step","name":"perform Quote","digest":"55dbe28d8812d319","text":"Perform(effect=Quote(item=''tea''))","arguments":{"effect":"Quote(item=''tea'')"}}]}', true, '[["6","step","Perform(effect=Quote(item=''tea''))",null,""]]');
-INSERT INTO effactor.effactor_events VALUES ('failed child', 1, 915118925.281919, 'end', 'failed', 'str: declined', '{"$failed":"declined"}', '', '{}', true, '[]');
-INSERT INTO effactor.effactor_events VALUES ('resumed', 1, 915118924.910078, 'set aside', '0', 'ask /moody Charge(cents=1, currency=''EUR'')', '{"$failed":{"$released_runs:DeclinedError":{"!args":["code 0"],".code":0}}}', 'resumed', '{"was_held":true,"continued_at":915118925.668844,"renews_key":true}', true, '[["0","step","ask /moody Charge(cents=1, currency=''EUR'')",null,""]]');
-INSERT INTO effactor.effactor_events VALUES ('limited', 4, 915118925.327058, 'step', '3', 'take a permit of Limit ''single''', '{"$ok":["limited/e007f4d7/3",0.0]}', 'succeeded', '{"begun":[{"position":"4","kind":"signal","name":"signal go","text":"signal ''go''"}]}', true, '[["4","signal","signal ''go''",null,""]]');
-INSERT INTO effactor.effactor_events VALUES ('patched', 4, 915118925.548013, 'step', '0', 'call report()', '{"$ok":null}', 'succeeded', '{"begun":[{"position":"1","kind":"signal","name":"signal item","text":"signal ''item''"},{"position":"2","kind":"signal","name":"signal go","text":"signal ''go''"}],"received":{"1":2},"converted":{"1":"{\"$released_runs:Item\":{\"name\":\"tea\",\"?count\":1,\"?tags\":[]}}"},"set_aside":{"1":"it does not fit Item: expected `object`, got `str`"},"patches":["new"]}', true, '[["2","signal","signal ''go''",null,""],["","unread","never read",null,""]]');
-INSERT INTO effactor.effactor_events VALUES ('limited', 0, 915118925.100839, 'start', 'limited', 'limited()', '["e007f4d7a1f74bdeb0bf02a1dee2f0a2",[],{},{}]', '', '{"begun":[{"position":"0","kind":"step","name":"permit: take rate","digest":"0406a3da341ab5b8","text":"take a permit of Limit ''rate''"}]}', true, '[["0","step","take a permit of Limit ''rate''",null,""]]');
-INSERT INTO effactor.effactor_events VALUES ('other steps', 2, 915118925.211257, 'step', '1', 'tell /spare ''told''', '{"$ok":null}', 'succeeded', '{"begun":[{"position":"2","kind":"step","name":"publish news","digest":"900ca01c56f61eb2","text":"publish ''open'' to news","arguments":{"message":"''open''"}}]}', true, '[["2","step","publish ''open'' to news",null,""]]');
-INSERT INTO effactor.effactor_events VALUES ('parent', 6, 915118925.434927, 'step', '5', 'start the child run waiting() as ''child''', '{"$ok":"child"}', 'succeeded', '{"begun":[{"position":"6","kind":"signal","name":"signal \texit\tchild","text":"child run ''child''"}]}', true, '[["","only children","",null,""],["6","signal","child run ''child''",null,"child"]]');
-INSERT INTO effactor.effactor_events VALUES ('parent', 4, 915118925.220655, 'step', '3', 'start the child run declining() as ''failed child''', '{"$ok":"failed child"}', 'succeeded', '{"begun":[{"position":"4","kind":"signal","name":"signal \texit\tfailed child","text":"child run ''failed child''"}]}', true, '[["","only children","",null,""],["4","signal","child run ''failed child''",null,"failed child"]]');
-INSERT INTO effactor.effactor_events VALUES ('limited', 2, 915118925.282923, 'step', '1', 'return a permit of Limit ''rate''', '{"$ok":null}', 'succeeded', '{"begun":[{"position":"2","kind":"step","name":"call attempt_number","digest":"0406a3da341ab5b8","text":"call attempt_number()"}]}', true, '[["2","step","call attempt_number()",null,""]]');
-INSERT INTO effactor.effactor_events VALUES ('other steps', 7, 915118925.278062, 'step', '6', 'Perform(effect=Quote(item=''tea''))', '{"$ok":"Quote(item=''tea'')"}', 'succeeded', '{"has_ended":true}', true, '[]');
-INSERT INTO effactor.effactor_events VALUES ('other steps', 8, 915118925.288221, 'end', 'succeeded', '', '{"$ok":"Quote(item=''tea'')"}', '', '{}', true, '[]');
-INSERT INTO effactor.effactor_events VALUES ('limited', 3, 915118925.293184, 'step', '2', 'call attempt_number()', '{"$ok":1}', 'succeeded', '{"begun":[{"position":"3","kind":"step","name":"permit: take single","digest":"0406a3da341ab5b8","text":"take a permit of Limit ''single''"}]}', true, '[["3","step","take a permit of Limit ''single''",null,""]]');
-INSERT INTO effactor.effactor_events VALUES ('parent', 5, 915118925.331488, 'signal', '	exit	failed child', 'child run ''failed child''', '{"$failed":"declined"}', 'failed', '{"begun":[{"position":"5","kind":"step","name":"run waiting","digest":"3acd14800e3e9972","text":"start the child run waiting() as ''child''"}],"received":{"4":5}}', true, '[["5","step","start the child run waiting() as ''child''",null,""]]');
-INSERT INTO effactor.effactor_events VALUES ('cleaning', 2, 915118925.574258, 'step', '1', 'start the child run waiting() as ''child of a cleanup''', '{"$ok":"child of a cleanup"}', 'succeeded', '{"begun":[{"position":"2","kind":"signal","name":"signal \texit\tchild of a cleanup","text":"child run ''child of a cleanup''"}]}', true, '[["","only children","",null,""],["2","signal","child run ''child of a cleanup''",null,"child of a cleanup"]]');
-INSERT INTO effactor.effactor_events VALUES ('patched', 0, 915118925.471386, 'start', 'patched', 'patched(is_first=False)', '["5b90fb3ae30410472095a76ae34bacffa0ed1d08",[],{"is_first":false},{}]', '', '{"begun":[{"position":"0","kind":"step","name":"call report","digest":"0406a3da341ab5b8","text":"call report()"}]}', true, '[]');
-INSERT INTO effactor.effactor_events VALUES ('patched', 1, 915118925.471386, 'signal', 'item', 'signal ''item''', '"no item"', '', '{}', true, '[]');
-INSERT INTO effactor.effactor_events VALUES ('patched', 2, 915118925.471386, 'signal', 'item', 'signal ''item''', '{"name":"tea"}', '', '{}', true, '[]');
-INSERT INTO effactor.effactor_events VALUES ('patched', 3, 915118925.471386, 'signal', 'never read', 'signal ''never read''', 'null', '', '{}', true, '[["0","step","call report()",null,""],["","unread","item",null,""],["","unread","never read",null,""]]');
-INSERT INTO effactor.effactor_events VALUES ('resumed', 2, 915118925.684689, 'step', '0', 'ask /moody Charge(cents=1, currency=''EUR'')', '{"$ok":1}', 'succeeded', '{"begun":[{"position":"1","kind":"step","name":"call raise_at_first","digest":"91c72e80b4f940cb","text":"call raise_at_first(1)","arguments":{"attempts":"1"}}]}', true, '[["1","step","call raise_at_first(1)",null,""]]');
-INSERT INTO effactor.effactor_events VALUES ('in line', 0, 915118925.812016, 'start', 'limited', 'limited()', '["620f4b4883fd458aaa62194af86b7649",[],{},{}]', '', '{"begun":[{"position":"0","kind":"step","name":"permit: take rate","digest":"0406a3da341ab5b8","text":"take a permit of Limit ''rate''"}]}', true, '[["0","step","take a permit of Limit ''rate''",null,""]]');
-INSERT INTO effactor.effactor_events VALUES ('in line', 1, 915118925.840278, 'step', '0', 'take a permit of Limit ''rate''', '{"$ok":["in line/620f4b48/0",0.0]}', 'succeeded', '{"begun":[{"position":"1","kind":"step","name":"permit: return rate","digest":"2417f9cca5e8d966","text":"return a permit of Limit ''rate''"}]}', true, '[["1","step","return a permit of Limit ''rate''",null,""]]');
-INSERT INTO effactor.effactor_events VALUES ('in line', 2, 915118925.853917, 'step', '1', 'return a permit of Limit ''rate''', '{"$ok":null}', 'succeeded', '{"begun":[{"position":"2","kind":"step","name":"call attempt_number","digest":"0406a3da341ab5b8","text":"call attempt_number()"}]}', true, '[["2","step","call attempt_number()",null,""]]');
-INSERT INTO effactor.effactor_events VALUES ('in line', 3, 915118925.860554, 'step', '2', 'call attempt_number()', '{"$ok":1}', 'succeeded', '{"begun":[{"position":"3","kind":"step","name":"permit: take single","digest":"0406a3da341ab5b8","text":"take a permit of Limit ''single''"}]}', true, '[["3","step","take a permit of Limit ''single''",null,""]]');
-INSERT INTO effactor.effactor_events VALUES ('edited', 0, 915118925.892286, 'start', 'edited', 'edited()', '["438fec64ef1a48da919f327e6f7a5347",[],{},{}]', '', '{"begun":[{"position":"0","kind":"step","name":"call effect","digest":"e1472c468e8a5d0a","text":"call effect(''right'')","arguments":{"name":"''right''"}}]}', true, '[["0","step","call effect(''right'')",null,""]]');
-INSERT INTO effactor.effactor_events VALUES ('edited', 1, 915118925.90343, 'step', '0', 'call effect(''right'')', '{"$ok":"right in deployment 1"}', 'succeeded', '{"begun":[{"position":"1","kind":"signal","name":"signal go","text":"signal ''go''"}]}', true, '[["1","signal","signal ''go''",null,""]]');
-INSERT INTO effactor.effactor_events VALUES ('child', 0, 915118925.451684, 'start', 'waiting', 'waiting()', '["d12691d678a683178f40e24d4e0747ec",[],{},{}]', '', '{"begun":[{"position":"0","kind":"signal","name":"signal go","text":"signal ''go''"}]}', true, '[["0","signal","signal ''go''",null,""]]');
-INSERT INTO effactor.effactor_events VALUES ('other steps', 3, 915118925.233768, 'step', '2', 'publish ''open'' to news', '{"$ok":null}', 'succeeded', '{"begun":[{"position":"3","kind":"step","name":"subscribers of news","digest":"536fd5a56c585c00","text":"subscribers of news"}]}', true, '[["3","step","subscribers of news",null,""]]');
-INSERT INTO effactor.effactor_events VALUES ('other steps', 4, 915118925.242539, 'step', '3', 'subscribers of news', '{"$ok":{"$tuple":[]}}', 'succeeded', '{"begun":[{"position":"4","kind":"step","name":"stop /spare","digest":"bba8d1bc865f3200","text":"stop /spare"}]}', true, '[["4","step","stop /spare",null,""]]');
-INSERT INTO effactor.effactor_events VALUES ('other steps', 5, 915118925.253513, 'step', '4', 'stop /spare', '{"$ok":null}', 'succeeded', '{"begun":[{"position":"5","kind":"step","name":"join /spare","digest":"536fd5a56c585c00","text":"join /spare"}]}', true, '[["5","step","join /spare",null,""]]');
-INSERT INTO effactor.effactor_events VALUES ('cleaning', 1, 915118925.535609, 'cancel', '', 'cancel', '', '', '{"begun":[{"position":"1","kind":"step","name":"run waiting","digest":"bc1482e681888763","text":"start the child run waiting() as ''child of a cleanup''"}],"cancelled":["0"]}', true, '[["1","step","start the child run waiting() as ''child of a cleanup''",null,""]]');
-INSERT INTO effactor.effactor_events VALUES ('child of a cleanup', 0, 915118925.608664, 'start', 'waiting', 'waiting()', '["559142e1c5c395c5a559522f9c755631",[],{},{},"cleanup"]', '', '{"begun":[{"position":"0","kind":"signal","name":"signal go","text":"signal ''go''"}]}', true, '[["0","signal","signal ''go''",null,""]]');
-INSERT INTO effactor.effactor_events VALUES ('writing', 1, 915118924.993899, 'step', '0', 'call book(''transaction'')', '{"$ok":"transaction in deployment 1"}', 'succeeded', '{"begun":[{"position":"1","kind":"step","name":"ask a new Author","digest":"127ea01233d32967:8b2579f24be5c136:1018075062c5ca7a","text":"ask a new Author Task(input=''checkpoint'', id=None)","arguments":{"message":"Task(input=''checkpoint'', id=None)"}}]}', true, '[["1","step","ask a new Author Task(input=''checkpoint'', id=None)",null,""]]');
-INSERT INTO effactor.effactor_events VALUES ('retrying', 9, 915118925.159061, 'step', '4', 'call rare_values()', '{"$ok":[{"$IPv4Address":"192.0.2.1"},{"$IPv6Address":"2001:db8::1"},{"$IPv4Network":"192.0.2.1/32"},{"$IPv6Network":"2001:db8::1/128"},{"$IPv4Interface":"192.0.2.1/32"},{"$IPv6Interface":"2001:db8::1/128"},{"$PurePosixPath":"a"},{"$PureWindowsPath":"a"},{"$defaultdict":["int",[["a",1]]]},{"$IO":1},{"$IOSuccess":1},{"$IOFailure":1},{"$UNSET":null},{"$unset":null},{"$registered":["released_features:Money","1 EUR","1 EUR"]},{"$released_features:Login":{"password":{"$hidden":"word"}}},{"$KeyError":{"!args":["with a part that cannot be stored"],".part":{"$omitted":["KeyError.part","type","<class ''memoryview''>",null,"type"]},"!cause":{"$OmittedError":"a cause whose class was not found"}}}]}', 'succeeded', '{"begun":[{"position":"5","kind":"signal","name":"signal go","text":"signal ''go''"}]}', true, '[["5","signal","signal ''go''",null,""]]');
-INSERT INTO effactor.effactor_events VALUES ('failing_cleanup', 1, 915118924.646168, 'step', '0', 'call raise_at_first(9)', '{"$died":{"$released_runs:DeclinedError":{"!args":["code 1"],".code":1,"!notes":["in /service/call#1: call raise_at_first(9)","Raised at (most recent call last):\n  File \"tests/support/released_runs.py\", line 333, in raise_at_first"]}}}', 'failed', '{"begun":[{"position":"1","kind":"signal","name":"signal go","text":"signal ''go''"}],"raises":1,"unwindings":{"1":[{"point":1,"error":"{\"$died\":{\"$released_runs:DeclinedError\":{\"!args\":[\"code 1\"],\".code\":1,\"!notes\":[\"in /service/call#1: call raise_at_first(9)\",\"Raised at (most recent call last):\\n  File \\\"tests/support/released_runs.py\\\", line 333, in raise_at_first\",\"in step(program): call raise_at_first(9)\"]}}}"}]},"final_errors":1,"was_held":true,"continued_at":915118925.637881}', true, '[["1","signal","signal ''go''",null,""]]');
-INSERT INTO effactor.effactor_events VALUES ('yearly', 1, 915118926.496733, 'timer', '0.0.0', 'new cron expression', '', 'cron changed', '{"begun":[{"position":"0.0.1","kind":"sleep","name":"sleep","text":"sleep 1.56755e+07 s","arguments":{"cron":"0 4 1 7 * Europe/Berlin"}}]}', true, '[]');
-INSERT INTO effactor.effactor_events VALUES ('yearly', 2, 915118926.497351, 'signal', 'wake up', 'signal ''wake up''', 'null', '', '{}', true, '[["0.1.0","signal","signal ''go''",null,""],["0.0.1","timer","timer 15675473.503267 s",930794400.0,""],["","unread","wake up",null,""]]');
-INSERT INTO effactor.effactor_events VALUES ('in line', 4, 915118925.874261, 'step', '3', 'take a permit of Limit ''single''', '{"$ok":["in line/620f4b48/3",null]}', 'succeeded', '{"begun":[{"position":"4","kind":"signal","name":"signal \tpermit\tsingle\tin line/620f4b48/3","text":"permit of Limit ''single''"}]}', true, '[["4","signal","permit of Limit ''single''",null,""]]');
-INSERT INTO effactor.effactor_events VALUES ('impatient', 2, 915118926.549905, 'signal', 'wake up', 'signal ''wake up''', 'null', '', '{}', true, '[["0","signal","signal ''go''",null,""],["","unread","wake up",null,""]]');
-INSERT INTO effactor.effactor_events VALUES ('resumed', 3, 915118925.693088, 'step', '1', 'call raise_at_first(1)', '{"$died":{"$released_runs:DeclinedError":{"!args":["code 1"],".code":1,"!notes":["in /service/call#2: call raise_at_first(1)","Raised at (most recent call last):\n  File \"tests/support/released_runs.py\", line 333, in raise_at_first"]}}}', 'failed', '{"was_held":true}', false, '[]');
-INSERT INTO effactor.effactor_events VALUES ('rounds', 0, 915118926.921332, 'start', 'in_rounds', 'in_rounds()', '["b150a273b9a99171af2a8170468469111ffd98c1",[],{},{}]', '', '{"begun":[{"position":"0","kind":"signal","name":"signal job","text":"signal ''job''"}]}', true, '[["0","signal","signal ''job''",null,""]]');
-INSERT INTO effactor.effactor_events VALUES ('rounds', 1, 915118927.016914, 'signal', 'job', 'signal ''job''', '"wait"', '', '{"begun":[{"position":"1","kind":"signal","name":"signal go","text":"signal ''go''"}],"received":{"0":1}}', true, '[["1","signal","signal ''go''",null,""]]');
-INSERT INTO effactor.effactor_events VALUES ('not begun', 0, 915118927.127785, 'start', 'waiting', 'waiting()', '["a8ba1a5929d04e3fa972a399f3ef104e",[],{},{}]', '', '{}', false, '[]');
-INSERT INTO effactor.effactor_events VALUES ('terminated', 0, 915118927.13596, 'start', 'waiting', 'waiting()', '["421e30c4e4544379942ae95ea8155d8c",[],{},{}]', '', '{}', false, '[]');
-INSERT INTO effactor.effactor_events VALUES ('terminated', 1, 915118927.153718, 'end', 'cancelled', 'it was terminated, without its cleanup', '{"$interrupted":null}', '', '{}', true, '[]');
+INSERT INTO effactor.effactor_events VALUES ('parent', 0, 915200118.027964, 'start', 'parent', 'parent()', '["1f17abd9a0f140db8d00774e194f1d12",[],{},{}]', '', '{"begun":[{"position":"0","kind":"step","name":"start waiting","digest":"08bc9b73604f7d0a","text":"start the run waiting() as ''independent''"}]}', true, '[["0","step","start the run waiting() as ''independent''",null,""]]');
+INSERT INTO effactor.effactor_events VALUES ('parent', 1, 915200118.047784, 'step', '0', 'start the run waiting() as ''independent''', '{"$ok":"independent"}', 'succeeded', '{"begun":[{"position":"1","kind":"step","name":"run noted","digest":"2e222d50ec69cd20","text":"start the child run noted(''child'')"}]}', true, '[["1","step","start the child run noted(''child'')",null,""]]');
+INSERT INTO effactor.effactor_events VALUES ('yearly', 0, 915200118.051265, 'start', 'yearly', 'yearly()', '["cec5eb5f99c44def908f06919b68e6db",[],{},{}]', '', '{"begun":[{"position":"0","kind":"group","name":"race","text":"race"},{"position":"0.0.0","kind":"sleep","name":"sleep","text":"sleep 1.55907e+07 s","arguments":{"cron":"0 3 1 7 * Europe/Berlin"},"branch":"e39525d748a06e2c"},{"position":"0.1.0","kind":"signal","name":"signal go","text":"signal ''go''"}]}', true, '[["0.1.0","signal","signal ''go''",null,""],["0.0.0","timer","timer 15590681.948735 s",930790800.0,""]]');
+INSERT INTO effactor.effactor_events VALUES ('parent', 6, 915200118.276409, 'step', '5', 'start the child run waiting() as ''child''', '{"$ok":"child"}', 'succeeded', '{"begun":[{"position":"6","kind":"signal","name":"signal \texit\tchild","text":"child run ''child''"}]}', true, '[["","only children","",null,""],["6","signal","child run ''child''",null,"child"]]');
+INSERT INTO effactor.effactor_events VALUES ('parent', 2, 915200118.07329, 'step', '1', 'start the child run noted(''child'')', '{"$ok":"parent/1f17abd9/1"}', 'succeeded', '{"begun":[{"position":"2","kind":"signal","name":"signal \texit\tparent/1f17abd9/1","text":"child run ''parent/1f17abd9/1''"}]}', true, '[["","only children","",null,""],["2","signal","child run ''parent/1f17abd9/1''",null,"parent/1f17abd9/1"]]');
+INSERT INTO effactor.effactor_events VALUES ('parent/1f17abd9/1', 0, 915200118.07738, 'start', 'noted', 'noted(''child'')', '["a4a0337f328fa9467dfb08ab43c4c59d",["child"],{},{}]', '', '{"begun":[{"position":"0","kind":"step","name":"call effect","digest":"85d4bf9dfe71bdd2","text":"call effect(''child'')","arguments":{"name":"''child''"}}]}', true, '[["0","step","call effect(''child'')",null,""]]');
+INSERT INTO effactor.effactor_events VALUES ('parent/1f17abd9/1', 1, 915200118.078493, 'step', '0', 'call effect(''child'')', '{"$ok":"child in deployment 1"}', 'succeeded', '{"has_ended":true}', true, '[]');
+INSERT INTO effactor.effactor_events VALUES ('parent/1f17abd9/1', 2, 915200118.078805, 'end', 'succeeded', '', '{"$ok":"child in deployment 1"}', '', '{}', true, '[]');
+INSERT INTO effactor.effactor_events VALUES ('parent', 3, 915200118.084385, 'signal', '	exit	parent/1f17abd9/1', 'child run ''parent/1f17abd9/1''', '{"$ok":"child in deployment 1"}', 'succeeded', '{"begun":[{"position":"3","kind":"step","name":"run declining","digest":"53c55248caa73d70","text":"start the child run declining() as ''failed child''"}],"received":{"2":3}}', true, '[["3","step","start the child run declining() as ''failed child''",null,""]]');
+INSERT INTO effactor.effactor_events VALUES ('failing_cleanup', 0, 915200118.101476, 'start', 'failing_cleanup', 'failing_cleanup()', '["91093532dac44bc4a2976e03c103aba1",[],{},{}]', '', '{"begun":[{"position":"0","kind":"step","name":"call raise_at_first","digest":"b59e044d84bdda96","text":"call raise_at_first(9)","arguments":{"attempts":"9"}}]}', true, '[["0","step","call raise_at_first(9)",null,""]]');
+INSERT INTO effactor.effactor_events VALUES ('cleaning', 0, 915200118.092849, 'start', 'cleaning', 'cleaning()', '["c0af3003435945458f66d43e0ce153de",[],{},{}]', '', '{"begun":[{"position":"0","kind":"signal","name":"signal never","text":"signal ''never''"}]}', true, '[["0","signal","signal ''never''",null,""]]');
+INSERT INTO effactor.effactor_events VALUES ('writing', 0, 915200118.10767, 'start', 'writing', 'writing()', '["3439197de5614ba3ae18b65b94d6ec05",[],{},{}]', '', '{"begun":[{"position":"0","kind":"step","name":"call book","digest":"aec11b400a3ea65d","text":"call book(''transaction'')","arguments":{"name":"''transaction''"}}]}', true, '[["0","step","call book(''transaction'')",null,""]]');
+INSERT INTO effactor.effactor_events VALUES ('independent', 0, 915200118.071013, 'start', 'waiting', 'waiting()', '["172f764e58b7938300551054208d224b",[],{},{}]', '', '{"begun":[{"position":"0","kind":"signal","name":"signal go","text":"signal ''go''"}]}', true, '[["0","signal","signal ''go''",null,""]]');
+INSERT INTO effactor.effactor_events VALUES ('retrying', 0, 915200118.11377, 'start', 'retrying', 'retrying()', '["da8a0c2e956b479db70d1d8ff04c8b62",[],{},{}]', '', '{"begun":[{"position":"0","kind":"step","name":"call attempt_number","digest":"0406a3da341ab5b8","text":"call attempt_number()"}]}', true, '[["0","step","call attempt_number()",null,""]]');
+INSERT INTO effactor.effactor_events VALUES ('retrying', 1, 915200118.118747, 'step', '0', 'call attempt_number()', '{"$ok":1}', 'succeeded', '{"begun":[{"position":"1","kind":"step","name":"call attempt_number","digest":"0406a3da341ab5b8","text":"call attempt_number()","repeats":"0","earlier_attempts":1,"rejected_results":1}],"attempts":[2]}', true, '[["1","step","call attempt_number()",null,""]]');
+INSERT INTO effactor.effactor_events VALUES ('retrying', 2, 915200118.128469, 'step', '1', 'call attempt_number()', '{"$ok":2}', 'succeeded', '{"begun":[{"position":"2","kind":"group","name":"race","text":"race"},{"position":"3","kind":"group","name":"gather","text":"gather"},{"position":"3.0.0","kind":"step","name":"call attempt_number","digest":"0406a3da341ab5b8","text":"call attempt_number()"},{"position":"3.1.0","kind":"step","name":"call attempt_number","digest":"0406a3da341ab5b8","text":"call attempt_number()"}],"cancelled_pauses":["2.0.0~0"]}', true, '[["3.0.0","step","call attempt_number()",null,""],["3.1.0","step","call attempt_number()",null,""],["3.0.0","timer","timer 600.0 s",915200718.128469,""],["3.1.0","timer","timer 600.0 s",915200718.128469,""]]');
+INSERT INTO effactor.effactor_events VALUES ('impatient', 0, 915200118.124563, 'start', 'impatient', 'impatient()', '["e17ad19bb410426b97ee2f35608083fd",[],{},{}]', '', '{"begun":[{"position":"0","kind":"signal","name":"signal go","text":"signal ''go''"}]}', true, '[["0","signal","signal ''go''",null,""],["0","timer","timer 0.01 s",915200118.134563,""]]');
+INSERT INTO effactor.effactor_events VALUES ('retrying', 3, 915200118.13363, 'continued', '3.0.0', 'waits for a thread', '', 'postponed', '{}', true, '[]');
+INSERT INTO effactor.effactor_events VALUES ('retrying', 4, 915200118.1337, 'continued', '3.1.0', 'waits for a thread', '', 'postponed', '{}', true, '[["3.0.0","step","call attempt_number()",null,""],["3.1.0","step","call attempt_number()",null,""],["3.0.0","timer","timer 600.0 s",null,""],["3.1.0","timer","timer 600.0 s",null,""]]');
+INSERT INTO effactor.effactor_events VALUES ('parent', 4, 915200118.120876, 'step', '3', 'start the child run declining() as ''failed child''', '{"$ok":"failed child"}', 'succeeded', '{"begun":[{"position":"4","kind":"signal","name":"signal \texit\tfailed child","text":"child run ''failed child''"}]}', true, '[["","only children","",null,""],["4","signal","child run ''failed child''",null,"failed child"]]');
+INSERT INTO effactor.effactor_events VALUES ('failed child', 0, 915200118.145741, 'start', 'declining', 'declining()', '["b93bd33bd6e1a940e41da2c86488ce30",[],{},{}]', '', '{"has_ended":true}', true, '[]');
+INSERT INTO effactor.effactor_events VALUES ('failed child', 1, 915200118.152418, 'end', 'failed', 'str: declined', '{"$failed":"declined"}', '', '{}', true, '[]');
+INSERT INTO effactor.effactor_events VALUES ('parent', 5, 915200118.179136, 'signal', '	exit	failed child', 'child run ''failed child''', '{"$failed":"declined"}', 'failed', '{"begun":[{"position":"5","kind":"step","name":"run waiting","digest":"3acd14800e3e9972","text":"start the child run waiting() as ''child''"}],"received":{"4":5}}', true, '[["5","step","start the child run waiting() as ''child''",null,""]]');
+INSERT INTO effactor.effactor_events VALUES ('impatient', 1, 915200118.15696, 'timeout', '0', 'timeout of 0.01 s', '', '[0,1,0.01]', '{"was_held":true,"continued_at":915200118.737136,"was_ignored":true}', true, '[]');
+INSERT INTO effactor.effactor_events VALUES ('other steps', 0, 915200118.216101, 'start', 'other_steps', 'other_steps()', '["31d3da35d40142c59ce0bf147bb2fcd5",[],{},{}]', '', '{"begun":[{"position":"0","kind":"step","name":"look up /spare","digest":"536fd5a56c585c00","text":"look up /spare"}]}', true, '[["0","step","look up /spare",null,""]]');
+INSERT INTO effactor.effactor_events VALUES ('other steps', 1, 915200118.217798, 'step', '0', 'look up /spare', '{"$ok":{"$ActorRef":"/spare"}}', 'succeeded', '{"begun":[{"position":"1","kind":"step","name":"tell /spare str","digest":"ff93d2a6741786e1","text":"tell /spare ''told''","arguments":{"message":"''told''"}}]}', true, '[["1","step","tell /spare ''told''",null,""]]');
+INSERT INTO effactor.effactor_events VALUES ('other steps', 2, 915200118.219116, 'step', '1', 'tell /spare ''told''', '{"$ok":null}', 'succeeded', '{"begun":[{"position":"2","kind":"step","name":"publish news","digest":"900ca01c56f61eb2","text":"publish ''open'' to news","arguments":{"message":"''open''"}}]}', true, '[["2","step","publish ''open'' to news",null,""]]');
+INSERT INTO effactor.effactor_events VALUES ('other steps', 3, 915200118.220341, 'step', '2', 'publish ''open'' to news', '{"$ok":null}', 'succeeded', '{"begun":[{"position":"3","kind":"step","name":"subscribers of news","digest":"536fd5a56c585c00","text":"subscribers of news"}]}', true, '[["3","step","subscribers of news",null,""]]');
+INSERT INTO effactor.effactor_events VALUES ('other steps', 4, 915200118.221083, 'step', '3', 'subscribers of news', '{"$ok":{"$tuple":[]}}', 'succeeded', '{"begun":[{"position":"4","kind":"step","name":"stop /spare","digest":"bba8d1bc865f3200","text":"stop /spare"}]}', true, '[["4","step","stop /spare",null,""]]');
+INSERT INTO effactor.effactor_events VALUES ('other steps', 5, 915200118.221919, 'step', '4', 'stop /spare', '{"$ok":null}', 'succeeded', '{"begun":[{"position":"5","kind":"step","name":"join /spare","digest":"536fd5a56c585c00","text":"join /spare"}]}', true, '[["5","step","join /spare",null,""]]');
+INSERT INTO effactor.effactor_events VALUES ('other steps', 6, 915200118.222927, 'step', '5', 'join /spare', '{"$ok":null}', 'succeeded', '{"begun":[{"position":"6","kind":"step","name":"perform Quote","digest":"55dbe28d8812d319","text":"Perform(effect=Quote(item=''tea''))","arguments":{"effect":"Quote(item=''tea'')"}}]}', true, '[["6","step","Perform(effect=Quote(item=''tea''))",null,""]]');
+INSERT INTO effactor.effactor_events VALUES ('other steps', 7, 915200118.22407, 'step', '6', 'Perform(effect=Quote(item=''tea''))', '{"$ok":"Quote(item=''tea'')"}', 'succeeded', '{"has_ended":true}', true, '[]');
+INSERT INTO effactor.effactor_events VALUES ('other steps', 8, 915200118.224835, 'end', 'succeeded', '', '{"$ok":"Quote(item=''tea'')"}', '', '{}', true, '[]');
+INSERT INTO effactor.effactor_events VALUES ('patched', 0, 915200118.262942, 'start', 'patched', 'patched(is_first=False)', '["dd34733fcf1bba52df458106e7545a3f439dcc86",[],{"is_first":false},{}]', '', '{"begun":[{"position":"0","kind":"step","name":"call report","digest":"0406a3da341ab5b8","text":"call report()"}]}', true, '[]');
+INSERT INTO effactor.effactor_events VALUES ('patched', 1, 915200118.262942, 'signal', 'item', 'signal ''item''', '"no item"', '', '{}', true, '[]');
+INSERT INTO effactor.effactor_events VALUES ('patched', 2, 915200118.262942, 'signal', 'item', 'signal ''item''', '{"name":"tea"}', '', '{}', true, '[]');
+INSERT INTO effactor.effactor_events VALUES ('patched', 3, 915200118.262942, 'signal', 'never read', 'signal ''never read''', 'null', '', '{}', true, '[["0","step","call report()",null,""],["","unread","item",null,""],["","unread","never read",null,""]]');
+INSERT INTO effactor.effactor_events VALUES ('patched', 4, 915200118.297466, 'step', '0', 'call report()', '{"$ok":null}', 'succeeded', '{"begun":[{"position":"1","kind":"signal","name":"signal item","text":"signal ''item''"},{"position":"2","kind":"signal","name":"signal go","text":"signal ''go''"}],"received":{"1":2},"converted":{"1":"{\"$released_runs:Item\":{\"name\":\"tea\",\"?count\":1,\"?tags\":[]}}"},"set_aside":{"1":"it does not fit Item: expected `object`, got `str`"},"patches":["new"]}', true, '[["2","signal","signal ''go''",null,""],["","unread","never read",null,""]]');
+INSERT INTO effactor.effactor_events VALUES ('cleaning', 2, 915200118.351162, 'step', '1', 'start the child run waiting() as ''child of a cleanup''', '{"$ok":"child of a cleanup"}', 'succeeded', '{"begun":[{"position":"2","kind":"signal","name":"signal \texit\tchild of a cleanup","text":"child run ''child of a cleanup''"}]}', true, '[["","only children","",null,""],["2","signal","child run ''child of a cleanup''",null,"child of a cleanup"]]');
+INSERT INTO effactor.effactor_events VALUES ('writing', 1, 915200118.167281, 'step', '0', 'call book(''transaction'')', '{"$ok":"transaction in deployment 1"}', 'succeeded', '{"begun":[{"position":"1","kind":"step","name":"ask a new Author","digest":"127ea01233d32967:8b2579f24be5c136:1018075062c5ca7a","text":"ask a new Author Task(input=''checkpoint'', id=None)","arguments":{"message":"Task(input=''checkpoint'', id=None)"}}]}', true, '[["1","step","ask a new Author Task(input=''checkpoint'', id=None)",null,""]]');
+INSERT INTO effactor.effactor_events VALUES ('retrying', 5, 915200118.168373, 'continued', '3.0.0', 'has a thread', '', '', '{}', true, '[["3.0.0","step","call attempt_number()",null,""],["3.1.0","step","call attempt_number()",null,""],["3.0.0","timer","timer 600.0 s",915200718.168373,""],["3.1.0","timer","timer 600.0 s",null,""]]');
+INSERT INTO effactor.effactor_events VALUES ('retrying', 6, 915200118.172556, 'step', '3.0.0', 'call attempt_number()', '{"$ok":1}', 'succeeded', '{}', true, '[]');
+INSERT INTO effactor.effactor_events VALUES ('retrying', 7, 915200118.172751, 'continued', '3.1.0', 'has a thread', '', '', '{}', true, '[["3.1.0","step","call attempt_number()",null,""],["3.1.0","timer","timer 600.0 s",915200718.172751,""]]');
+INSERT INTO effactor.effactor_events VALUES ('retrying', 8, 915200118.176918, 'step', '3.1.0', 'call attempt_number()', '{"$ok":1}', 'succeeded', '{"begun":[{"position":"4","kind":"step","name":"call rare_values","digest":"0406a3da341ab5b8","text":"call rare_values()"}]}', true, '[["4","step","call rare_values()",null,""]]');
+INSERT INTO effactor.effactor_events VALUES ('cleaning', 1, 915200118.301487, 'cancel', '', 'cancel', '', '', '{"begun":[{"position":"1","kind":"step","name":"run waiting","digest":"bc1482e681888763","text":"start the child run waiting() as ''child of a cleanup''"}],"cancelled":["0"]}', true, '[["1","step","start the child run waiting() as ''child of a cleanup''",null,""]]');
+INSERT INTO effactor.effactor_events VALUES ('resumed', 1, 915200118.20968, 'set aside', '0', 'ask /moody Charge(cents=1, currency=''EUR'')', '{"$failed":{"$released_runs:DeclinedError":{"!args":["code 0"],".code":0}}}', 'resumed', '{"was_held":true,"continued_at":915200118.331431,"renews_key":true}', true, '[["0","step","ask /moody Charge(cents=1, currency=''EUR'')",null,""]]');
+INSERT INTO effactor.effactor_events VALUES ('child of a cleanup', 0, 915200118.356081, 'start', 'waiting', 'waiting()', '["40a4df6bcbef9d3b26401420a0ef2ba1",[],{},{},"cleanup"]', '', '{"begun":[{"position":"0","kind":"signal","name":"signal go","text":"signal ''go''"}]}', true, '[["0","signal","signal ''go''",null,""]]');
+INSERT INTO effactor.effactor_events VALUES ('retrying', 9, 915200118.187529, 'step', '4', 'call rare_values()', '{"$ok":[{"$IPv4Address":"192.0.2.1"},{"$IPv6Address":"2001:db8::1"},{"$IPv4Network":"192.0.2.1/32"},{"$IPv6Network":"2001:db8::1/128"},{"$IPv4Interface":"192.0.2.1/32"},{"$IPv6Interface":"2001:db8::1/128"},{"$PurePosixPath":"a"},{"$PureWindowsPath":"a"},{"$defaultdict":["int",[["a",1]]]},{"$IO":1},{"$IOSuccess":1},{"$IOFailure":1},{"$UNSET":null},{"$unset":null},{"$registered":["released_features:Money","1 EUR","1 EUR"]},{"$released_features:Login":{"password":{"$hidden":"word"}}},{"$KeyError":{"!args":["with a part that cannot be stored"],".part":{"$omitted":["KeyError.part","type","<class ''memoryview''>",null,"type"]},"!cause":{"$OmittedError":"a cause whose class was not found"}}}]}', 'succeeded', '{"begun":[{"position":"5","kind":"signal","name":"signal go","text":"signal ''go''"}]}', true, '[["5","signal","signal ''go''",null,""]]');
+INSERT INTO effactor.effactor_events VALUES ('resumed', 0, 915200118.203719, 'start', 'resumed', 'resumed()', '["b56c6df3631a47199a0306516a79a1aa",[],{},{}]', '', '{"begun":[{"position":"0","kind":"step","name":"ask /moody Charge","digest":"7ef0a765f93fad8e:83760fcce0fc19d2:3d6298d29d2a18f0","text":"ask /moody Charge(cents=1, currency=''EUR'')","arguments":{"message":"Charge(cents=1, currency=''EUR'')"}}]}', true, '[["0","step","ask /moody Charge(cents=1, currency=''EUR'')",null,""]]');
+INSERT INTO effactor.effactor_events VALUES ('failing_cleanup', 1, 915200118.105187, 'step', '0', 'call raise_at_first(9)', '{"$died":{"$released_runs:DeclinedError":{"!args":["code 1"],".code":1,"!notes":["in /service/call#1: call raise_at_first(9)","Raised at (most recent call last):\n  File \"tests/support/released_runs.py\", line 333, in raise_at_first"]}}}', 'failed', '{"begun":[{"position":"1","kind":"signal","name":"signal go","text":"signal ''go''"}],"raises":1,"unwindings":{"1":[{"point":1,"error":"{\"$died\":{\"$released_runs:DeclinedError\":{\"!args\":[\"code 1\"],\".code\":1,\"!notes\":[\"in /service/call#1: call raise_at_first(9)\",\"Raised at (most recent call last):\\n  File \\\"tests/support/released_runs.py\\\", line 333, in raise_at_first\",\"in step(program): call raise_at_first(9)\"]}}}"}]},"final_errors":1,"was_held":true,"continued_at":915200118.325765}', true, '[["1","signal","signal ''go''",null,""]]');
+INSERT INTO effactor.effactor_events VALUES ('limited', 0, 915200118.207185, 'start', 'limited', 'limited()', '["49a78893ed804c18ac3bef6f21682620",[],{},{}]', '', '{"begun":[{"position":"0","kind":"step","name":"permit: take rate","digest":"0406a3da341ab5b8","text":"take a permit of Limit ''rate''"}]}', true, '[["0","step","take a permit of Limit ''rate''",null,""]]');
+INSERT INTO effactor.effactor_events VALUES ('limited', 1, 915200118.241476, 'step', '0', 'take a permit of Limit ''rate''', '{"$ok":["limited/49a78893/0",0.0]}', 'succeeded', '{"begun":[{"position":"1","kind":"step","name":"permit: return rate","digest":"4e4fa3f74fff0390","text":"return a permit of Limit ''rate''"}]}', true, '[["1","step","return a permit of Limit ''rate''",null,""]]');
+INSERT INTO effactor.effactor_events VALUES ('limited', 2, 915200118.254037, 'step', '1', 'return a permit of Limit ''rate''', '{"$ok":null}', 'succeeded', '{"begun":[{"position":"2","kind":"step","name":"call attempt_number","digest":"0406a3da341ab5b8","text":"call attempt_number()"}]}', true, '[["2","step","call attempt_number()",null,""]]');
+INSERT INTO effactor.effactor_events VALUES ('resumed', 2, 915200118.340937, 'step', '0', 'ask /moody Charge(cents=1, currency=''EUR'')', '{"$ok":1}', 'succeeded', '{"begun":[{"position":"1","kind":"step","name":"call raise_at_first","digest":"91c72e80b4f940cb","text":"call raise_at_first(1)","arguments":{"attempts":"1"}}]}', true, '[["1","step","call raise_at_first(1)",null,""]]');
+INSERT INTO effactor.effactor_events VALUES ('in line', 0, 915200118.397732, 'start', 'limited', 'limited()', '["9c4c002613f14d0092373ed540d44e2b",[],{},{}]', '', '{"begun":[{"position":"0","kind":"step","name":"permit: take rate","digest":"0406a3da341ab5b8","text":"take a permit of Limit ''rate''"}]}', true, '[["0","step","take a permit of Limit ''rate''",null,""]]');
+INSERT INTO effactor.effactor_events VALUES ('in line', 1, 915200118.404577, 'step', '0', 'take a permit of Limit ''rate''', '{"$ok":["in line/9c4c0026/0",0.0]}', 'succeeded', '{"begun":[{"position":"1","kind":"step","name":"permit: return rate","digest":"0ce6b647664c79d3","text":"return a permit of Limit ''rate''"}]}', true, '[["1","step","return a permit of Limit ''rate''",null,""]]');
+INSERT INTO effactor.effactor_events VALUES ('in line', 2, 915200118.409635, 'step', '1', 'return a permit of Limit ''rate''', '{"$ok":null}', 'succeeded', '{"begun":[{"position":"2","kind":"step","name":"call attempt_number","digest":"0406a3da341ab5b8","text":"call attempt_number()"}]}', true, '[["2","step","call attempt_number()",null,""]]');
+INSERT INTO effactor.effactor_events VALUES ('in line', 3, 915200118.410548, 'step', '2', 'call attempt_number()', '{"$ok":1}', 'succeeded', '{"begun":[{"position":"3","kind":"step","name":"permit: take single","digest":"0406a3da341ab5b8","text":"take a permit of Limit ''single''"}]}', true, '[["3","step","take a permit of Limit ''single''",null,""]]');
+INSERT INTO effactor.effactor_events VALUES ('edited', 0, 915200118.463603, 'start', 'edited', 'edited()', '["7651d7194f5d4ba9ada7ed18347c43ff",[],{},{}]', '', '{"begun":[{"position":"0","kind":"step","name":"call effect","digest":"e1472c468e8a5d0a","text":"call effect(''right'')","arguments":{"name":"''right''"}}]}', true, '[["0","step","call effect(''right'')",null,""]]');
+INSERT INTO effactor.effactor_events VALUES ('edited', 1, 915200118.467376, 'step', '0', 'call effect(''right'')', '{"$ok":"right in deployment 1"}', 'succeeded', '{"begun":[{"position":"1","kind":"signal","name":"signal go","text":"signal ''go''"}]}', true, '[["1","signal","signal ''go''",null,""]]');
+INSERT INTO effactor.effactor_events VALUES ('child', 0, 915200118.283568, 'start', 'waiting', 'waiting()', '["f57a17c5d47372c13392d94e7aa205b8",[],{},{}]', '', '{"begun":[{"position":"0","kind":"signal","name":"signal go","text":"signal ''go''"}]}', true, '[["0","signal","signal ''go''",null,""]]');
+INSERT INTO effactor.effactor_events VALUES ('resumed', 3, 915200118.342777, 'step', '1', 'call raise_at_first(1)', '{"$died":{"$released_runs:DeclinedError":{"!args":["code 1"],".code":1,"!notes":["in /service/call#2: call raise_at_first(1)","Raised at (most recent call last):\n  File \"tests/support/released_runs.py\", line 333, in raise_at_first"]}}}', 'failed', '{"was_held":true}', false, '[]');
+INSERT INTO effactor.effactor_events VALUES ('in line', 4, 915200118.413269, 'step', '3', 'take a permit of Limit ''single''', '{"$ok":["in line/9c4c0026/3",null]}', 'succeeded', '{"begun":[{"position":"4","kind":"signal","name":"signal \tpermit\tsingle\tin line/9c4c0026/3","text":"permit of Limit ''single''"}]}', true, '[["4","signal","permit of Limit ''single''",null,""]]');
+INSERT INTO effactor.effactor_events VALUES ('limited', 3, 915200118.256736, 'step', '2', 'call attempt_number()', '{"$ok":1}', 'succeeded', '{"begun":[{"position":"3","kind":"step","name":"permit: take single","digest":"0406a3da341ab5b8","text":"take a permit of Limit ''single''"}]}', true, '[["3","step","take a permit of Limit ''single''",null,""]]');
+INSERT INTO effactor.effactor_events VALUES ('limited', 4, 915200118.271397, 'step', '3', 'take a permit of Limit ''single''', '{"$ok":["limited/49a78893/3",0.0]}', 'succeeded', '{"begun":[{"position":"4","kind":"signal","name":"signal go","text":"signal ''go''"}]}', true, '[["4","signal","signal ''go''",null,""]]');
+INSERT INTO effactor.effactor_events VALUES ('yearly', 1, 915200118.745947, 'timer', '0.0.0', 'new cron expression', '', 'cron changed', '{"begun":[{"position":"0.0.1","kind":"sleep","name":"sleep","text":"sleep 1.55943e+07 s","arguments":{"cron":"0 4 1 7 * Europe/Berlin"}}]}', true, '[]');
+INSERT INTO effactor.effactor_events VALUES ('yearly', 2, 915200118.746192, 'signal', 'wake up', 'signal ''wake up''', 'null', '', '{}', true, '[["0.1.0","signal","signal ''go''",null,""],["0.0.1","timer","timer 15594281.254053 s",930794400.0,""],["","unread","wake up",null,""]]');
+INSERT INTO effactor.effactor_events VALUES ('impatient', 2, 915200118.749719, 'signal', 'wake up', 'signal ''wake up''', 'null', '', '{}', true, '[["0","signal","signal ''go''",null,""],["","unread","wake up",null,""]]');
+INSERT INTO effactor.effactor_events VALUES ('rounds', 0, 915200118.902625, 'start', 'in_rounds', 'in_rounds()', '["c782558ce4ad1ca17aed649b472756ce70e048da",[],{},{}]', '', '{"begun":[{"position":"0","kind":"signal","name":"signal job","text":"signal ''job''"}]}', true, '[["0","signal","signal ''job''",null,""]]');
+INSERT INTO effactor.effactor_events VALUES ('rounds', 1, 915200118.961075, 'signal', 'job', 'signal ''job''', '"wait"', '', '{"begun":[{"position":"1","kind":"signal","name":"signal go","text":"signal ''go''"}],"received":{"0":1}}', true, '[["1","signal","signal ''go''",null,""]]');
+INSERT INTO effactor.effactor_events VALUES ('not begun', 0, 915200119.029935, 'start', 'waiting', 'waiting()', '["2df13a0d52e344abb1887217f548ca05",[],{},{}]', '', '{}', false, '[]');
+INSERT INTO effactor.effactor_events VALUES ('terminated', 0, 915200119.032424, 'start', 'waiting', 'waiting()', '["1c1aea348a5d4a57a419b34f05328b61",[],{},{}]', '', '{}', false, '[]');
+INSERT INTO effactor.effactor_events VALUES ('terminated', 1, 915200119.03448, 'end', 'cancelled', 'it was terminated, without its cleanup', '{"$interrupted":null}', '', '{}', true, '[]');
 
 
 
-INSERT INTO effactor.effactor_format VALUES (6, 'ef3b3b8e-1352-4284-a70d-ae092959f6b2');
+INSERT INTO effactor.effactor_format VALUES (6, 'f6b0bbe3-6d68-4e20-9287-854a158fb961');
 
 
 
-INSERT INTO effactor.effactor_inbox VALUES ('edited', 1, 915118926.79688, 'signal', 'wake up', 'null');
+INSERT INTO effactor.effactor_inbox VALUES ('edited', 1, 915200118.851853, 'signal', 'wake up', 'null');
 
 
 
-INSERT INTO effactor.effactor_limits VALUES ('rate', 5, 3600, 0, 0, 2, 915122525.848104, 915122525.848104);
+INSERT INTO effactor.effactor_limits VALUES ('rate', 5, 3600, 0, 0, 2, 915203718.407158, 915203718.407158);
 INSERT INTO effactor.effactor_limits VALUES ('single', 1, 0, 1, 1, 0, 0, NULL);
 
 
 
-INSERT INTO effactor.effactor_marks VALUES ('resumed', 3, '0', 2, 915118925.669433, 'repeated', 'ask /moody Charge(cents=1, currency=''EUR'')');
-INSERT INTO effactor.effactor_marks VALUES ('writing', 3, '', 2, 915118926.43402, 'takeover', 'by 53d99cafd0b6');
-INSERT INTO effactor.effactor_marks VALUES ('writing', 3, '1', 2, 915118926.443848, 'repeated', 'ask a new Author Task(input=''checkpoint'', id=None)');
+INSERT INTO effactor.effactor_marks VALUES ('resumed', 4, '0', 2, 915200118.33164, 'repeated', 'ask /moody Charge(cents=1, currency=''EUR'')');
+INSERT INTO effactor.effactor_marks VALUES ('writing', 3, '', 2, 915200118.74029, 'takeover', 'by 79b7e63206d8');
+INSERT INTO effactor.effactor_marks VALUES ('writing', 3, '1', 2, 915200118.743689, 'repeated', 'ask a new Author Task(input=''checkpoint'', id=None)');
 
 
 
-INSERT INTO effactor.effactor_migrations VALUES (1, 36);
+INSERT INTO effactor.effactor_migrations VALUES (1, 40);
 
 
 
-INSERT INTO effactor.effactor_outbox VALUES ('account/ada', '/reader', 1, 3, '70b6da9c9a954edaae85cdc58fee9be1', 915118926.762212, '["actor", "/reader", ""]', '["/reader","for a topic",{"id":"70b6da9c9a954edaae85cdc58fee9be1","correlation_id":"first","priority":null,"cancellation":null,"headers":{"topic":"notes","key":null}},null]', 0, '', 'waiting');
-INSERT INTO effactor.effactor_outbox VALUES ('account/ada', '/virtual/released_features.Reader/ill', 1, 0, 'f72daec192b2419bb75cdb3cd7e70627', 915118926.762212, '["virtual", "released_features.Reader", "released_features:Reader"]', '["/virtual/released_features.Reader/ill","poison",{"id":"f72daec192b2419bb75cdb3cd7e70627","correlation_id":"first","priority":null,"cancellation":null,"headers":{}},null]', 1, '1 attempts have failed, the last with ValueError: poison in deployment 2', 'set_aside');
-INSERT INTO effactor.effactor_outbox VALUES ('account/ada', '/virtual/released_features.Reader/one', 1, 1, '62e01c12e40d49539e92e121f4d8cf41', 915118926.762212, '["virtual", "released_features.Reader", "released_features:Reader"]', '["/virtual/released_features.Reader/one","for a virtual actor",{"id":"62e01c12e40d49539e92e121f4d8cf41","correlation_id":"first","priority":null,"cancellation":null,"headers":{}},null]', 0, 'ConnectionError', 'waiting');
-INSERT INTO effactor.effactor_outbox VALUES ('account/ada', '/reader', 1, 2, '8f316c672ea44b8e972cbda355548f24', 915118926.762212, '["actor", "/reader", ""]', '["/reader","for a spawned actor",{"id":"8f316c672ea44b8e972cbda355548f24","correlation_id":"first","priority":null,"cancellation":null,"headers":{}},null]', 0, 'ConnectionError', 'waiting');
-INSERT INTO effactor.effactor_outbox VALUES ('account/ada', 'program noted', 1, 5, 'from the outbox', 915118926.762212, '["program", "noted", ""]', '["from the outbox",["noted","noted(''for a run'')","1b7afc0d8ad31a8e","[\"838ba85cf3b3422ab54290a8ec254acc\",[\"for a run\"],{},{}]"]]', 0, 'ConnectionError', 'waiting');
-INSERT INTO effactor.effactor_outbox VALUES ('account/ada', 'topic notes', 1, 4, 'f3b20f764cd24e28b61faded490cf682', 915118926.762212, '["topic", "notes", "released_features:Account"]', '["for a topic",null,["/virtual/account/ada","/reader"]]', 0, 'ConnectionError', 'waiting');
+INSERT INTO effactor.effactor_outbox VALUES ('account/ada', '/reader', 1, 3, '0db4dae382ff4e92bc29266457b39ffb', 915200118.830285, '["actor", "/reader", ""]', '["/reader","for a topic",{"id":"0db4dae382ff4e92bc29266457b39ffb","correlation_id":"first","priority":null,"cancellation":null,"headers":{"topic":"notes","key":null}},null]', 0, '', 'waiting');
+INSERT INTO effactor.effactor_outbox VALUES ('account/ada', 'topic notes', 1, 4, '75a24e4e0ebb4f80b44f70affed20f4a', 915200118.830285, '["topic", "notes", "released_features:Account"]', '["for a topic",null,["/virtual/account/ada","/reader"]]', 0, 'ConnectionError', 'waiting');
+INSERT INTO effactor.effactor_outbox VALUES ('account/ada', '/virtual/released_features.Reader/one', 1, 1, '6909c5b7cad1469a9e670054605584d1', 915200118.830285, '["virtual", "released_features.Reader", "released_features:Reader"]', '["/virtual/released_features.Reader/one","for a virtual actor",{"id":"6909c5b7cad1469a9e670054605584d1","correlation_id":"first","priority":null,"cancellation":null,"headers":{}},null]', 0, 'ConnectionError', 'waiting');
+INSERT INTO effactor.effactor_outbox VALUES ('account/ada', '/virtual/released_features.Reader/ill', 1, 0, '92a5ed508d744fb6af109cd2327489b7', 915200118.830285, '["virtual", "released_features.Reader", "released_features:Reader"]', '["/virtual/released_features.Reader/ill","poison",{"id":"92a5ed508d744fb6af109cd2327489b7","correlation_id":"first","priority":null,"cancellation":null,"headers":{}},null]', 1, '1 attempts have failed, the last with ValueError: poison in deployment 2', 'set_aside');
+INSERT INTO effactor.effactor_outbox VALUES ('account/ada', 'program noted', 1, 5, 'from the outbox', 915200118.830285, '["program", "noted", ""]', '["from the outbox",["noted","noted(''for a run'')","1b7afc0d8ad31a8e","[\"ac39e79f0d3f485aad91c380367dea35\",[\"for a run\"],{},{}]"]]', 0, 'ConnectionError', 'waiting');
+INSERT INTO effactor.effactor_outbox VALUES ('account/ada', '/reader', 1, 2, '0c00541778ea4e36bc74637e0ce55d96', 915200118.830285, '["actor", "/reader", ""]', '["/reader","for a spawned actor",{"id":"0c00541778ea4e36bc74637e0ce55d96","correlation_id":"first","priority":null,"cancellation":null,"headers":{}},null]', 0, 'ConnectionError', 'waiting');
 
 
 
 INSERT INTO effactor.effactor_progress VALUES ('patched', 1, 13, 0, 1, '	0	', '{"done":1}');
-INSERT INTO effactor.effactor_progress VALUES ('patched', 2, 43, 0, 2, '6d8f30a4284039aa	1	', '"of a step"');
+INSERT INTO effactor.effactor_progress VALUES ('patched', 2, 43, 0, 2, '51a73cfdb3b528a8	1	', '"of a step"');
 
 
 
@@ -433,40 +463,43 @@ INSERT INTO effactor.effactor_replicas VALUES ('dead', 0, '', NULL, 6);
 
 
 
-INSERT INTO effactor.effactor_replies VALUES ('account/ada', 'first', 915118926.762212, 'Add 9f1ba57fa7b346ac', '{"$ok":5}');
+INSERT INTO effactor.effactor_replies VALUES ('account/ada', 'first', 915200118.830285, 'Add 9f1ba57fa7b346ac', '{"$ok":5}');
 
 
 
-INSERT INTO effactor.effactor_rests OVERRIDING SYSTEM VALUE VALUES (1, 'rate', 915122525.256335);
-INSERT INTO effactor.effactor_rests OVERRIDING SYSTEM VALUE VALUES (2, 'rate', 915122525.848104);
 
 
 
-INSERT INTO effactor.effactor_rounds VALUES ('rounds', 'in_rounds', 'in_rounds()', '02c7652d4d73760a', '["",[],{},{}]', '', 1, 2, 1, 915118926.921332, 'str: of a round');
+INSERT INTO effactor.effactor_rests OVERRIDING SYSTEM VALUE VALUES (1, 'rate', 915203718.244043);
+INSERT INTO effactor.effactor_rests OVERRIDING SYSTEM VALUE VALUES (2, 'rate', 915203718.407158);
 
 
 
-INSERT INTO effactor.effactor_runs VALUES ('parent/f511a24d/1', 'noted', 'noted(''child'')', '9318d3dd92ed3757', 'succeeded', 915118924.665153, 915118924.787661, 0, '', '', '', NULL, 2, NULL, '', 0, 0, 0, 0, 0, 0, NULL, 6);
-INSERT INTO effactor.effactor_runs VALUES ('failed child', 'declining', 'declining()', '1ff9c0206d123e9b', 'failed', 915118925.183704, 915118925.281919, 0, 'str: declined', '', '', NULL, 2, NULL, '', 0, 0, 0, 0, 0, 0, NULL, 6);
-INSERT INTO effactor.effactor_runs VALUES ('other steps', 'other_steps', 'other_steps()', 'f6090a8f4bfc4d2f', 'succeeded', 915118924.975068, 915118925.288221, 0, '', '', '', NULL, 2, NULL, '', 0, 0, 0, 0, 0, 0, NULL, 6);
-INSERT INTO effactor.effactor_runs VALUES ('independent', 'waiting', 'waiting()', '31ab85a061e50c1b', 'running', 915118924.546283, 915118924.546283, 0, '', '', '', NULL, 4, 0, '', 0, 0, 0, 0, 0, 0, NULL, 6);
-INSERT INTO effactor.effactor_runs VALUES ('child of a cleanup', 'waiting', 'waiting()', '31ab85a061e50c1b', 'running', 915118925.56689, 915118925.56689, 0, '', '', '', NULL, 4, 0, '', 0, 0, 0, 0, 0, 0, NULL, 6);
-INSERT INTO effactor.effactor_runs VALUES ('yearly', 'yearly', 'yearly()', '2c5e02f48c148259', 'running', 915118924.533281, 915118924.533281, 0, '', '', '', NULL, 3, 0, '', 0, 0, 1, 1, 0, 0, NULL, 6);
-INSERT INTO effactor.effactor_runs VALUES ('retrying', 'retrying', 'retrying()', '947b747b65ef9db1', 'running', 915118924.732461, 915118924.732461, 0, '', '', '', NULL, 3, 0, '', 0, 0, 0, 0, 0, 0, NULL, 6);
-INSERT INTO effactor.effactor_runs VALUES ('writing', 'writing', 'writing()', '7a65d40de57b4691', 'running', 915118924.680618, 915118924.680618, 0, '', '', '', NULL, 4, 0, '', 0, 0, 0, 0, 0, 0, NULL, 6);
-INSERT INTO effactor.effactor_runs VALUES ('limited', 'limited', 'limited()', '38a3a2eeca68cfa7', 'running', 915118924.902201, 915118924.902201, 0, '', '', '', NULL, 4, 0, '', 0, 0, 0, 0, 0, 0, NULL, 6);
-INSERT INTO effactor.effactor_runs VALUES ('parent', 'parent', 'parent()', '6e1a161d0daa29e0', 'running', 915118924.512363, 915118924.512363, 0, '', '', '', NULL, 3, 0, '', 0, 0, 2, 2, 0, 0, NULL, 6);
-INSERT INTO effactor.effactor_runs VALUES ('cleaning', 'cleaning', 'cleaning()', '9298e2d73edcb3bc', 'running', 915118924.548901, 915118924.548901, 0, '', '', '', NULL, 3, 0, '', 0, 0, 1, 1, 0, 0, NULL, 6);
-INSERT INTO effactor.effactor_runs VALUES ('child', 'waiting', 'waiting()', '31ab85a061e50c1b', 'running', 915118925.426917, 915118925.426917, 0, '', '', '', NULL, 4, 0, '', 0, 0, 0, 0, 0, 0, NULL, 6);
-INSERT INTO effactor.effactor_runs VALUES ('patched', 'patched', 'patched(is_first=True)', '61305ed62462cfdc', 'running', 915118925.323913, 915118925.323913, 1, '', '', '', NULL, 3, 0, '', 0, 0, 4, 4, 0, 0, NULL, 6);
-INSERT INTO effactor.effactor_runs VALUES ('in line', 'limited', 'limited()', '38a3a2eeca68cfa7', 'running', 915118925.812016, 915118925.812016, 0, '', '', '', NULL, 3, 0, '', 0, 0, 0, 0, 0, 0, NULL, 6);
-INSERT INTO effactor.effactor_runs VALUES ('resumed', 'resumed', 'resumed()', '6717ce105ba7d817', 'stuck', 915118924.844512, 915118925.72216, 0, 'its step `raise_at_first` has raised DeclinedError: code 1; fix the cause and resume the run, or fail the run', '', '{"event":3,"cause":"its step `raise_at_first` has raised DeclinedError: code 1","way_out":"fix the cause and resume the run, or fail the run","body":"{\"$died\":{\"$released_runs:DeclinedError\":{\"!args\":[\"code 1\"],\".code\":1,\"!notes\":[\"in /service/call#2: call raise_at_first(1)\",\"Raised at (most recent call last):\\n  File \\\"tests/support/released_runs.py\\\", line 333, in raise_at_first\",\"in step(program): call raise_at_first(1)\",\"Raised at (most recent call last):\\n  File \\\"tests/support/released_features.py\\\", line 313, in resumed\\n  File \\\"tests/support/released_runs.py\\\", line 333, in raise_at_first\"]}}}","traceback":"Traceback (most recent call last):\n  File \"tests/support/released_features.py\", line 313, in resumed\n    yield from free_call(raise_at_first, 1)\n  File \"tests/support/released_runs.py\", line 333, in raise_at_first\n    raise DeclinedError(1)\nreleased_runs.DeclinedError: code 1\nin /service/call#2: call raise_at_first(1)\nin step(program): call raise_at_first(1)","position":"1","step":"call raise_at_first(1)","key":"resumed/22b0406e/1","retry_position":"","is_interruptible":true,"is_resumable":true,"limits":[],"children":[],"is_in_cleanup":false}', NULL, 6, NULL, '53d99cafd0b6', 0, 0, 0, 0, 0, 0, NULL, 6);
-INSERT INTO effactor.effactor_runs VALUES ('edited', 'edited', 'edited()', '0cdf058e5b016fde', 'stuck', 915118925.892286, 915118926.501732, 0, 'at event 1 its journal has `call effect(''right'')`, but this code begins `call effect(''wrong'')`; restore the code, and put the change behind free_patched; if the code is unchanged, it may read a clock, random numbers or a database outside of a step, so use free_now, free_random, free_uuid or a step; or it may depend on the order of a set, which differs between processes, so use sorted(...); if the values are equal, check that the codec encodes Money as it did before', '{"position":"0","stored":"`call effect(''right'')`","found":"begins `call effect(''wrong'')`","misfit":"at event 1 its journal has `call effect(''right'')`, but this code begins `call effect(''wrong'')`; restore the code, and put the change behind free_patched; if the code is unchanged, it may read a clock, random numbers or a database outside of a step, so use free_now, free_random, free_uuid or a step; or it may depend on the order of a set, which differs between processes, so use sorted(...); if the values are equal, check that the codec encodes Money as it did before","misfit_by":"53d99cafd0b6"}', '', NULL, 5, NULL, '53d99cafd0b6', 0, 0, 1, 0, 0, 0, NULL, 6);
-INSERT INTO effactor.effactor_runs VALUES ('failing_cleanup', 'failing_cleanup', 'failing_cleanup()', 'ff17a31447b6c9d7', 'running', 915118924.589819, 915118925.561239, 0, '', '', '', NULL, 6, 0, '', 0, 0, 0, 0, 0, 0, NULL, 6);
-INSERT INTO effactor.effactor_runs VALUES ('impatient', 'impatient', 'impatient()', '9f3ba0cb430f9c56', 'running', 915118924.776574, 915118926.55693, 0, '', '', '', NULL, 3, 0, '', 0, 0, 1, 1, 0, 0, NULL, 6);
-INSERT INTO effactor.effactor_runs VALUES ('rounds', 'in_rounds', 'in_rounds()', '02c7652d4d73760a', 'running', 915118926.921332, 915118926.921332, 1, '', '', '', NULL, 2, 0, '', 0, 0, 2, 2, 0, 1, 'if_read', 6);
-INSERT INTO effactor.effactor_runs VALUES ('not begun', 'waiting', 'waiting()', '31ab85a061e50c1b', 'running', 915118927.127785, 915118927.127785, 0, '', '', '', NULL, 0, 915118927.127785, '', 0, 0, 0, 0, 0, 0, NULL, 6);
-INSERT INTO effactor.effactor_runs VALUES ('terminated', 'waiting', 'waiting()', '31ab85a061e50c1b', 'cancelled', 915118927.13596, 915118927.153718, 0, 'it was terminated, without its cleanup', '', '', NULL, 1, NULL, '', 0, 0, 0, 0, 0, 0, NULL, 6);
+INSERT INTO effactor.effactor_rounds VALUES ('rounds', 'in_rounds', 'in_rounds()', '02c7652d4d73760a', '["",[],{},{}]', '', 1, 2, 1, 915200118.902625, 'str: of a round');
+
+
+
+INSERT INTO effactor.effactor_runs VALUES ('parent/1f17abd9/1', 'noted', 'noted(''child'')', '9318d3dd92ed3757', 'succeeded', 915200118.056135, 915200118.078805, 0, '', '', '', NULL, 2, NULL, '', 0, 0, 0, 0, 0, 0, NULL, 6);
+INSERT INTO effactor.effactor_runs VALUES ('failed child', 'declining', 'declining()', '1ff9c0206d123e9b', 'failed', 915200118.113579, 915200118.152418, 0, 'str: declined', '', '', NULL, 2, NULL, '', 0, 0, 0, 0, 0, 0, NULL, 6);
+INSERT INTO effactor.effactor_runs VALUES ('other steps', 'other_steps', 'other_steps()', 'f6090a8f4bfc4d2f', 'succeeded', 915200118.163255, 915200118.224835, 0, '', '', '', NULL, 2, NULL, '', 0, 0, 0, 0, 0, 0, NULL, 6);
+INSERT INTO effactor.effactor_runs VALUES ('independent', 'waiting', 'waiting()', '31ab85a061e50c1b', 'running', 915200118.044168, 915200118.044168, 0, '', '', '', NULL, 4, 0, '', 0, 0, 0, 0, 0, 0, NULL, 6);
+INSERT INTO effactor.effactor_runs VALUES ('child of a cleanup', 'waiting', 'waiting()', '31ab85a061e50c1b', 'running', 915200118.349841, 915200118.349841, 0, '', '', '', NULL, 4, 0, '', 0, 0, 0, 0, 0, 0, NULL, 6);
+INSERT INTO effactor.effactor_runs VALUES ('yearly', 'yearly', 'yearly()', '2c5e02f48c148259', 'running', 915200118.051265, 915200118.051265, 0, '', '', '', NULL, 3, 0, '', 0, 0, 1, 1, 0, 0, NULL, 6);
+INSERT INTO effactor.effactor_runs VALUES ('retrying', 'retrying', 'retrying()', '947b747b65ef9db1', 'running', 915200118.11377, 915200118.11377, 0, '', '', '', NULL, 3, 0, '', 0, 0, 0, 0, 0, 0, NULL, 6);
+INSERT INTO effactor.effactor_runs VALUES ('writing', 'writing', 'writing()', '7a65d40de57b4691', 'running', 915200118.10767, 915200118.10767, 0, '', '', '', NULL, 4, 0, '', 0, 0, 0, 0, 0, 0, NULL, 6);
+INSERT INTO effactor.effactor_runs VALUES ('limited', 'limited', 'limited()', '38a3a2eeca68cfa7', 'running', 915200118.158708, 915200118.158708, 0, '', '', '', NULL, 4, 0, '', 0, 0, 0, 0, 0, 0, NULL, 6);
+INSERT INTO effactor.effactor_runs VALUES ('parent', 'parent', 'parent()', '6e1a161d0daa29e0', 'running', 915200118.027964, 915200118.027964, 0, '', '', '', NULL, 3, 0, '', 0, 0, 2, 2, 0, 0, NULL, 6);
+INSERT INTO effactor.effactor_runs VALUES ('cleaning', 'cleaning', 'cleaning()', '9298e2d73edcb3bc', 'running', 915200118.092849, 915200118.092849, 0, '', '', '', NULL, 3, 0, '', 0, 0, 1, 1, 0, 0, NULL, 6);
+INSERT INTO effactor.effactor_runs VALUES ('patched', 'patched', 'patched(is_first=True)', '61305ed62462cfdc', 'running', 915200118.229469, 915200118.229469, 1, '', '', '', NULL, 3, 0, '', 0, 0, 4, 4, 0, 0, NULL, 6);
+INSERT INTO effactor.effactor_runs VALUES ('failing_cleanup', 'failing_cleanup', 'failing_cleanup()', 'ff17a31447b6c9d7', 'running', 915200118.101476, 915200118.311983, 0, '', '', '', NULL, 6, 0, '', 0, 0, 0, 0, 0, 0, NULL, 6);
+INSERT INTO effactor.effactor_runs VALUES ('edited', 'edited', 'edited()', '0cdf058e5b016fde', 'stuck', 915200118.463603, 915200118.745277, 0, 'at event 1 its journal has `call effect(''right'')`, but this code begins `call effect(''wrong'')`; restore the code, and put the change behind free_patched; if the code is unchanged, it may read a clock, random numbers or a database outside of a step, so use free_now, free_random, free_uuid or a step; or it may depend on the order of a set, which differs between processes, so use sorted(...); if the values are equal, check that the codec encodes Money as it did before', '{"position":"0","stored":"`call effect(''right'')`","found":"begins `call effect(''wrong'')`","misfit":"at event 1 its journal has `call effect(''right'')`, but this code begins `call effect(''wrong'')`; restore the code, and put the change behind free_patched; if the code is unchanged, it may read a clock, random numbers or a database outside of a step, so use free_now, free_random, free_uuid or a step; or it may depend on the order of a set, which differs between processes, so use sorted(...); if the values are equal, check that the codec encodes Money as it did before","misfit_by":"79b7e63206d8"}', '', NULL, 5, NULL, '79b7e63206d8', 0, 0, 1, 0, 0, 0, NULL, 6);
+INSERT INTO effactor.effactor_runs VALUES ('child', 'waiting', 'waiting()', '31ab85a061e50c1b', 'running', 915200118.263568, 915200118.263568, 0, '', '', '', NULL, 4, 0, '', 0, 0, 0, 0, 0, 0, NULL, 6);
+INSERT INTO effactor.effactor_runs VALUES ('impatient', 'impatient', 'impatient()', '9f3ba0cb430f9c56', 'running', 915200118.124563, 915200118.754379, 0, '', '', '', NULL, 3, 0, '', 0, 0, 1, 1, 0, 0, NULL, 6);
+INSERT INTO effactor.effactor_runs VALUES ('in line', 'limited', 'limited()', '38a3a2eeca68cfa7', 'running', 915200118.397732, 915200118.397732, 0, '', '', '', NULL, 3, 0, '', 0, 0, 0, 0, 0, 0, NULL, 6);
+INSERT INTO effactor.effactor_runs VALUES ('resumed', 'resumed', 'resumed()', '6717ce105ba7d817', 'stuck', 915200118.144791, 915200118.353007, 0, 'its step `raise_at_first` has raised DeclinedError: code 1; fix the cause and resume the run, or fail the run', '', '{"event":3,"cause":"its step `raise_at_first` has raised DeclinedError: code 1","way_out":"fix the cause and resume the run, or fail the run","body":"{\"$died\":{\"$released_runs:DeclinedError\":{\"!args\":[\"code 1\"],\".code\":1,\"!notes\":[\"in /service/call#2: call raise_at_first(1)\",\"Raised at (most recent call last):\\n  File \\\"tests/support/released_runs.py\\\", line 333, in raise_at_first\",\"in step(program): call raise_at_first(1)\",\"Raised at (most recent call last):\\n  File \\\"tests/support/released_features.py\\\", line 313, in resumed\\n  File \\\"tests/support/released_runs.py\\\", line 333, in raise_at_first\"]}}}","traceback":"Traceback (most recent call last):\n  File \"tests/support/released_features.py\", line 313, in resumed\n    yield from free_call(raise_at_first, 1)\n  File \"tests/support/released_runs.py\", line 333, in raise_at_first\n    raise DeclinedError(1)\nreleased_runs.DeclinedError: code 1\nin /service/call#2: call raise_at_first(1)\nin step(program): call raise_at_first(1)","position":"1","step":"call raise_at_first(1)","key":"resumed/b56c6df3/1","retry_position":"","is_interruptible":true,"is_resumable":true,"limits":[],"children":[],"is_in_cleanup":false}', NULL, 7, NULL, '79b7e63206d8', 0, 0, 0, 0, 0, 0, NULL, 6);
+INSERT INTO effactor.effactor_runs VALUES ('terminated', 'waiting', 'waiting()', '31ab85a061e50c1b', 'cancelled', 915200119.032424, 915200119.03448, 0, 'it was terminated, without its cleanup', '', '', NULL, 1, NULL, '', 0, 0, 0, 0, 0, 0, NULL, 6);
+INSERT INTO effactor.effactor_runs VALUES ('rounds', 'in_rounds', 'in_rounds()', '02c7652d4d73760a', 'running', 915200118.902625, 915200118.902625, 1, '', '', '', NULL, 2, 0, '', 0, 0, 2, 2, 0, 1, 'if_read', 6);
+INSERT INTO effactor.effactor_runs VALUES ('not begun', 'waiting', 'waiting()', '31ab85a061e50c1b', 'running', 915200119.029935, 915200119.029935, 0, '', '', '', NULL, 0, 915200119.029935, '', 0, 0, 0, 0, 0, 0, NULL, 6);
 
 
 
@@ -474,7 +507,7 @@ INSERT INTO effactor.effactor_service VALUES (0, 'released_features');
 
 
 
-INSERT INTO effactor.effactor_signal_keys VALUES ('patched', 'first', 'item', 1, 915118925.349847);
+INSERT INTO effactor.effactor_signal_keys VALUES ('patched', 'first', 'item', 1, 915200118.231579);
 
 
 
@@ -482,13 +515,17 @@ INSERT INTO effactor.effactor_terminations VALUES ('dead', 'terminated', 0);
 
 
 
-INSERT INTO effactor.effactor_tickets OVERRIDING SYSTEM VALUE VALUES (2, 'limited/e007f4d7/3', 'single', 'limited', 915118925.307813, 0, NULL);
-INSERT INTO effactor.effactor_tickets OVERRIDING SYSTEM VALUE VALUES (4, 'in line/620f4b48/3', 'single', 'in line', 915118925.868245, NULL, NULL);
+INSERT INTO effactor.effactor_tickets OVERRIDING SYSTEM VALUE VALUES (2, 'limited/49a78893/3', 'single', 'limited', 915200118.263481, 0, NULL);
+INSERT INTO effactor.effactor_tickets OVERRIDING SYSTEM VALUE VALUES (4, 'in line/9c4c0026/3', 'single', 'in line', 915200118.411706, NULL, NULL);
 
 
 
-INSERT INTO effactor.effactor_transactions VALUES ('ef3b3b8e-1352-4284-a70d-ae092959f6b2', 'writing/750f9f0b/0', 'writing', '750f9f0b', 915118924, '{"$ok":"transaction in deployment 1"}');
-INSERT INTO effactor.effactor_transactions VALUES ('ef3b3b8e-1352-4284-a70d-ae092959f6b2', 'writing/750f9f0b/1/f2abcb3f686224b5', 'writing', '750f9f0b', 915118925, '{"$ok":"transaction in a step in deployment 1"}');
+INSERT INTO effactor.effactor_transactions VALUES ('f6b0bbe3-6d68-4e20-9287-854a158fb961', 'writing/3439197d/0', 'writing', '3439197d', 915200118, '{"$ok":"transaction in deployment 1"}');
+INSERT INTO effactor.effactor_transactions VALUES ('f6b0bbe3-6d68-4e20-9287-854a158fb961', 'writing/3439197d/1/7367dbddc41cc528', 'writing', '3439197d', 915200118, '{"$ok":"transaction in a step in deployment 1"}');
+
+
+
+SELECT pg_catalog.setval('effactor.effactor_requests_n_seq', 1, false);
 
 
 
@@ -565,6 +602,11 @@ ALTER TABLE ONLY effactor.effactor_replies
 
 
 
+ALTER TABLE ONLY effactor.effactor_requests
+    ADD CONSTRAINT effactor_requests_pkey PRIMARY KEY (n);
+
+
+
 ALTER TABLE ONLY effactor.effactor_rests
     ADD CONSTRAINT effactor_rests_pkey PRIMARY KEY (n);
 
@@ -627,6 +669,18 @@ CREATE INDEX effactor_outbox_by_id ON effactor.effactor_outbox USING btree (id);
 
 
 CREATE INDEX effactor_replies_at ON effactor.effactor_replies USING btree (at);
+
+
+
+CREATE INDEX effactor_requests_line ON effactor.effactor_requests USING btree (kind, n) WHERE (error IS NULL);
+
+
+
+CREATE INDEX effactor_requests_of_run ON effactor.effactor_requests USING btree (run, n) WHERE (error IS NULL);
+
+
+
+CREATE UNIQUE INDEX effactor_requests_start ON effactor.effactor_requests USING btree (run) WHERE ((kind = 'start'::text) AND (error IS NULL));
 
 
 

@@ -1,0 +1,150 @@
+"""Transactions that leave a start or a signal as a *request*, inside a user's transaction.
+
+A user's transaction may stay open for hours. So with `connection=`, `start` and `signal` read
+without locking, and insert a row into `effactor_requests`. After the commit, a short transaction of
+ours performs that request: see `admission.py`.
+
+Invariants:
+
+* A user's transaction holds no row that a worker waits for. The only wait is that of a second
+  transaction which starts the same id, because it must learn whether it has the same call.
+* A request turns into a run at any moment, so an answer that depends on both tables comes from one
+  statement. A requested run or round counts as begun, unless its request was set aside.
+* The usual start and the usual signal do not make unrelated SERIALIZABLE transactions fail.
+
+Rejected: changing the run's rows in the user's transaction, while workers skip locked rows. A
+permit that is due to a locked run would still stop its `Limit`, and two signals could deadlock.
+Advisory locks for ids would let an import exhaust the server's lock table.
+"""
+
+from __future__ import annotations
+
+import json
+from typing import TYPE_CHECKING, Final
+
+from effactor_interpreters.durable.engine import StartedRun
+from effactor_interpreters.durable.sql import inbox, rounds
+from effactor_interpreters.durable.sql.inbox import UnknownRun
+from effactor_interpreters.storage.transactions import as_key, as_text, execute
+
+if TYPE_CHECKING:
+    from effactor_interpreters.durable.programs import ProgramCall
+    from effactor_interpreters.durable.sql.inbox import NewItem
+    from effactor_interpreters.storage.transactions import Transaction
+
+# If two SERIALIZABLE transactions both read a small table and insert into it, Postgres fails one of
+# them, even if they name different ids:
+# https://www.postgresql.org/docs/current/transaction-iso.html#XACT-SERIALIZABLE
+# So at that level, a start looks for requested rounds only if its own transaction has requested
+# one, and vice versa. These two transaction-local flags record that. If we miss the request of
+# another transaction in this way, admission finds the conflict, and sets the later request aside.
+_HAS_REQUESTED_START: Final = "effactor.has_requested_start"
+_HAS_REQUESTED_ROUND: Final = "effactor.has_requested_round"
+
+_REQUESTS_OF_RUN: Final = "FROM effactor_requests WHERE run = $1 AND error IS NULL"
+_INSERT_START: Final = f"""
+    INSERT INTO effactor_requests (run, at, kind, program, call, digest, call_body)
+    SELECT $1, $2, 'start', $3, $4, $5, $6
+    WHERE NOT EXISTS (SELECT 1 FROM effactor_runs WHERE id = $1)
+        AND CASE WHEN {{IS_SERIALIZABLE}} AND NOT {{HAS_FLAG $7}} THEN true
+            ELSE NOT EXISTS (SELECT 1 {_REQUESTS_OF_RUN} AND program IS NOT NULL) END
+    ON CONFLICT DO NOTHING
+    RETURNING n, {{SET_FLAG $8}}
+"""  # noqa: S608 - of constants
+_READ_RUN: Final = "SELECT call, digest, state FROM effactor_runs WHERE id = $1"
+# Reads the call that has an id. That is the call of its run, unless the run is a round that has
+# ended and the next round is requested.
+_READ_CALL: Final = f"""
+    SELECT call, digest, state,
+        CASE WHEN next_round IS NULL OR state IN ('running', 'stuck') THEN 0 END AS n
+    FROM effactor_runs WHERE id = $1
+    UNION ALL
+    SELECT call, digest, 'running', n {_REQUESTS_OF_RUN} AND program IS NOT NULL
+    ORDER BY n NULLS LAST LIMIT 1
+"""  # noqa: S608 - of constants
+
+_INSERT_SIGNAL: Final = """
+    INSERT INTO effactor_requests (run, at, kind, name, body, link, key, seed)
+    SELECT $1, $2, 'signal', $3, $4, $5, $6, $7
+"""
+_INSERT_SIGNAL_IF_UNFINISHED: Final = f"""{_INSERT_SIGNAL}
+    WHERE EXISTS (SELECT 1 FROM effactor_runs WHERE id = $1 AND state IN ('running', 'stuck'))
+    RETURNING 1
+"""  # noqa: S608 - of constants
+_READ_RECEIVER: Final = f"""
+    SELECT (SELECT state FROM effactor_runs WHERE id = $1),
+        EXISTS (SELECT 1 {_REQUESTS_OF_RUN} AND program IS NOT NULL),
+        EXISTS (SELECT 1 FROM effactor_signal_keys WHERE run = $1 AND key = $2)
+            OR EXISTS (SELECT 1 {_REQUESTS_OF_RUN} AND key = $3)
+"""  # noqa: S608 - of constants
+
+_INSERT_ROUND: Final = """
+    INSERT INTO effactor_requests
+        (run, at, kind, name, body, link, key, seed, program, call, digest, call_body)
+    VALUES ($1, $2, 'signal', $3, $4, $5, $6, $7, $8, $9, $10, $11)
+    RETURNING {SET_FLAG $12}
+"""
+# Reads the call of a run that has no rounds, or of the request that will start such a run.
+_READ_SINGLE_CALL: Final = f"""
+    SELECT call FROM effactor_runs WHERE id = $1 AND next_round IS NULL
+    UNION ALL
+    SELECT call {_REQUESTS_OF_RUN} AND kind = 'start'
+        AND (NOT {{IS_SERIALIZABLE}} OR {{HAS_FLAG $2}})
+        AND NOT EXISTS (SELECT 1 FROM effactor_runs WHERE id = $1)
+"""  # noqa: S608 - of constants
+
+
+def request_start(run: str, call: ProgramCall, now: float) -> Transaction[StartedRun]:
+    """Request a run unless the id is taken, and return the call that has the id."""
+    values = (run, now, *_columns_of(call), _HAS_REQUESTED_ROUND, _HAS_REQUESTED_START)
+    while not (inserted := (yield from execute(_INSERT_START, *values))):
+        # If the existing run was pruned just now, there is no row, and we try the insert again.
+        for text, digest, state, _ in (yield from execute(_READ_CALL, run)):
+            return StartedRun(text, digest, has_failed=state == "failed")
+    # The insert may have waited for another request of this id, which was then admitted. Our
+    # request comes too late in that case, and only a new statement sees the run.
+    for text, digest, state in (yield from execute(_READ_RUN, run)):
+        [[number, _]] = inserted
+        yield from execute("DELETE FROM effactor_requests WHERE n = $1", number)
+        return StartedRun(text, digest, has_failed=state == "failed")
+    return StartedRun(call.text, call.digest)
+
+
+def request_signal(item: NewItem, key: str | None, seed: str, now: float) -> Transaction[bool]:
+    """Request a signal without `start=`. Return False if the run has ended, and lacks the key.
+
+    *seed* is for the next round, in case the current round ends before the commit.
+    """
+    values = _columns_of_signal(item, key, seed, now)
+    if (yield from execute(_INSERT_SIGNAL_IF_UNFINISHED, *values)):
+        return True
+    keys = (None, None) if key is None else (as_key(key), json.dumps(key))
+    [[state, will_begin, has_key]] = yield from execute(_READ_RECEIVER, item.run, *keys)
+    if will_begin or state in {"running", "stuck"}:
+        yield from execute(_INSERT_SIGNAL, *values)
+        return True
+    if state is None:
+        raise UnknownRun(item.run)
+    return bool(has_key)
+
+
+def request_round(
+    item: NewItem, key: str | None, start: ProgramCall, seed: str, now: float
+) -> Transaction[None]:
+    """Request a signal with `start=`."""
+    for [text] in (yield from execute(_READ_SINGLE_CALL, item.run, _HAS_REQUESTED_START)):
+        raise rounds.no_rounds_error(item.run, text)
+    if key is not None and (yield from inbox.has_key(item.run, key)):
+        return  # leave no request, because later calls would take it for the beginning of a round
+    values = (*_columns_of_signal(item, key, seed, now), *_columns_of(start))
+    yield from execute(_INSERT_ROUND, *values, _HAS_REQUESTED_ROUND)
+
+
+def _columns_of(call: ProgramCall) -> tuple[str, ...]:
+    return call.name, as_text(call.text), call.digest, call.body
+
+
+def _columns_of_signal(item: NewItem, key: str | None, seed: str, now: float) -> tuple[object, ...]:
+    # A key may contain NUL, which Postgres rejects. JSON escapes it, and admission can undo that.
+    stored_key = None if key is None else json.dumps(key)
+    return item.run, now, item.key, item.body, item.link, stored_key, seed
