@@ -1015,6 +1015,28 @@ async def test_a_stored_bug_before_a_timeout_is_not_overtaken_by_another_branch(
     assert provider.calls == ["refund", "refund", "refund done"]
 
 
+@on("simulated")
+async def test_a_bug_that_leaves_a_timeout_is_not_overtaken_by_the_bug_of_a_fork(
+    engine: Engine,
+) -> None:
+    work = BUG.fork().then(BUG).then(step("skipped")).timeout(DAY)
+    bodies: Bodies = {
+        "one timeout": work.on_error(HANGING_REFUND),
+        "two timeouts": work.timeout(DAY).on_error(HANGING_REFUND),
+        "one more outside": work.on_error(HANGING_REFUND).timeout(DAY),
+    }
+    async with started(engine, bodies) as durable:
+        for run in bodies:
+            await stuck(durable, run)
+            await durable.cancel(run)
+        await until(lambda: provider.calls.count("refund") == len(bodies))
+    provider.is_fixed = True
+    async with started(engine, bodies) as durable:
+        assert await ends_of(durable, bodies) == dict.fromkeys(bodies, RunCancelled)
+    assert provider.calls.count("refund done") == len(bodies)
+    assert "skipped" not in provider.calls
+
+
 @on_each_engine
 async def test_fixed_code_unwinds_at_each_bug_that_an_operator_has_failed(engine: Engine) -> None:
     inner = CHARGE.then(BUG).on_error(BUG.then(step("skipped")))

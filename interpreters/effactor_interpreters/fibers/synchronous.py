@@ -127,6 +127,14 @@ class VirtualOwner:
         """Let the fiber continue soon."""
         self._ready.append(fiber)
 
+    def move_to_front(self, fiber: Fiber) -> None:
+        """If *fiber* has just been woken, let it continue before the other ready fibers.
+
+        Only the fibers of a durable run call this, so owners of other kinds need not have it.
+        """
+        if self._ready and self._ready[-1] is fiber:
+            self._ready.rotate()
+
     def run_fiber(self, fiber: Fiber) -> None:
         """Let the fiber continue now."""
         fiber.turn()
