@@ -205,18 +205,6 @@ async def test_refused_borrowers_share_the_connections_that_the_pool_has(
     assert postgres_server.log.read_text().count("too many connections") - refusals < 30
 
 
-async def test_a_renewal_uses_the_pool_if_the_server_refuses_its_own_connection(
-    postgres_server: PostgresNode,
-) -> None:
-    database = postgres.PostgresDatabase("test", Role(postgres_server, 1).url)
-    try:
-        await database.start()
-        [[answer]] = await database.write(lambda: execute("SELECT 7"), is_urgent=True)
-    finally:
-        await database.close()
-    assert answer == 7
-
-
 # ---------------------------------------------------------------- a failover
 
 
@@ -243,7 +231,7 @@ async def test_a_run_whose_end_a_failover_has_lost_ends_again() -> None:
             primary.stop()
             standby.sql("SELECT pg_promote()")
             assert (await shop.status("r")).state == "running"
-            await lease._renew()
+            await lease._thread.run(lease._renew())
             assert not lease.is_valid()
             await shop.result("r")
 

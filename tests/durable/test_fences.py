@@ -10,6 +10,7 @@ from functools import partial
 from typing import TYPE_CHECKING, cast
 
 import pytest
+from lease_without_thread import lease_without_thread
 from overlaps import Tables, new_tables
 
 from effactor import ActorSystem
@@ -19,7 +20,6 @@ from effactor_interpreters.durable.programs import ProgramCall
 from effactor_interpreters.durable.sql import commands, inbox, journal, progress_log, run_ownership
 from effactor_interpreters.durable.sql.checkpoints import SqlCheckpoints
 from effactor_interpreters.durable.sql.inbox import NewItem
-from effactor_interpreters.durable.sql.replica_leases import ServerLease
 from effactor_interpreters.durable.sql.run_ownership import LostRun, Ownership
 from effactor_interpreters.durable.state_machine import Ending
 from effactor_interpreters.runtime.system.actor_system import system_of
@@ -234,7 +234,9 @@ async def test_a_lease_ends_if_the_database_has_lost_its_last_renewal(
     tables: Tables, lost_seconds: int
 ) -> None:
     async with ActorSystem() as system:
-        lease = ServerLease(tables.database, "bob", LEASE, system_of(system).world)
+        lease = lease_without_thread(
+            tables.database, "bob", LEASE, system_of(system).world, renews=False
+        )
         await lease.take()
         go_back = "UPDATE effactor_replicas SET expires = expires - $1"
         await tables.write(execute(go_back, lost_seconds))
@@ -305,7 +307,9 @@ async def test_a_takeover_that_makes_a_run_stuck_logs_an_error(
     tables: Tables, caplog: pytest.LogCaptureFixture
 ) -> None:
     async with ActorSystem() as system:
-        lease = ServerLease(tables.database, "ada", LEASE, system_of(system).world)
+        lease = lease_without_thread(
+            tables.database, "ada", LEASE, system_of(system).world, renews=False
+        )
         await lease.take()
         await tables.write(join("bob"))
         await tables.write(refuse())

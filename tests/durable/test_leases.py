@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, NamedTuple, ParamSpec, TypeVar, cast
 
 import pytest
 from direct_tables import DirectTables, direct_tables
+from lease_without_thread import lease_without_thread
 from worlds import FakeClockLoop
 
 from effactor.errors import RunStuck, StoreFailed
@@ -34,7 +35,7 @@ FAILURE = StoreFailed("the store", "it is down")
 MISFIT = RunStuck("r", "it does not fit")
 
 JOIN = {"is_repeatable": True}
-RENEWAL = {"is_one_statement": True, "is_repeatable": True, "is_urgent": True}
+RENEWAL = {"is_one_statement": True, "is_repeatable": True}
 TAKEOVER = {"is_repeatable": True}
 
 
@@ -112,7 +113,10 @@ def server(tables: DirectTables) -> Server:
 
 def lease_on(database: object) -> Lease:
     # The fakes have only the methods that a lease calls.
-    return leases_of(cast("Database", database), LEASE, cast("World", LoopClocks()))("ada")
+    world = cast("World", LoopClocks())
+    if isinstance(database, Server):
+        return lease_without_thread(cast("Database", database), "ada", LEASE, world)
+    return leases_of(cast("Database", database), LEASE, world)("ada")
 
 
 def lease_of_kind(kind: str, tables: DirectTables) -> Lease:

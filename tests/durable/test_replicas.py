@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import pytest
+from lease_without_thread import lease_without_thread
 from lives import (
     DAY,
     Book,
@@ -257,7 +258,7 @@ async def test_a_replaced_owner_stores_nothing(rest: Any) -> None:
 @pytest.fixture
 def real_leases(monkeypatch: pytest.MonkeyPatch) -> None:
     """Let simulated replicas renew their leases and watch their clocks, as on Postgres."""
-    monkeypatch.setattr(replica_leases, "SimulatedLease", replica_leases.ServerLease)
+    monkeypatch.setattr(replica_leases, "SimulatedLease", lease_without_thread)
 
 
 @pytest.mark.search

@@ -2,15 +2,13 @@
 
 from __future__ import annotations
 
-import asyncio
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from typing import TYPE_CHECKING, cast
-from unittest.mock import AsyncMock
 
 import pytest
+from lease_without_thread import lease_without_thread
 
-from effactor_interpreters.durable.sql import replica_leases
 from effactor_interpreters.durable.sql.replica_leases import ServerLease
 from effactor_interpreters.durable.sql.run_ownership import Renewal
 
@@ -67,7 +65,9 @@ def server(clocks: Clocks) -> SlowServer:
 async def lease(server: SlowServer, clocks: Clocks) -> ServerLease:
     """A lease that was requested at the time 0."""
     # The fakes have only the methods that a lease calls.
-    taken = ServerLease(cast("Database", server), "ada", LEASE, cast("World", clocks))
+    taken = lease_without_thread(
+        cast("Database", server), "ada", LEASE, cast("World", clocks), renews=False
+    )
     await taken.take()
     return taken
 
@@ -134,17 +134,3 @@ async def test_a_lease_ends_at_once_when_the_server_refuses_its_renewal(
     server.renews = False
     await renew(lease)
     assert not lease.is_valid()
-
-
-async def test_renewals_stop_if_they_are_cancelled_just_as_a_renewal_ends(
-    lease: ServerLease, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    async def renew_and_cancel() -> None:
-        renewing.cancel()
-
-    pause = AsyncMock(side_effect=[None, AssertionError("the renewals continue")])
-    monkeypatch.setattr(replica_leases, "wait_for_event", pause)
-    monkeypatch.setattr(lease, "_renew", renew_and_cancel)
-    renewing = asyncio.create_task(lease._renew_regularly())  # pyright: ignore[reportPrivateUsage]
-    await asyncio.gather(renewing, return_exceptions=True)
-    assert pause.await_count == 1

@@ -74,9 +74,10 @@ async def check_each_kind_of_call(tables: Tables, close_idle: Callable[[], objec
     """Let *close_idle* end several idle connections before each call. No call fails or repeats."""
     database = tables.database
     database.idle_timeout = 3600  # or the check for stalled sessions may find the close for us
+    reserved = database.new_reserved_pool()
     calls: list[Callable[[], Awaitable[object]]] = [
         partial(database.write, ADD_ROW, is_one_statement=True),
-        partial(database.write, ADD_ROW, is_one_statement=True, is_urgent=True),
+        partial(database.write_on, reserved, ADD_ROW, is_one_statement=True, waits_for_room=False),
         partial(database.write, ADD_ROW, is_one_statement=True, is_repeatable=True),
         partial(database.write, ADD_ROW),
         partial(tables.value, SESSION),
@@ -86,6 +87,7 @@ async def check_each_kind_of_call(tables: Tables, close_idle: Callable[[], objec
         await asyncio.gather(*(tables.value(SESSION) for _ in range(3)))
         close_idle()
         await call()
+    reserved.close()
     assert await tables.value("SELECT count(*) FROM effactor_rests") == 8
 
 

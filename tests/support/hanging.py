@@ -29,8 +29,8 @@ class Selector(selectors.DefaultSelector):
         self._last = self._began
 
     def select(self, timeout: float | None = None) -> Any:
-        if threading.current_thread().name == "effactor-client":
-            return super().select(timeout)  # it outlives its test, and waits for the next call
+        if threading.current_thread().name in {"effactor-client", "effactor-lease"}:
+            return super().select(timeout)  # it waits for the next call, or the next renewal
         now = process_time()
         if now - self._last > 1:  # the loop did not run meanwhile, as between two notebooks
             self._began = now

@@ -18,6 +18,7 @@ from effactor._internal.arguments import import_optional
 from effactor._internal.quoting import quoted
 from effactor_interpreters.redis.errors import ServerFull
 from effactor_interpreters.redis.inactivity import Traffic
+from effactor_interpreters.storage.loop_time import LoopTimeout
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -184,9 +185,8 @@ class Connection:
         """Pipeline *commands*, and append each reply or error to *replies* as it arrives."""
         async with self._lock:
             try:
-                async with asyncio.timeout(None) as timeout:
-                    with self._traffic.expiring_when_idle(timeout, _REPLY_TIMEOUT):
-                        await self._exchange(commands, replies)
+                with LoopTimeout(_REPLY_TIMEOUT, progress=self._traffic.counters):
+                    await self._exchange(commands, replies)
             except BaseException as error:
                 # Disconnect, or the next call would mistake any outstanding replies for its own.
                 await self.close()

@@ -5,15 +5,14 @@ redis-py has only private names for the streams of a connection. `Traffic.follow
 
 from __future__ import annotations
 
-import asyncio
 import sys
-from contextlib import contextmanager, suppress
+from contextlib import suppress
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, final
 
 from effactor._internal.private_names import PrivateNames, Used
 
 if TYPE_CHECKING:
-    from collections.abc import Generator
+    import asyncio
 
 # We can stop using these private names once redis-py has a timeout that restarts whenever bytes are
 # transferred, and a way to abort a connection:
@@ -26,13 +25,7 @@ _REDIS: Final = PrivateNames(
 )
 
 
-_CHECKS: Final = 4
-"""How many consecutive checks must see no traffic before we time out. Using several checks keeps a
-blocked event loop from causing a false timeout.
-"""
-
-
-class _Bytes(NamedTuple):
+class ByteCounters(NamedTuple):
     """A connection's byte counters. If they change, the connection is making progress."""
 
     received: int
@@ -63,26 +56,8 @@ class Traffic:
         reader.feed_data = count_and_feed
         self._transport = connection._writer.transport  # noqa: SLF001
 
-    @contextmanager
-    def expiring_when_idle(self, timeout: asyncio.Timeout, seconds: float) -> Generator[None]:
-        """Expire *timeout* if no bytes are sent or received for *seconds* during the block."""
-        loop = asyncio.get_running_loop()
-        timer: asyncio.TimerHandle
-
-        def check(before: _Bytes, checks_left: int) -> None:
-            nonlocal timer
-            now = _Bytes(self._received, self._unsent())
-            checks_left = checks_left - 1 if now == before else _CHECKS
-            if checks_left:
-                timer = loop.call_later(seconds / _CHECKS, check, now, checks_left)
-            else:
-                timeout.reschedule(loop.time())
-
-        timer = loop.call_later(seconds / _CHECKS, check, _Bytes(self._received, 0), _CHECKS)
-        try:
-            yield
-        finally:
-            timer.cancel()
+    def counters(self) -> ByteCounters:
+        return ByteCounters(self._received, self._unsent())
 
     def _unsent(self) -> int:
         transport = self._transport

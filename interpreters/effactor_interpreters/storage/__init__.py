@@ -13,6 +13,7 @@ Persistent actors (in the runtime) and durable workflows both use it.
 * `user_connections`: runs our statements in the user's transaction (`connection=`), and defines the
   accepted drivers
 * `forks`: keeps a forked child away from its parent's connections
+* `loop_time`: time limits for servers, which do not run out while our event loop is blocked
 * `errors`: `StoreFailed` and `NotStored`
 
 The SQL, whose tables are in the folder migrations. The SQL for durable runs is in durable/sql.

@@ -11,7 +11,8 @@ Invariants:
   with a statement that we may repeat on a new connection, and a script directly follows a read.
 * Lease renewals and notifications each have a dedicated connection, in addition to `pool_size`.
 * A frozen server delays a statement for at most `STATEMENT_TIMEOUT`, and hardly delays `close`.
-  Only the scripts that create or migrate the tables get more time.
+  Only the scripts that create or migrate the tables get more time. Time in which our own event loop
+  is blocked does not count.
 * Only asyncpg sees the full URL. Messages show the host and database, which a strict pattern
   extracts. If part of the password could be mistaken for either, the URL is rejected and not
   shown.
@@ -29,6 +30,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple, TypeVar, final
 from effactor._internal.arguments import import_optional
 from effactor_interpreters.storage.database import POLL_INTERVAL, CommitUnknown, DataRejected, Hints
 from effactor_interpreters.storage.errors import StoreFailed
+from effactor_interpreters.storage.loop_time import Countdown, LoopTimeout
 from effactor_interpreters.storage.postgres_hints import NotifyHints
 from effactor_interpreters.storage.postgres_migrations import (
     FORMAT_TABLE,
@@ -91,6 +93,8 @@ _END_STALLED: Final = r"""
             > substring(query FROM '^/\* effactor (\d+ ms) \*/')::interval
 """
 _CHECKS_PER_IDLE_TIMEOUT: Final = 2
+# The share of the idle timeout after which a transaction may end before a COMMIT reaches it.
+_OLD_TRANSACTION: Final = 0.8
 
 NO_TABLE: Final = "42P01"
 """The SQLSTATE error code for "undefined table"."""
@@ -182,6 +186,10 @@ def _settings_of(where: str, url: str) -> _Settings:
     )
 
 
+class ServerIsFull(Exception):
+    """The server has refused a connection to a caller of `write_on` that does not wait for room."""
+
+
 class _DriverError(Exception):
     """A summary of an asyncpg error. It omits the traceback, whose frames hold the password.
 
@@ -205,12 +213,18 @@ class _DriverError(Exception):
         self.invalidates_pool: bool = has_ended or sqlstate == "25006"
         self.has_no_connection: bool = sqlstate == TOO_MANY_CONNECTIONS
         self.may_be_committed: bool = is_commit and has_ended
-        if isinstance(error, TimeoutError):
+        self.is_timeout: bool = isinstance(error, TimeoutError)
+        if self.is_timeout:
             seconds = timeout or STATEMENT_TIMEOUT
             self.reason: str = f"no answer in {seconds:g} seconds; check the server and the network"
         else:
             text = str(error) or repr(error)
             self.reason = text.splitlines()[0] + _ADVICE.get(sqlstate, "")
+
+    def allows_retry(self, *, is_repeatable: bool) -> bool:
+        if self.is_timeout:
+            return False  # the caller has already waited for as long as retries may take
+        return self.is_transient and (is_repeatable or not self.may_be_committed)
 
 
 @final
@@ -231,15 +245,15 @@ class PostgresDatabase:
         settings = _settings_of(where, url)
         self.schema: str = settings.schema
         cache_size = _PREPARED_STATEMENTS if settings.prepares else 0
-        connect = partial(
+        self._connect = partial(
             asyncpg.connect,
             settings.url,
+            timeout=None,  # the pool has its own, which does not count a blocked loop
             statement_cache_size=cache_size,
             max_cached_statement_lifetime=_PLAN_LIFETIME,
         )
-        self._pool = ConnectionPool(connect, settings.pool_size)
-        self._urgent_pool = ConnectionPool(connect, 1, is_reserved=True)
-        self._hint_pool = ConnectionPool(connect, 1, is_reserved=True)
+        self._pool = ConnectionPool(self._connect, settings.pool_size)
+        self._hint_pool = self.new_reserved_pool()
         self._notify_hints = NotifyHints(self, self._hint_pool)
         self.hints: Hints = self._notify_hints
         self._has_reached_server = False
@@ -252,18 +266,22 @@ class PostgresDatabase:
     async def start(self) -> None:
         """Connect, create the tables if they are missing, and check their format."""
         self._pool.open()
-        self._urgent_pool.open()
         self._hint_pool.open()
         await self._check_tables()
 
-    async def open_reserved_connections(self) -> None:
-        """Open the connections for lease renewals and notifications.
+    async def open_listening_connection(self) -> None:
+        """Open the connection for notifications, before steps can use up the server's limit."""
+        if not self._hint_pool.is_in_use:
+            ping = partial(execute, "SELECT 1")
+            await self._transact(ping, is_repeatable=True, pool=self._hint_pool)
 
-        We do this early, before steps can use up the server's connection limit.
-        """
-        for pool in (self._urgent_pool, self._hint_pool):
-            if not pool.is_in_use:
-                await self._transact(partial(execute, "SELECT 1"), is_repeatable=True, pool=pool)
+    def new_reserved_pool(self) -> ConnectionPool:
+        """Return a pool of one further connection, which stays open until the pool is closed."""
+        return ConnectionPool(self._connect, 1, is_reserved=True)
+
+    def replace_connections(self) -> None:
+        """Close the connections of the general pool. It opens new ones when it needs them."""
+        self._pool.expire()
 
     async def close(self) -> None:
         """Close the connections. Any later transaction uses a temporary connection."""
@@ -271,7 +289,6 @@ class PostgresDatabase:
             await self._notify_hints.close()
         finally:
             self._pool.close()
-            self._urgent_pool.close()
             self._hint_pool.close()
 
     # ------------------------------------------------------------ checking and migrating the schema
@@ -307,7 +324,8 @@ class PostgresDatabase:
             connection = await self._pool.acquire(timeout)
             timeout = _SCRIPT_TIMEOUT
             try:
-                await connection.execute(script, timeout=timeout)
+                with LoopTimeout(timeout):
+                    await connection.execute(script)
             except BaseException:
                 self._pool.abort(connection)
                 raise
@@ -347,18 +365,31 @@ class PostgresDatabase:
         *,
         is_one_statement: bool = False,
         is_repeatable: bool = False,
-        is_urgent: bool = False,
     ) -> A:
         """Run a transaction; see `Database.write`."""
         if self._identity is None:
             await self._check_tables()
-        pool = self._urgent_pool if is_urgent else self._pool
+        return await self._transact(make, begins=not is_one_statement, is_repeatable=is_repeatable)
+
+    async def write_on(
+        self,
+        pool: ConnectionPool,
+        make: Callable[[], Transaction[A]],
+        *,
+        is_one_statement: bool,
+        waits_for_room: bool,
+    ) -> A:
+        """Run a repeatable transaction on a reserved pool. Another thread may call this.
+
+        Raises:
+            ServerIsFull: If the server refuses the connection, unless *waits_for_room* is true.
+        """
         return await self._transact(
             make,
             begins=not is_one_statement,
-            is_repeatable=is_repeatable,
+            is_repeatable=True,
             pool=pool,
-            may_share=is_urgent,
+            waits_for_room=waits_for_room,
         )
 
     async def write_within(
@@ -416,35 +447,39 @@ class PostgresDatabase:
         begins: bool = False,
         is_repeatable: bool,
         pool: ConnectionPool | None = None,
-        may_share: bool = False,
+        waits_for_room: bool = True,
     ) -> A:
         """Run a transaction, retrying transient errors for up to `STATEMENT_TIMEOUT`.
 
         Nothing is retried until we have used the server successfully once.
         """
         pool = pool or self._pool
-        clock = asyncio.get_running_loop().time
-        deadline = clock() + STATEMENT_TIMEOUT
+        retry_time: Countdown | None = None  # it begins at the first failure
         may_be_committed = False
-        while True:
-            try:
-                return await self._attempt(pool, make, begins=begins, is_repeatable=is_repeatable)
-            except _DriverError as error:
-                reason = error.reason
-                is_bad_data = error.sqlstate.startswith(_BAD_DATA)
-                if self._needs_migration(error.sqlstate):
-                    reason = self._migration_advice()
-                may_repeat = error.is_transient and (is_repeatable or not error.may_be_committed)
-                may_be_committed = may_be_committed or error.may_be_committed
-                if error.invalidates_pool:
-                    pool.expire()
-                if error.has_no_connection and may_share:
-                    # This transaction normally uses a dedicated connection, but the server is too
-                    # full to reopen it. Retry with the general pool.
-                    pool = self._pool
-            if not may_repeat or not self._has_reached_server or clock() >= deadline:
-                break
-            await asyncio.sleep(_RETRY_PAUSE)
+        try:
+            while True:
+                try:
+                    return await self._attempt(
+                        pool, make, begins=begins, is_repeatable=is_repeatable
+                    )
+                except _DriverError as error:
+                    if error.has_no_connection and not waits_for_room:
+                        raise ServerIsFull from None
+                    reason = error.reason
+                    is_bad_data = error.sqlstate.startswith(_BAD_DATA)
+                    if self._needs_migration(error.sqlstate):
+                        reason = self._migration_advice()
+                    may_repeat = error.allows_retry(is_repeatable=is_repeatable)
+                    may_be_committed = may_be_committed or error.may_be_committed
+                    if error.invalidates_pool:
+                        pool.expire()
+                retry_time = retry_time or Countdown(STATEMENT_TIMEOUT)
+                if not may_repeat or not self._has_reached_server or retry_time.has_ended:
+                    break
+                await asyncio.sleep(_RETRY_PAUSE)
+        finally:
+            if retry_time is not None:
+                retry_time.cancel()
         # Raise outside of `except` so that asyncpg's error is not chained: its frames hold the
         # password.
         if may_be_committed and (begins or not is_repeatable):
@@ -469,7 +504,9 @@ class PostgresDatabase:
         try:
             await self._end_stalled_transactions(connection)
             mark = ""
+            alive_at = 0.0  # when we sent a request that the transaction has since answered
             if begins:
+                alive_at = time.monotonic()
                 milliseconds = self.idle_timeout * 1000
                 mark = _MARK.format(milliseconds=milliseconds)
                 timeout = f"idle_in_transaction_session_timeout = {milliseconds:.0f}"
@@ -493,6 +530,12 @@ class PostgresDatabase:
                 is_clean = True
                 raise
             if begins:
+                # If our loop was blocked, the server may have ended the idle transaction. After a
+                # COMMIT, we could not tell that nothing was stored. So ask first, and ask again if
+                # the loop was blocked before it read the answer.
+                while (now := time.monotonic()) - alive_at >= self.idle_timeout * _OLD_TRANSACTION:
+                    alive_at = now
+                    await _command(connection, "SELECT 1")
                 await _command(connection, "COMMIT", is_commit=True)
             is_clean = True
             return result
@@ -526,7 +569,8 @@ class PostgresDatabase:
 
 async def _command(connection: AsyncpgConnection, sql: str, *, is_commit: bool = False) -> None:
     try:
-        await connection.execute(sql, timeout=STATEMENT_TIMEOUT)
+        with LoopTimeout(STATEMENT_TIMEOUT):
+            await connection.execute(sql)
     except Exception as error:
         raise _DriverError(error, is_commit=is_commit) from None
 
@@ -555,16 +599,19 @@ async def _run(
 
 async def _fetch(connection: AsyncpgConnection, sql: str, statement: Statement) -> Sequence[Row]:
     if not statement.more_values:
-        return await connection.fetch(sql, *statement.values, timeout=STATEMENT_TIMEOUT)
+        with LoopTimeout(STATEMENT_TIMEOUT):
+            return await connection.fetch(sql, *statement.values)
     all_values = [statement.values, *statement.more_values]
     if hasattr(connection, "fetchmany"):
-        return await connection.fetchmany(sql, all_values, timeout=STATEMENT_TIMEOUT)
+        with LoopTimeout(STATEMENT_TIMEOUT):
+            return await connection.fetchmany(sql, all_values)
     # asyncpg 0.29 has no `fetchmany`, so each set of values needs its own round trip. This loop can
     # be removed once we require 0.30:
     # https://github.com/MagicStack/asyncpg/blob/v0.32.0/asyncpg/connection.py
     rows: list[Row] = []
     for values in all_values:
-        rows += await connection.fetch(sql, *values, timeout=STATEMENT_TIMEOUT)
+        with LoopTimeout(STATEMENT_TIMEOUT):
+            rows += await connection.fetch(sql, *values)
     return rows
 
 

@@ -31,6 +31,7 @@ from contextvars import Context
 from typing import TYPE_CHECKING, Final, NamedTuple, Protocol, final
 
 from effactor_interpreters.storage.forks import never_finalize, watch_forks
+from effactor_interpreters.storage.loop_time import LoopTimeout
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Sequence
@@ -46,15 +47,15 @@ _MAX_IDLE_SECONDS: Final = 300.0
 class AsyncpgConnection(Protocol):
     """The methods of an asyncpg connection that we use. asyncpg has no type hints itself."""
 
-    async def execute(self, query: str, /, *, timeout: float) -> object:
+    async def execute(self, query: str, /) -> object:
         """Run statements without parameters."""
 
-    async def fetch(self, query: str, /, *arguments: object, timeout: float) -> Sequence[Row]:
+    async def fetch(self, query: str, /, *arguments: object, timeout: float = ...) -> Sequence[Row]:
         """Run one statement, and return its rows."""
         ...
 
     async def fetchmany(
-        self, query: str, arguments: Sequence[Sequence[object]], /, *, timeout: float
+        self, query: str, arguments: Sequence[Sequence[object]], /
     ) -> Sequence[Row]:
         """Run a statement once per argument tuple, and return all rows. New in asyncpg 0.30."""
         ...
@@ -109,18 +110,15 @@ class _WaitQueue:
         if self.free:
             self.free -= 1
             return timeout
-        loop = asyncio.get_running_loop()
-        began = loop.time()
-        turn: asyncio.Future[None] = loop.create_future()
+        turn: asyncio.Future[None] = asyncio.get_running_loop().create_future()
         self._turns.append(turn)
         try:
-            while (seconds := max(began, self.last_answer) + timeout - loop.time()) > 0:
-                if turn.done():
-                    return seconds
-                await asyncio.wait([turn], timeout=seconds)
-            raise TimeoutError
+            with LoopTimeout(timeout, progress=lambda: self.last_answer) as limit:
+                await turn
+                return limit.seconds_left()
         except BaseException:
-            if not turn.cancel():
+            turn.cancel()
+            if not turn.cancelled():
                 self.leave()
             raise
 
@@ -215,7 +213,7 @@ class ConnectionPool:
 
     async def _open_or_share(self, timeout: float) -> AsyncpgConnection:
         """Open a connection. If the server accepts no more, wait until a task releases one."""
-        async with asyncio.timeout(timeout):
+        with LoopTimeout(timeout):
             while True:
                 if not self._refused and (connection := await self._open()):
                     return connection

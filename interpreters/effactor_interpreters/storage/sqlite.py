@@ -286,7 +286,6 @@ class SqliteDatabase:
         *,
         is_one_statement: bool = False,
         is_repeatable: bool = False,
-        is_urgent: bool = False,
     ) -> A:
         """Run a transaction. The options of `Database.write` make no difference for a file."""
         return await self.transact(partial(run_transaction, make))

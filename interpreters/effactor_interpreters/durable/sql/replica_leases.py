@@ -1,13 +1,15 @@
 """Leases: a process may perform runs only as long as the others know that it is alive.
 
 On SQLite the lease is a file lock, which ends with the process. On a server it is a row, which the
-replica renews ten times per lease period. In a simulation the row is not renewed: it expires when a
-fault has stopped its process for long enough.
+replica renews ten times per lease period, in a `LeaseThread`. In a simulation the row is not
+renewed: it expires when a fault has stopped its process for long enough.
 
 Invariants:
 
 * A lease expires earlier by the replica's own clocks than by the server's clock. So a replica stops
   its steps in time even if the server is silent.
+* The renewals begin with the join, in the same thread. So they do not need the worker's loop to
+  turn even once.
 * A lease that has ended stays ended. The process takes a new lease, under a new name.
 * A lease ends if the database may have lost commits, as in a failover or a restore. The runs that
   the replica owns would then differ from the runs in its memory. A renewal detects this if the
@@ -23,9 +25,10 @@ from functools import partial
 from typing import TYPE_CHECKING, Final, Protocol, final
 
 from effactor_interpreters.durable.sql import run_ownership
-from effactor_interpreters.durable.sql.polling import wait_for_event
+from effactor_interpreters.durable.sql.lease_thread import LeaseThread
 from effactor_interpreters.durable.sql.routing import ALL_WORKFLOWS, Workflows
 from effactor_interpreters.storage.errors import StoreFailed
+from effactor_interpreters.storage.loop_time import LoopTimeout
 from effactor_interpreters.storage.postgres import PostgresDatabase
 from effactor_interpreters.storage.sqlite import SqliteDatabase, run_transaction
 
@@ -75,11 +78,11 @@ def leases_of(database: Database, seconds: float, world: World) -> Callable[[str
         if database.is_server:
             return lambda name: SimulatedLease(database, name, seconds, world)
         return partial(FileLease, database)
-    if isinstance(database, PostgresDatabase):
-        # Keep the timeout for idle transactions shorter than the lease. If a replica freezes inside
-        # a transaction, Postgres then releases the transaction's locks before the lease expires.
-        database.idle_timeout = min(database.idle_timeout, seconds / _IDLE_TIMEOUTS_PER_LEASE)
-    return lambda name: ServerLease(database, name, seconds, world)
+    assert isinstance(database, PostgresDatabase)
+    # Keep the timeout for idle transactions shorter than the lease. If a replica freezes inside a
+    # transaction, Postgres then releases the transaction's locks before the lease expires.
+    database.idle_timeout = min(database.idle_timeout, seconds / _IDLE_TIMEOUTS_PER_LEASE)
+    return lambda name: ServerLease(database, name, seconds, world, LeaseThread(database, seconds))
 
 
 @final
@@ -172,14 +175,25 @@ class SimulatedLease:
 
 @final
 class ServerLease:
-    """A lease that is a database row with an expiry time, which the replica keeps extending."""
+    """A lease that is a database row with an expiry time, which the replica keeps extending.
 
-    def __init__(self, database: Database, name: str, seconds: float, world: World) -> None:
+    The join and the renewals run in *thread*, and takeovers on the worker's loop. Both call
+    `is_valid` and `end`.
+    """
+
+    def __init__(
+        self, database: Database, name: str, seconds: float, world: World, thread: LeaseThread
+    ) -> None:
         self.name: str = name
         self._database = database
         self._seconds = seconds
         self._world = world
+        self._thread = thread
+        # The flag decides, and the event only wakes `keep`. After a block, the worker's loop may
+        # start a step before it runs the callback that sets the event.
+        self._is_over = False
         self._has_ended = asyncio.Event()
+        self._is_released = False
         # We track the expiry on two clocks, because the monotonic clock stops while the machine is
         # suspended.
         self._end_by_monotonic_clock = -math.inf
@@ -188,11 +202,19 @@ class ServerLease:
         self._last_renewal: Renewal | None = None
 
     async def take(self, workflows: Workflows = ALL_WORKFLOWS) -> bool:
-        extend = self._begin_extension()
-        join = partial(self._join, workflows)
-        self._last_renewal = await self._database.write(join, is_repeatable=True)
-        extend()
+        try:
+            await self._thread.start(on_hang=self.end)
+            await self._thread.run(self._join_and_begin_renewals(workflows))
+        except BaseException:
+            self.release()
+            raise
         return True
+
+    async def _join_and_begin_renewals(self, workflows: Workflows) -> None:
+        extend = self._begin_extension()
+        self._last_renewal = await self._thread.write(partial(self._join, workflows))
+        extend()
+        self._thread.spawn(self._renew_regularly())
 
     def _join(self, workflows: Workflows) -> Transaction[Renewal | None]:
         yield from run_ownership.join(self.name, self._seconds, workflows, is_alone=False)
@@ -218,34 +240,27 @@ class ServerLease:
         """Return whether the lease is still valid according to this process's clocks."""
         if self._seconds_left() <= 0:
             self.end()
-        return not self._has_ended.is_set()
+        return not self._is_over
 
     async def keep(self) -> None:
-        """Renew the lease until it has ended."""
-        renewing = asyncio.create_task(self._renew_regularly())
+        """Wait until the lease has ended. The renewals stop then, or if this is cancelled."""
         try:
             while self.is_valid():
                 with suppress(TimeoutError):
                     await asyncio.wait_for(self._has_ended.wait(), self._seconds_left())
         finally:
-            renewing.cancel()
-            if self._takeover is not None:
-                self._takeover.cancel()
+            self.release()
 
     async def _renew_regularly(self) -> None:
-        pause = self._seconds / _RENEWALS_PER_LEASE
-        task = asyncio.current_task()
-        assert task is not None
-        # Check for cancellation explicitly. In Python 3.11, `wait_for` swallows a cancellation that
-        # arrives just as the renewal ends. This can become `while True` once we require Python
-        # 3.12:
-        # https://github.com/python/cpython/blob/v3.11.17/Lib/asyncio/tasks.py
-        while not task.cancelling():
-            await wait_for_event(asyncio.Event(), pause, self._world, "renewal of a lease")
+        while True:
+            await asyncio.sleep(self._seconds / _RENEWALS_PER_LEASE)
+            if not self.is_valid():
+                return
             # Time out early, so that one hung connection leaves time for another attempt before the
             # lease expires.
-            with suppress(StoreFailed, TimeoutError):
-                await asyncio.wait_for(self._renew(), self._seconds / _RENEWAL_TIMEOUTS_PER_LEASE)
+            seconds = self._seconds / _RENEWAL_TIMEOUTS_PER_LEASE
+            with suppress(StoreFailed, TimeoutError), LoopTimeout(seconds):
+                await self._renew()
 
     async def _renew(self) -> None:
         last = self._last_renewal
@@ -255,21 +270,21 @@ class ServerLease:
             self.end()
             return
         extend = self._begin_extension()
-        renewal = await self._database.write(
-            partial(run_ownership.renew, self.name, self._seconds, last.expires),
-            is_one_statement=True,
-            is_repeatable=True,
-            is_urgent=True,
-        )
+        renew = partial(run_ownership.renew, self.name, self._seconds, last.expires)
+        renewal = await self._thread.write(renew, is_one_statement=True)
         # A response that arrives after the lease has ended must not revive it.
         if renewal is None or renewal.server_started != last.server_started or not self.is_valid():
             self.end()
             return
         self._last_renewal = renewal
         extend()
-        # Take over orphaned runs in a separate task. The takeover may block on a lock that a frozen
-        # replica holds, and must not delay our lease renewals.
-        if renewal.has_orphans and (self._takeover is None or self._takeover.done()):
+        if renewal.has_orphans:
+            self._thread.call_on_worker_loop(self._begin_takeover)
+
+    def _begin_takeover(self) -> None:
+        # The takeover may wait for a lock that a frozen replica holds, so it does not use the
+        # connection of our renewals.
+        if not self._is_released and (self._takeover is None or self._takeover.done()):
             self._takeover = asyncio.create_task(self._take_over())
 
     async def _take_over(self) -> None:
@@ -279,7 +294,12 @@ class ServerLease:
             self._database.hints.send(run_ownership.DUE)
 
     def end(self) -> None:
-        self._has_ended.set()
+        self._is_over = True
+        self._thread.call_on_worker_loop(self._has_ended.set)
 
     def release(self) -> None:
-        """Do nothing, because this lease holds nothing outside the database."""
+        """Stop the renewals and the takeover, and close the connection of the renewals."""
+        self._is_released = True
+        self._thread.stop()
+        if self._takeover is not None:
+            self._takeover.cancel()

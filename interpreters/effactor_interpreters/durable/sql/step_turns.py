@@ -1,7 +1,7 @@
 """`StepTurns`: paces the start of a replica's steps, so that they do not starve the event loop.
 
 Many steps can be ready at the same time. If each blocked the loop for a moment, together they would
-block it for longer than the lease, and the replica would repeat them all.
+block it for long, and no other run, timer or request would make progress meanwhile.
 
 Invariants:
 
@@ -10,8 +10,7 @@ Invariants:
   `_OTHER_STEPS` of them start per iteration. With a limit of one, a busy loop would starve the
   runs.
 * If steps have blocked the loop, no more steps of their kind start for a tenth of that time. A
-  lease renewal or a transaction needs many loop iterations, and would time out if each iteration
-  ran a long step.
+  transaction needs many loop iterations, and Postgres would end it if each ran a long step.
 * A run's first step queues behind the later steps of other runs, so a batch of new runs does not
   delay the runs in progress.
 

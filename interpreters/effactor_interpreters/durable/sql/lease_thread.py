@@ -1,0 +1,237 @@
+"""`LeaseThread`: the thread that renews a lease on Postgres, and watches the worker's event loop.
+
+Invariants:
+
+* The thread has an event loop and a connection of its own, so a blocked worker loop does not delay
+  it. Only if the server refuses that connection, it borrows from the worker's pool and loop.
+* It runs no code of the user's. A log handler may be what blocks, so a short-lived thread logs.
+* A block is reported once, while it lasts. After `_LEASES_BEFORE_HANG` leases it counts as a hang,
+  and the lease ends. Otherwise one step that never returns would keep all runs of its worker.
+* We measure a block by counting our own checks, so a pause of the whole process is no block.
+* The thread ends after `stop`, or when the worker's loop is closed. It delays no exit.
+
+No thread can help while C code holds the GIL. That counts as a pause of the process.
+
+Rejected:
+
+* A process for renewals. It would survive the GIL, but would also renew for a paused worker.
+* All database work in this thread. Transactions are generators that use the objects of the loop.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import sys
+import threading
+import time
+from contextlib import suppress
+from functools import partial
+from traceback import FrameSummary, format_list, walk_stack
+from typing import TYPE_CHECKING, Any, Final, TypeVar, final
+
+from typing_extensions import override
+
+from effactor_interpreters.durable.performer import LOG
+from effactor_interpreters.storage.postgres import ServerIsFull
+from effactor_interpreters.storage.transactions import execute
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Coroutine
+
+    from effactor_interpreters.storage.postgres import PostgresDatabase
+    from effactor_interpreters.storage.transactions import Transaction
+
+A = TypeVar("A")
+
+THREAD_NAME: Final = "effactor-lease"
+
+_CHECKS_PER_LEASE: Final = 10
+_CHECKS_BEFORE_WARNING: Final = 3
+_LEASES_BEFORE_HANG: Final = 30
+
+_ADVICE: Final = (
+    "run blocking code with free_thread in a workflow, and with asyncio.to_thread elsewhere; put "
+    "a slow log handler behind a logging.handlers.QueueHandler; the loop is at:\n%s"
+)
+_IS_BLOCKED: Final = (
+    "the event loop of this replica has been blocked for %g s, so all its runs wait; it keeps "
+    "them for up to %g s; " + _ADVICE
+)
+_HANGS: Final = (
+    "the event loop of this replica has been blocked for %g s, so it leaves its runs to other "
+    "replicas; restart this process; " + _ADVICE
+)
+_STOOD_STILL: Final = (
+    "this whole process has stood still for %.1f s, and could not renew its lease of %g s "
+    "meanwhile: it was paused or short of processor time, or C code held the GIL; run such code "
+    "in another process, or raise lease="
+)
+
+
+@final
+class LeaseThread:
+    """A thread for one lease of *seconds*, from `start` until `stop`."""
+
+    _worker_loop: asyncio.AbstractEventLoop
+    _worker_thread: int
+
+    def __init__(self, database: PostgresDatabase, seconds: float) -> None:
+        self._database = database
+        self._seconds = seconds
+        self._pool = database.new_reserved_pool()
+        self._loop: asyncio.AbstractEventLoop | None = None
+        self._is_stopped = asyncio.Event()
+        self._tasks: list[asyncio.Task[None]] = []  # a loop holds its tasks only weakly
+
+    # ------------------------------------------------------------ called on the worker's loop
+
+    async def start(self, on_hang: Callable[[], None]) -> None:
+        """Start the thread, and open its connection. The thread calls *on_hang*.
+
+        Raises:
+            StoreFailed: If the server has no room for that connection and one of the pool's.
+        """
+        self._worker_loop = asyncio.get_running_loop()
+        self._worker_thread = threading.get_ident()
+        self._loop = asyncio.new_event_loop()
+        threading.Thread(
+            target=self._main, args=(self._loop, on_hang), name=THREAD_NAME, daemon=True
+        ).start()
+        ping = partial(execute, "SELECT 1")
+        connect = partial(self._database.write_on, self._pool, ping, is_one_statement=True)
+        try:
+            await self.run(connect(waits_for_room=False))
+        except ServerIsFull:
+            pass
+        else:
+            return
+        # Our own pool may have filled the server, and would keep its connections for minutes.
+        self._database.replace_connections()
+        await self.run(connect(waits_for_room=True))
+        await self._database.read(ping)
+
+    async def run(self, work: Coroutine[Any, Any, A]) -> A:
+        """Await *work* in the thread."""
+        assert self._loop is not None
+        return await _await_on(self._loop, work)
+
+    def stop(self) -> None:
+        """Let the thread cancel its tasks, close its connection, and end. This does not wait."""
+        if self._loop is not None:
+            _call_soon_on(self._loop, self._is_stopped.set)
+
+    # ------------------------------------------------------------ called in the thread
+
+    def spawn(self, work: Coroutine[Any, Any, None]) -> None:
+        """Run *work* in the background until `stop`."""
+        task = asyncio.create_task(work)
+        task.add_done_callback(_report_defect)
+        self._tasks.append(task)
+
+    async def write(
+        self, make: Callable[[], Transaction[A]], *, is_one_statement: bool = False
+    ) -> A:
+        """Run a transaction that is safe to repeat."""
+        with suppress(ServerIsFull):
+            return await self._database.write_on(
+                self._pool, make, is_one_statement=is_one_statement, waits_for_room=False
+            )
+        borrow = self._database.write(make, is_one_statement=is_one_statement, is_repeatable=True)
+        return await _await_on(self._worker_loop, borrow)
+
+    def call_on_worker_loop(self, callback: Callable[[], None]) -> None:
+        """Schedule *callback*, unless the worker's loop is closed. Any thread may call this."""
+        if self._loop is not None:
+            _call_soon_on(self._worker_loop, callback)
+
+    def _main(self, loop: asyncio.AbstractEventLoop, on_hang: Callable[[], None]) -> None:
+        # Not `asyncio.Runner`, which starts one more thread to close. That fails if the process is
+        # exiting: https://github.com/python/cpython/issues/113964
+        try:
+            loop.run_until_complete(self._serve(on_hang))
+        finally:
+            loop.close()
+
+    async def _serve(self, on_hang: Callable[[], None]) -> None:
+        self.spawn(self._watch(on_hang))
+        await self._is_stopped.wait()
+        self._pool.close()
+        while tasks := asyncio.all_tasks() - {asyncio.current_task()}:
+            for task in tasks:
+                task.cancel()
+            await asyncio.wait(tasks)
+        await asyncio.sleep(0)  # a transport closes its socket in the next iteration
+
+    async def _watch(self, on_hang: Callable[[], None]) -> None:
+        """Send the worker's loop one callback at a time, and count the checks until it has run."""
+        pause = self._seconds / _CHECKS_PER_LEASE
+        hang_seconds = self._seconds * _LEASES_BEFORE_HANG
+        has_turned = threading.Event()
+        self.call_on_worker_loop(has_turned.set)
+        checks = 0
+        while not self._worker_loop.is_closed():
+            await self._sleep_and_report_standstill(pause)
+            if has_turned.is_set():
+                has_turned.clear()
+                self.call_on_worker_loop(has_turned.set)
+                checks = 0
+                continue
+            checks += 1
+            if checks == _CHECKS_BEFORE_WARNING:
+                stack = _Stack(self._worker_thread)
+                _log(logging.WARNING, _IS_BLOCKED, checks * pause, hang_seconds, stack)
+            elif checks == _CHECKS_PER_LEASE * _LEASES_BEFORE_HANG:
+                _log(logging.ERROR, _HANGS, hang_seconds, _Stack(self._worker_thread))
+                on_hang()
+        self._is_stopped.set()
+
+    async def _sleep_and_report_standstill(self, pause: float) -> None:
+        due = time.monotonic() + pause
+        try:
+            await asyncio.sleep(pause)
+        finally:  # the worker may notice first that its lease has expired, and stop this thread
+            delay = time.monotonic() - due
+            if delay >= pause * _CHECKS_BEFORE_WARNING:
+                _log(logging.WARNING, _STOOD_STILL, delay, self._seconds)
+
+
+@final
+class _Stack:
+    """The stack that a thread has now. Its source lines are read only when it is printed."""
+
+    def __init__(self, thread: int) -> None:
+        # This function is documented despite its underscore:
+        # https://docs.python.org/3/library/sys.html#sys._current_frames
+        innermost = sys._current_frames().get(thread)  # noqa: SLF001  # pyright: ignore[reportPrivateUsage]
+        frames = [] if innermost is None else list(walk_stack(innermost))
+        self._frames = [
+            FrameSummary(frame.f_code.co_filename, line, frame.f_code.co_name, lookup_line=False)
+            for frame, line in reversed(frames)
+        ]
+
+    @override
+    def __str__(self) -> str:
+        return "".join(format_list(self._frames)).rstrip() or "no line: its thread has ended"
+
+
+async def _await_on(loop: asyncio.AbstractEventLoop, work: Coroutine[Any, Any, A]) -> A:
+    return await asyncio.wrap_future(asyncio.run_coroutine_threadsafe(work, loop))
+
+
+def _call_soon_on(loop: asyncio.AbstractEventLoop, callback: Callable[[], None]) -> None:
+    with suppress(RuntimeError):  # the loop is closed
+        loop.call_soon_threadsafe(callback)
+
+
+def _report_defect(task: asyncio.Task[None]) -> None:
+    if not task.cancelled() and (error := task.exception()) is not None:
+        _log(logging.ERROR, "the thread that renews this replica's lease has failed", error=error)
+
+
+def _log(level: int, text: str, *values: object, error: BaseException | None = None) -> None:
+    def log() -> None:
+        LOG.log(level, text, *values, exc_info=error)
+
+    with suppress(RuntimeError):  # the process is exiting, or can have no more threads
+        threading.Thread(target=log, name=f"{THREAD_NAME}-log", daemon=True).start()
