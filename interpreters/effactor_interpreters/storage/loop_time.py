@@ -76,7 +76,6 @@ class LoopTimeout(Countdown):
         task = asyncio.current_task(self._loop)
         assert task is not None
         self._task = task
-        self._earlier_cancellations = task.cancelling()
         return self
 
     def __exit__(self, kind: type[BaseException] | None, *_details: object) -> None:
@@ -90,7 +89,11 @@ class LoopTimeout(Countdown):
     @override
     def on_tick(self) -> None:
         super().on_tick()
-        if self.has_ended:
+        if self._ticks_left == _TICKS // 2:
+            # Not on entry: an actor's handler that calls `cancelling` is assumed to have a timeout,
+            # and is no longer checked for deadlocks.
+            self._earlier_cancellations = self._task.cancelling()
+        elif self.has_ended:
             self._task.cancel()
 
 
