@@ -30,6 +30,7 @@ from contextlib import suppress
 from contextvars import Context
 from typing import TYPE_CHECKING, Final, NamedTuple, Protocol, final
 
+from effactor._internal.typevars import A
 from effactor_interpreters.storage.forks import never_finalize, watch_forks
 from effactor_interpreters.storage.loop_time import LoopTimeout
 
@@ -124,12 +125,8 @@ class _WaitQueue:
 
     def leave(self) -> None:
         """Give our slot to the next waiting task, or mark it as free."""
-        while self._turns:
-            turn = self._turns.popleft()
-            if not turn.cancelled():
-                turn.set_result(None)
-                return
-        self.free += 1
+        if not _wake_first(self._turns, None):
+            self.free += 1
 
 
 @final
@@ -256,7 +253,7 @@ class ConnectionPool:
         self._queue.last_answer = now
         if connection in self._expired or connection.is_closed() or connection.is_in_transaction():
             self._discard(connection)
-        elif not self._hand_over(connection):
+        elif not _wake_first(self._refused, connection):
             self._in_use.remove(connection)
             self._idle.append(_IdleConnection(connection, now))
             if self._idle_timer is None and not self._is_reserved:
@@ -272,24 +269,13 @@ class ConnectionPool:
         self._queue.leave()
         self._finish_closing()
 
-    def _hand_over(self, connection: AsyncpgConnection) -> bool:
-        """Pass a released connection directly to a refused task. Return False if none waits."""
-        while self._refused:
-            turn = self._refused.popleft()
-            if not turn.done():
-                turn.set_result(connection)
-                return True
-        return False
-
     def _discard(self, connection: AsyncpgConnection) -> None:
         """Close a connection, and wake the refused tasks, because the server now has room."""
         _terminate(connection)
         self._in_use.discard(connection)
         self._expired.discard(connection)
         while self._refused:
-            turn = self._refused.popleft()
-            if not turn.done():
-                turn.set_result(None)
+            _wake_first(self._refused, None)
 
     # ------------------------------------------------------------ closing
 
@@ -339,6 +325,16 @@ class ConnectionPool:
                 )
                 return
             _terminate(self._idle.popleft().connection)
+
+
+def _wake_first(turns: deque[asyncio.Future[A]], value: A) -> bool:
+    """Give *value* to the first task that still waits. Return False if there is none."""
+    while turns:
+        turn = turns.popleft()
+        if not turn.done():
+            turn.set_result(value)
+            return True
+    return False
 
 
 def _terminate(connection: AsyncpgConnection) -> None:
