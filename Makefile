@@ -62,6 +62,15 @@ test-python: venv ## the same on another Python, such as VERSION=3.13
 	.ci/other-python $(VERSION) .venv-$(VERSION)
 	$(MAKE) test-core VENV=.venv-$(VERSION)
 
+# The thread of a lease and the timeouts of statements depend on details of threads and of asyncio.
+LEASE_TESTS := tests/durable/test_lease_thread.py tests/storage/test_loop_time.py \
+	tests/storage/test_postgres_connections.py tests/storage/test_postgres_pool.py
+test-leases: venv pgbouncer ## a blocked event loop on Postgres, on another Python, such as VERSION=3.13
+	.ci/other-python $(VERSION) .venv-$(VERSION)
+	$(UV) pip install --quiet --python .venv-$(VERSION) -c constraints.txt -b constraints.txt \
+		-e ".[postgres]" --group core
+	.venv-$(VERSION)/bin/$(PYTEST) $(LEASE_TESTS) $(PYTEST_ARGS)
+
 test-floors: venv servers ## test each extra with the oldest releases that pyproject.toml allows
 	.ci/test-floors $(PYTEST_ARGS)
 
@@ -160,9 +169,9 @@ campaign-docs: setup servers bench-resolves ## the examples, all pages in a brow
 		$(addprefix demo-,agents chat streams tickets redis kafka postgres database temporal)
 
 campaign-versions: ## Python 3.12 to 3.14, and the oldest and the newest releases of the dependencies
-	$(MAKE) test-python VERSION=3.12
-	$(MAKE) test-python VERSION=3.13
-	$(MAKE) test-python VERSION=3.14
+	$(MAKE) test-python test-leases VERSION=3.12
+	$(MAKE) test-python test-leases VERSION=3.13
+	$(MAKE) test-python test-leases VERSION=3.14
 	$(MAKE) test-floors
 	$(MAKE) test-newest
 

@@ -1,0 +1,117 @@
+"""Time limits that count ticks of the event loop. The clock is fake, and a block moves it."""
+
+from __future__ import annotations
+
+import asyncio
+import gc
+import weakref
+from contextlib import suppress
+from functools import wraps
+from typing import TYPE_CHECKING, Any, ParamSpec
+
+import pytest
+from worlds import FakeClockLoop
+
+from effactor_interpreters.storage.loop_time import Countdown, LoopTimeout
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Coroutine
+
+P = ParamSpec("P")
+
+LIMIT = 10
+TICK = LIMIT / 100
+
+
+def on_fake_clock(test: Callable[P, Coroutine[Any, Any, None]]) -> Callable[P, None]:
+    @wraps(test)
+    def run(*args: P.args, **kwargs: P.kwargs) -> None:
+        with asyncio.Runner(loop_factory=FakeClockLoop) as runner:
+            runner.run(test(*args, **kwargs))
+
+    return run
+
+
+def now() -> float:
+    return asyncio.get_running_loop().time()
+
+
+def block(seconds: float) -> None:
+    loop: Any = asyncio.get_running_loop()  # it is a `FakeClockLoop`
+    loop._now += seconds
+
+
+async def seconds_until_timeout(progress: Callable[[], object] | None = None) -> float:
+    began = now()
+    with pytest.raises(TimeoutError), LoopTimeout(LIMIT, progress):
+        await asyncio.Event().wait()
+    return now() - began
+
+
+@on_fake_clock
+async def test_limits_that_overlap_or_follow_each_other_each_have_their_time() -> None:
+    first = asyncio.create_task(seconds_until_timeout())
+    await asyncio.sleep(3.33)
+    assert await seconds_until_timeout() == pytest.approx(LIMIT, abs=TICK)
+    assert await first == pytest.approx(LIMIT, abs=TICK)
+    assert await seconds_until_timeout() == pytest.approx(LIMIT, abs=TICK)
+
+
+@pytest.mark.parametrize("blocks", [1, 50])
+@on_fake_clock
+async def test_a_block_uses_up_at_most_one_tick(blocks: int) -> None:
+    with LoopTimeout(LIMIT) as limit:
+        for _ in range(blocks):
+            block(100 * LIMIT)
+            await asyncio.sleep(0)
+        assert limit.seconds_left() >= LIMIT - (blocks + 0.5) * TICK
+
+
+@on_fake_clock
+async def test_a_limit_begins_again_after_each_progress() -> None:
+    seconds = await seconds_until_timeout(lambda: min(now() // 8, 3))
+    assert seconds == pytest.approx(24 + LIMIT, abs=2 * TICK)
+
+
+@on_fake_clock
+async def test_a_limit_that_was_left_cancels_nothing() -> None:
+    with LoopTimeout(LIMIT):
+        await asyncio.sleep(1)
+    countdown = Countdown(LIMIT)
+    countdown.cancel()
+    await asyncio.sleep(2 * LIMIT)
+    assert not countdown.has_ended
+
+
+@on_fake_clock
+async def test_a_cancellation_at_the_moment_of_the_timeout_is_not_lost() -> None:
+    def cancel_at_last_tick() -> None:
+        ticks.append(None)
+        if len(ticks) == 100:
+            waiting.cancel()
+
+    ticks: list[None] = []
+    waiting = asyncio.create_task(seconds_until_timeout(cancel_at_last_tick))
+    await asyncio.wait([waiting])
+    assert waiting.cancelled()
+
+
+@on_fake_clock
+async def test_the_cleanup_of_a_cancelled_task_can_time_out() -> None:
+    task = asyncio.current_task()
+    assert task is not None
+    task.cancel()
+    with suppress(asyncio.CancelledError):
+        await asyncio.sleep(0)
+    await seconds_until_timeout()
+    assert task.cancelling() == 1
+
+
+def test_a_closed_loop_is_not_kept_alive() -> None:
+    async def use_a_limit() -> weakref.ref[asyncio.AbstractEventLoop]:
+        with LoopTimeout(LIMIT):
+            return weakref.ref(asyncio.get_running_loop())
+
+    loop = asyncio.run(use_a_limit())
+    gc.collect()
+    assert loop() is None
