@@ -41,7 +41,7 @@ from effactor_interpreters.durable.step_codec import StepCodec
 THIS_RELEASE: Final = JOURNALS / RELEASE
 NOT_IN_JOURNALS: Final[dict[str, set[str]]] = {
     "kinds of needs": {"address"},  # it needs Redis
-    # Only Postgres has requests, and we look for columns in the journals of SQLite.
+    # The journal of Postgres has requests, but we look for columns only in those of SQLite.
     "columns": {name for name in declared_words()["columns"] if name.startswith("requests.")},
     # On Temporal, these need a worker that dies, or whose code does not fit.
     "Heartbeat": {"phase", "blocked_for", "has_progress"},

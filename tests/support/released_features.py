@@ -478,6 +478,17 @@ async def _second_deployment(stores: Stores) -> None:
         await durable.start(waiting(), id="terminated")
         await _give_to_dead_worker(stores, "terminated")
         await durable.terminate("terminated")
+        if "://" in stores.runs:
+            await _leave_requests(durable, stores.runs)
+
+
+async def _leave_requests(durable: Durable, url: str) -> None:
+    import psycopg  # `make test` imports this file without the driver
+
+    with psycopg.connect(url) as connection:
+        await durable.start(waiting(), id="requested", connection=connection)
+        await durable.signal("requested", "go", "requested", key="once", connection=connection)
+        await durable.signal("requested round", "job", start=in_rounds(), connection=connection)
 
 
 async def _add(amount: int, message_id: str) -> int:

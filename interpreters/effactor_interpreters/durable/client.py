@@ -208,7 +208,7 @@ class DurableClient:
     def result(self, id: str, *, timeout: Duration | None = None) -> Any:  # noqa: A002
         """Wait for the end of a run, and return its result, or raise its error.
 
-        Commit first, if you have signalled the run with `connection=`: it waits for your commit.
+        Commit first, if you have signalled the run with `connection=`: it gets the signal then.
 
         Args:
             id: The run.
@@ -241,7 +241,7 @@ class DurableClient:
                 for each key.
             start: A call of one of the `programs`. It begins a new round if the id has no
                 unfinished run. `Durable.signal` explains rounds.
-            connection: As for `start`. The run is locked until your commit, so commit soon.
+            connection: As for `start`. The signal counts from your commit.
 
         Raises:
             LookupError: Without *start*, if there is no run of this id, or it has ended.

@@ -42,12 +42,18 @@ _HAS_REQUESTED_START: Final = "effactor.has_requested_start"
 _HAS_REQUESTED_ROUND: Final = "effactor.has_requested_round"
 
 _REQUESTS_OF_RUN: Final = "FROM effactor_requests WHERE run = $1 AND error IS NULL"
+# The requests that will begin a run or a round. If the id has a run, only a round can follow it.
+_BEGINNINGS: Final = f"""
+    {_REQUESTS_OF_RUN} AND (kind = 'start' OR program IS NOT NULL) AND NOT EXISTS (
+        SELECT 1 FROM effactor_runs WHERE id = $1 AND (next_round IS NULL OR kind = 'start')
+    )
+"""  # noqa: S608 - of constants
 _INSERT_START: Final = f"""
     INSERT INTO effactor_requests (run, at, kind, program, call, digest, call_body)
     SELECT $1, $2, 'start', $3, $4, $5, $6
     WHERE NOT EXISTS (SELECT 1 FROM effactor_runs WHERE id = $1)
         AND CASE WHEN {{IS_SERIALIZABLE}} AND NOT {{HAS_FLAG $7}} THEN true
-            ELSE NOT EXISTS (SELECT 1 {_REQUESTS_OF_RUN} AND program IS NOT NULL) END
+            ELSE NOT EXISTS (SELECT 1 {_BEGINNINGS}) END
     ON CONFLICT DO NOTHING
     RETURNING n, {{SET_FLAG $8}}
 """  # noqa: S608 - of constants
@@ -56,10 +62,10 @@ _READ_RUN: Final = "SELECT call, digest, state FROM effactor_runs WHERE id = $1"
 # ended and the next round is requested.
 _READ_CALL: Final = f"""
     SELECT call, digest, state,
-        CASE WHEN next_round IS NULL OR state IN ('running', 'stuck') THEN 0 END AS n
+        CASE WHEN state IN ('running', 'stuck') THEN 0 END AS n
     FROM effactor_runs WHERE id = $1
     UNION ALL
-    SELECT call, digest, 'running', n {_REQUESTS_OF_RUN} AND program IS NOT NULL
+    SELECT call, digest, 'running', n {_BEGINNINGS}
     ORDER BY n NULLS LAST LIMIT 1
 """  # noqa: S608 - of constants
 
@@ -73,7 +79,7 @@ _INSERT_SIGNAL_IF_UNFINISHED: Final = f"""{_INSERT_SIGNAL}
 """  # noqa: S608 - of constants
 _READ_RECEIVER: Final = f"""
     SELECT (SELECT state FROM effactor_runs WHERE id = $1),
-        EXISTS (SELECT 1 {_REQUESTS_OF_RUN} AND program IS NOT NULL),
+        EXISTS (SELECT 1 {_BEGINNINGS}),
         EXISTS (SELECT 1 FROM effactor_signal_keys WHERE run = $1 AND key = $2)
             OR EXISTS (SELECT 1 {_REQUESTS_OF_RUN} AND key = $3)
 """  # noqa: S608 - of constants
@@ -88,9 +94,10 @@ _INSERT_ROUND: Final = """
 _READ_SINGLE_CALL: Final = f"""
     SELECT call FROM effactor_runs WHERE id = $1 AND next_round IS NULL
     UNION ALL
-    SELECT call {_REQUESTS_OF_RUN} AND kind = 'start'
-        AND (NOT {{IS_SERIALIZABLE}} OR {{HAS_FLAG $2}})
-        AND NOT EXISTS (SELECT 1 FROM effactor_runs WHERE id = $1)
+    SELECT call FROM (
+        SELECT kind, call {_BEGINNINGS} AND (NOT {{IS_SERIALIZABLE}} OR {{HAS_FLAG $2}})
+        ORDER BY n LIMIT 1
+    ) AS first_request WHERE kind = 'start'
 """  # noqa: S608 - of constants
 
 

@@ -1,0 +1,645 @@
+"""A start or a signal with `connection=` leaves a request, which counts from its commit."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import re
+from contextlib import asynccontextmanager
+from dataclasses import replace
+from functools import partial
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, NamedTuple
+from unittest.mock import Mock
+
+import httpx
+import pytest
+from lives import engine_of, outsider, process
+from overlaps import asyncpg, new_tables
+from postgres_node import with_search_path
+from ui_clients import anyone
+from waiting import eventually, until
+
+from effactor import Do, free_signal, program, pure
+from effactor.cli._run_databases import run_on_database
+from effactor.coordination import Limit
+from effactor.interpreters import Durable, ui
+from effactor.programs import free_start
+from effactor_interpreters.durable.interpreter import listed_status
+from effactor_interpreters.durable.programs import ProgramCall
+from effactor_interpreters.durable.sql import admission, commands, request_table
+from effactor_interpreters.durable.sql.admitter import Admitter
+from effactor_interpreters.storage import postgres
+
+if TYPE_CHECKING:
+    from collections.abc import AsyncGenerator, Awaitable, Callable
+
+    from effactor_interpreters.durable.engine import StartedRun
+    from effactor_interpreters.storage.transactions import Transaction
+
+LEVELS = ["read_committed", "repeatable_read", "serializable"]
+each_level = pytest.mark.parametrize("level", LEVELS)
+SECRET = "sesame"  # noqa: S105
+SINGLE = Limit("single", 1)
+
+
+@program
+def echo(label: str = "") -> Do[list[object]]:
+    return [label, (yield from free_signal("go"))]
+
+
+@program
+def collect(count: int) -> Do[list[object]]:
+    values: list[object] = []
+    for _ in range(count):
+        values.append((yield from free_signal("go")))  # noqa: PERF401 - it cannot yield there
+    return values
+
+
+@program
+def impatient(seconds: float) -> Do[object]:
+    return (yield from free_signal("go").timeout(seconds).or_else(pure("late")))
+
+
+@program
+def limited() -> Do[object]:
+    return (yield from SINGLE.with_permit(free_signal("go")))
+
+
+@program
+def starter() -> Do[None]:
+    yield from free_signal("go")
+    yield from free_start(echo("of the workflow"), id="r")
+
+
+PROGRAMS = (echo, collect, impatient, limited, starter)
+
+
+class Service(NamedTuple):
+    """A database, and a process that is no worker of it."""
+
+    url: str
+    web: Durable
+
+    def worker(self) -> Any:
+        return process(*PROGRAMS, path=self.url)
+
+    @asynccontextmanager
+    async def transaction(self, level: str = "read_committed") -> AsyncGenerator[Any]:
+        connection = await asyncpg.connect(with_search_path(self.url))
+        try:
+            async with connection.transaction(isolation=level):
+                yield connection
+        finally:
+            await connection.close()
+
+    async def sql(self, statement: str) -> list[Any]:
+        """Commit a statement, which admits nothing, and return its first column."""
+        async with self.transaction() as connection:
+            return [row[0] for row in await connection.fetch(statement)]
+
+    async def errors(self) -> list[str | None]:
+        return await self.sql("SELECT error FROM effactor_requests ORDER BY n")
+
+    async def result(self, run: str = "r") -> Any:
+        async with self.worker() as durable:
+            return await durable.result(run)
+
+    async def until_waiting(self, run: str, text: str) -> None:
+        async def is_waiting() -> bool:
+            return any(text in wait for wait in (await self.web.status(run)).waits)
+
+        await until(is_waiting)
+
+
+@pytest.fixture
+async def service(postgres_url: str) -> AsyncGenerator[Service]:
+    async with outsider(*PROGRAMS, path=postgres_url) as web:
+        await web.runs()  # creates the tables
+        yield Service(postgres_url, web)
+
+
+def logged_errors(caplog: pytest.LogCaptureFixture) -> list[str]:
+    return [each.getMessage() for each in caplog.records if each.levelno >= logging.ERROR]
+
+
+# ---------------------------------------------------------------- what waits
+
+
+@each_level
+async def test_an_open_transaction_holds_up_no_worker_no_limit_and_no_verb(
+    service: Service, level: str
+) -> None:
+    web = service.web
+    await web.start(limited(), id="holder")
+    async with service.worker():
+        await service.until_waiting("holder", "signal")
+        await web.signal("round", "other", start=limited())
+        await service.until_waiting("round", "permit")
+    async with service.transaction(level) as connection:
+        await web.signal("holder", "go", "late", key="k", connection=connection)
+        await web.signal("round", "other", start=limited(), connection=connection)
+        await web.start(echo(), id="new", connection=connection)
+        async with service.worker() as durable:
+            await web.signal("holder", "go", "direct", key="k")
+            assert await durable.result("holder") == "direct"
+            await service.until_waiting("round", "signal")
+            await web.terminate("round")
+            await web.start(echo(), id="new")
+            await web.signal("new", "go", 1)
+            assert await durable.result("new") == ["", 1]
+    assert (await web.status("holder")).unread_signals == ()
+    assert len(await web.runs("running")) == 1
+    assert await service.errors() == []
+
+
+@each_level
+async def test_overlapping_transactions_neither_wait_nor_fail(service: Service, level: str) -> None:
+    web = service.web
+    for run in "ab":
+        await web.start(collect(2), id=run)
+    # Postgres now knows that the table is tiny, and would read all of it to find one id.
+    await service.sql("ANALYZE effactor_requests")
+    async with service.transaction(level) as one, service.transaction(level) as two:
+        for connection, run in (one, "a"), (two, "b"), (one, "b"), (two, "a"):
+            await web.signal(run, "go", 0, connection=connection)
+        for connection, run in (one, "c"), (two, "d"), (one, "e"), (two, "f"):
+            await web.start(echo(), id=run, connection=connection)
+    async with service.transaction(level) as one, service.transaction(level) as two:
+        for connection, run in (one, "g"), (two, "h"), (one, "h"), (two, "g"):
+            await web.signal(run, "go", 0, start=collect(2), connection=connection)
+    async with service.worker() as durable:
+        assert [await durable.result(run) for run in "abgh"] == [[0, 0]] * 4
+    assert len(await web.runs()) == 8
+
+
+async def test_a_second_start_of_an_id_waits_and_learns_the_first_call(service: Service) -> None:
+    async with service.transaction() as second:
+        async with service.transaction() as first:
+            await service.web.start(echo("first"), id="r", connection=first)
+            waiting = asyncio.create_task(service.web.start(echo(), id="r", connection=second))
+            await until(partial(service.sql, "SELECT 1 FROM pg_locks WHERE NOT granted"))
+        with pytest.raises(ValueError, match=r"belongs to echo\('first'\)"):
+            await waiting
+    assert await service.errors() == [None]
+
+
+async def test_a_start_that_a_run_overtakes_at_once_leaves_no_request(service: Service) -> None:
+    first = ProgramCall("echo", "echo(1)", "first", "[]")
+    second = ProgramCall("echo", "echo(2)", "second", "[]")
+
+    def overtaken_after_its_insert() -> Transaction[StartedRun]:
+        starting = request_table.request_start("r", second, 1.0)
+        rows = yield next(starting)
+        yield from commands.create("r", first, 1.0)
+        try:
+            while True:
+                rows = yield starting.send(rows)
+        except StopIteration as end:
+            started: StartedRun = end.value
+            return started
+
+    async with new_tables(service.url) as tables:
+        assert (await tables.write(overtaken_after_its_insert())).digest == "first"
+    assert await service.errors() == []
+
+
+# ---------------------------------------------------------------- the answers of a call
+
+
+@each_level
+async def test_a_call_gets_the_usual_answers(service: Service, level: str) -> None:
+    web = service.web
+    await web.start(echo(), id="ended")
+    await web.signal("ended", "go", key="old")
+    await web.signal("paused", "go", key="old", start=echo())
+    for run in "ended", "paused":
+        await service.result(run)
+    async with service.transaction(level) as connection:
+        start = partial(web.start, connection=connection)
+        signal = partial(web.signal, name="go", connection=connection)
+        with pytest.raises(LookupError, match="has no run"):
+            await signal("unknown")
+        await signal("ended", key="old")
+        await signal("paused", key="old", start=echo("repeated"))
+        for run in "ended", "paused":
+            with pytest.raises(LookupError, match="has ended"):
+                await signal(run, key="new")
+        await start(echo(), id="new")
+        await start(echo(), id="new")
+        await signal("new", value=1)
+        for run in "ended", "new":
+            with pytest.raises(ValueError, match="runs only once"):
+                await signal(run, start=echo())
+        for run in "paused", "round":
+            await signal(run, value=1, start=collect(2))
+            await signal(run, value=2)
+            await start(collect(2), id=run)
+        for run in "ended", "new", "paused", "round":
+            with pytest.raises(ValueError, match="use another id"):
+                await start(echo("different"), id=run)
+    async with service.worker() as durable:
+        results = [await durable.result(run) for run in ("new", "paused", "round")]
+    assert results == [["", 1], [1, 2], [1, 2]]
+    assert await service.errors() == []
+
+
+async def test_a_call_costs_the_transaction_few_statements(
+    service: Service, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    web = service.web
+    async with service.worker():  # it stores the name of the service, which a caller checks once
+        await web.start(echo(), id="old")
+    statements = record_statements(monkeypatch)
+    async with service.transaction() as connection:
+        await web.start(echo(), id="r", connection=connection)
+        assert len(statements) == 3
+        await web.signal("old", "go", key="k", connection=connection)
+        assert len(statements) == 3 + 2
+
+
+def record_statements(monkeypatch: pytest.MonkeyPatch) -> list[str]:
+    statements: list[str] = []
+    fetch = postgres._fetch  # pyright: ignore[reportPrivateUsage]
+
+    def recording(connection: Any, sql: str, *more: Any) -> Any:
+        statements.append(sql)
+        return fetch(connection, sql, *more)
+
+    monkeypatch.setattr(postgres, "_fetch", recording)
+    return statements
+
+
+# ---------------------------------------------------------------- who admits
+
+
+async def open_page(web: Durable, address: str) -> None:
+    transport = httpx.ASGITransport(ui(web, allow=anyone))
+    async with httpx.AsyncClient(transport=transport, base_url="http://test") as client:
+        (await client.get(address)).raise_for_status()
+
+
+async def read_no_progress(web: Durable) -> None:
+    await anext(web.read_progress("r"))
+
+
+async def try_to_resume(web: Durable) -> None:
+    with pytest.raises(ValueError, match="running"):
+        await web.resume("r")
+
+
+CALLS: dict[str, Callable[[Durable], Awaitable[object]]] = {
+    "status": lambda web: web.status("r"),
+    "history": lambda web: web.history("r"),
+    "result": lambda web: web.result("r"),
+    "read_progress": read_no_progress,
+    "runs": lambda web: web.runs(),
+    "check": lambda web: web.check(),
+    "prune": lambda web: web.prune(older_than=0),
+    "start": lambda web: web.start(echo(), id="r"),
+    "signal": lambda web: web.signal("r", "go"),
+    "cancel": lambda web: web.cancel("r"),
+    "terminate": lambda web: web.terminate("r"),
+    "resume": try_to_resume,
+    "list of the dashboard": lambda web: open_page(web, "/"),
+    "run of the dashboard": lambda web: open_page(web, "/run?id=r"),
+}
+
+
+@pytest.mark.parametrize("call", CALLS)
+async def test_a_caller_admits_without_a_worker(service: Service, call: str) -> None:
+    async with service.transaction() as connection:
+        await service.web.start(echo(), id="r", connection=connection)
+    calling = asyncio.ensure_future(CALLS[call](service.web))
+    if call in {"result", "read_progress"}:  # these wait for a worker
+
+        async def has_failed_or_admitted() -> bool:
+            return calling.done() or not await service.errors()
+
+        await until(has_failed_or_admitted)
+        assert calling.cancel()
+        await asyncio.wait([calling])
+    else:
+        await calling
+    assert await service.sql("SELECT id FROM effactor_runs") == ["r"]
+
+
+async def test_the_command_sees_a_commit_without_a_worker(service: Service) -> None:
+    async with service.transaction() as connection:
+        await service.web.start(echo(), id="r", connection=connection)
+    status = await asyncio.to_thread(
+        run_on_database, service.url, lambda stored: listed_status(stored.durable, "r")
+    )
+    assert status.state == "running"
+
+
+async def test_a_worker_admits_by_itself_also_a_lower_number_that_commits_later(
+    service: Service,
+) -> None:
+    ids = partial(service.sql, "SELECT id FROM effactor_runs ORDER BY id")
+    async with service.worker():
+        async with service.transaction() as slow:
+            await service.web.start(echo(), id="a", connection=slow)
+            async with service.transaction() as quick:
+                await service.web.signal("b", "go", start=echo(), connection=quick)
+            await eventually(ids, ["b"])
+        await eventually(ids, ["a", "b"])
+
+
+async def test_signals_keep_their_order_beyond_one_batch_with_several_admitters(
+    service: Service,
+) -> None:
+    web = service.web
+    count = admission.BATCH_SIZE * 2 + 1
+    async with service.transaction() as connection:
+        await web.start(collect(count + 1), id="r", connection=connection)
+        for number in range(count):
+            await web.signal("r", "go", number, connection=connection)
+    await asyncio.gather(web.runs(), web.status("r"), web.signal("r", "go", count))
+    assert await service.result() == list(range(count + 1))
+
+
+async def test_an_import_is_admitted_in_batches(
+    service: Service, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    count = admission.BATCH_SIZE * 2 + 1
+    async with service.transaction() as connection:
+        for number in range(count):
+            await service.web.start(echo(), id=str(number), connection=connection)
+    statements = record_statements(monkeypatch)
+    await engine_of(service.web).admitter.admit_all()
+    assert len(statements) < 20
+    assert await service.sql("SELECT count(*) FROM effactor_events") == [count]
+
+
+@pytest.fixture
+def only_callers_admit(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Keep the workers from admitting what their polls find."""
+    monkeypatch.setattr(Admitter, "on_requests_found", Mock())
+
+
+@pytest.mark.usefixtures("only_callers_admit")
+async def test_a_committed_start_goes_before_that_of_a_workflow(service: Service) -> None:
+    async with service.transaction() as connection:
+        await service.web.start(echo("committed"), id="r", connection=connection)
+    await service.web.signal("parent", "go", start=starter())
+    await service.result("parent")
+    assert (await service.web.status("r")).program == "echo('committed')"
+
+
+@pytest.mark.usefixtures("only_callers_admit")
+async def test_result_admits_also_for_a_round_that_is_in_memory(service: Service) -> None:
+    async with service.worker() as durable:
+        await durable.signal("r", "go", 0, start=collect(2))
+        await service.until_waiting("r", "signal")
+        async with service.transaction() as connection:
+            await durable.signal("r", "go", 1, connection=connection)
+        assert await durable.result("r") == [0, 1]
+
+
+@pytest.mark.parametrize("kind", ["read-only session", "role without rights"])
+async def test_a_reader_that_may_not_write_sees_what_others_have_admitted(
+    service: Service, kind: str
+) -> None:
+    async with service.transaction() as connection:
+        await service.web.start(echo(), id="r", connection=connection)
+    option = "default_transaction_read_only=on"
+    if kind == "role without rights":
+        option = "role=pg_read_all_data"
+    separator = "&" if "?" in service.url else "?"
+    async with outsider(*PROGRAMS, path=service.url + separator + option) as reader:
+        assert await reader.runs() == []
+        with pytest.raises(LookupError, match="has no run"):
+            await reader.status("r")
+        await service.web.status("r")
+        assert (await reader.status("r")).state == "running"
+
+
+# ---------------------------------------------------------------- before the commit
+
+
+@pytest.mark.usefixtures("only_callers_admit")
+async def test_a_signal_that_was_committed_in_time_beats_the_timeout(service: Service) -> None:
+    await service.web.start(impatient(3600), id="r")
+    async with service.worker():
+        await service.until_waiting("r", "signal")
+    async with service.transaction() as connection:
+        await service.web.signal("r", "go", "in time", connection=connection)
+    await service.sql("UPDATE effactor_requests SET at = at - 7200")
+    await service.sql("UPDATE effactor_events SET at = at - 7200")
+    await service.sql("UPDATE effactor_runs SET wake = 0")
+    async with service.worker():
+        await eventually(partial(service.sql, "SELECT state FROM effactor_runs"), ["succeeded"])
+    assert await service.web.result("r") == "in time"
+
+
+async def test_a_timeout_that_falls_before_the_commit_wins(service: Service) -> None:
+    await service.web.start(impatient(0.01), id="r")
+    async with service.transaction() as connection:
+        await service.web.signal("r", "go", "too late", connection=connection)
+        assert await service.result() == "late"
+    assert (await service.web.status("r")).unread_signals == ("go",)
+
+
+@pytest.mark.parametrize("verb", ["succeed", "cancel", "terminate"])
+async def test_the_signal_of_a_run_that_has_ended_is_unread_and_its_key_counts(
+    service: Service, verb: str
+) -> None:
+    web = service.web
+    await web.start(echo(), id="r")
+    await web.signal("r", "earlier")
+    async with service.transaction() as connection:
+        for name in "first", "second":
+            await web.signal("r", name, key=f"{name}\0", connection=connection)
+        await web.signal("r", "repeated", key="first\0", connection=connection)
+        async with service.worker():
+            await service.until_waiting("r", "signal")
+            await end(service, verb)
+        before = await web.status("r")
+    unread = (*before.unread_signals, "first", "second")
+    assert await web.status("r") == replace(before, unread_signals=unread)
+    await web.signal("r", "repeated", key="second\0")
+    events = (await engine_of(web).events("r")).events
+    assert [event.key for event in events[-3:-1]] == ["first", "second"]
+    assert [event.number for event in events] == list(range(len(events)))
+    assert events[-1].kind == "end"
+
+
+async def end(service: Service, verb: str) -> None:
+    """End the run "r", while a worker is alive."""
+    if verb == "succeed":
+        await service.web.signal("r", "go", "direct")
+    else:
+        await getattr(service.web, verb)("r")
+    states = "SELECT 1 FROM effactor_runs WHERE id = 'r' AND state <> 'running'"
+    await until(partial(service.sql, states))
+
+
+@pytest.mark.parametrize("has_start", [False, True], ids=["plain", "with start"])
+@pytest.mark.parametrize("verb", ["succeed", "cancel", "terminate"])
+async def test_the_signal_of_a_round_that_has_ended_goes_to_the_next_round(
+    service: Service, verb: str, has_start: bool
+) -> None:
+    web = service.web
+    await web.signal("r", "go", 0, start=collect(2))
+    start = collect(2) if has_start else None
+    async with service.transaction() as connection:
+        for value in 1, 2:
+            await web.signal("r", "go", value, key=str(value), start=start, connection=connection)
+        async with service.worker():
+            await service.until_waiting("r", "signal")
+            await end(service, verb)
+    status = await web.status("r")
+    assert status.state == ("running" if has_start or verb == "succeed" else "cancelled")
+    assert status.waiting_signals == 2
+    await web.signal("r", "go", "repeated", key="2", start=collect(2))
+    await web.signal("r", "other", start=collect(2))
+    async with service.worker():
+        await until(partial(service.sql, "SELECT 1 FROM effactor_rounds WHERE ended = 2"))
+    assert (await web.status("r")).waiting_signals == 1
+
+
+# ---------------------------------------------------------------- requests that are set aside
+
+
+async def overtake_a_start(service: Service) -> None:
+    async with service.transaction() as connection:
+        await service.web.start(echo(SECRET), id="r", connection=connection)
+        await service.web.start(echo(SECRET * 2), id="r")
+
+
+async def overtake_a_round(service: Service) -> None:
+    async with service.transaction() as connection:
+        await service.web.signal("r", "go", SECRET, start=echo(SECRET), connection=connection)
+        await service.web.start(echo(SECRET), id="r")
+
+
+async def prune_a_receiver(service: Service) -> None:
+    await service.web.start(echo(), id="r")
+    async with service.transaction() as connection:
+        await service.web.signal("r", "go", SECRET, key=SECRET, connection=connection)
+        await service.web.terminate("r")
+        assert await service.web.prune(older_than=0) == 1
+
+
+async def damage_a_start(change: str, service: Service) -> None:
+    async with service.transaction() as connection:
+        await service.web.start(echo(SECRET), id="r", connection=connection)
+    await service.sql(f"UPDATE effactor_requests SET {change}")  # noqa: S608
+
+
+async def damage_a_signal(change: str, service: Service) -> None:
+    async with service.transaction() as connection:
+        await service.web.signal("r", "go", SECRET, start=echo(SECRET), connection=connection)
+    await service.sql(f"UPDATE effactor_requests SET {change}")  # noqa: S608
+
+
+async def damage_an_inbox(service: Service) -> None:
+    await service.web.signal("r", "other", start=echo())
+    async with service.transaction() as connection:
+        await service.web.signal("r", "go", SECRET, connection=connection)
+    await service.sql("UPDATE effactor_runs SET inbox_count = 0")
+
+
+async def end_in_a_later_format(service: Service) -> None:
+    await service.web.start(echo(), id="r")
+    async with service.transaction() as connection:
+        await service.web.signal("r", "go", SECRET, connection=connection)
+        await service.web.terminate("r")
+        await service.sql("UPDATE effactor_runs SET format = 99")
+
+
+MISHAPS: dict[str, Callable[[Service], Awaitable[None]]] = {
+    "started with a different call": overtake_a_start,
+    "started without start=": overtake_a_round,
+    "was pruned": prune_a_receiver,
+    "damaged: call": partial(damage_a_start, "digest = NULL"),
+    "damaged: at": partial(damage_a_start, "at = 'NaN'"),
+    "damaged: kind": partial(damage_a_start, "kind = NULL"),
+    "damaged: key": partial(damage_a_signal, "key = '{'"),
+    "damaged: body": partial(damage_a_signal, "body = NULL"),
+    "damaged: start": partial(damage_a_signal, "program = NULL"),
+    "rows of its run are damaged": damage_an_inbox,
+    "cannot read its journal": end_in_a_later_format,
+}
+
+
+@pytest.mark.parametrize("reason", MISHAPS)
+async def test_a_request_that_cannot_be_admitted_is_kept_and_blocks_nothing(
+    service: Service, reason: str, caplog: pytest.LogCaptureFixture
+) -> None:
+    web = service.web
+    await MISHAPS[reason](service)
+    async with service.transaction() as connection:
+        await web.start(echo(), id="other", connection=connection)
+    await asyncio.gather(web.runs(), web.runs())
+    [error] = await service.errors()
+    assert reason in str(error)
+
+    await service.sql("UPDATE effactor_runs SET format = 6")
+    for status in await web.runs("running"):
+        await web.terminate(status.id)
+    await service.sql("DELETE FROM effactor_inbox")
+    await web.prune(older_than=0)
+    async with service.transaction() as connection:
+        await web.start(echo("new"), id="r", connection=connection)
+        await web.signal("r", "go", 1, key=SECRET, connection=connection)
+    assert await service.result() == ["new", 1]
+    assert await service.errors() == [error]
+    [line] = logged_errors(caplog)
+    assert f"has no effect: {error}; it is kept" in line
+    assert SECRET not in line
+
+
+async def test_a_refused_request_does_not_hold_up_the_rest_of_its_batch(service: Service) -> None:
+    web = service.web
+    async with service.transaction() as connection:
+        await web.start(echo("overtaken"), id="r", connection=connection)
+        await web.signal("r", "go", 1, connection=connection)
+        await web.start(echo("direct"), id="r")
+    assert await service.result() == ["direct", 1]
+
+
+async def test_a_request_that_will_be_refused_does_not_count_as_begun(service: Service) -> None:
+    web = service.web
+    async with service.transaction() as connection:
+        await web.start(echo("overtaken"), id="r", connection=connection)
+        await web.signal("r", "go", start=echo())
+        await service.result()
+    async with service.transaction() as connection:
+        await web.start(echo(), id="r", connection=connection)
+        with pytest.raises(LookupError, match="has ended"):
+            await web.signal("r", "go", connection=connection)
+        await web.signal("r", "go", start=echo(), connection=connection)
+
+
+async def test_the_statements_of_the_reference_list_repeat_and_discard(service: Service) -> None:
+    page = Path(__file__).parents[2] / "docs/reference/transactions.md"
+    [block] = re.findall(r"```sql\n(.*?)```", page.read_text(encoding="utf-8"), re.DOTALL)
+    listing, repeat, discard = block.replace("effactor.", "").splitlines()
+    await prune_a_receiver(service)
+    await service.web.runs()
+    assert await service.sql(listing) == [1]
+    await service.web.start(echo(), id="r")
+    await service.sql(repeat)
+    assert await service.result() == ["", SECRET]
+    await service.sql("ALTER TABLE effactor_requests ALTER n RESTART")
+    await service.web.prune(older_than=0)
+    await overtake_a_start(service)
+    await service.web.runs()
+    await service.sql(discard)
+    assert await service.errors() == []
+
+
+# ---------------------------------------------------------------- migrations
+
+
+async def test_a_migration_waits_to_alter_a_table_but_not_to_add_one(service: Service) -> None:
+    async with service.transaction() as connection:
+        await service.web.start(echo(), id="r", connection=connection)
+        await service.sql("CREATE TABLE effactor_later (run text)")
+        with pytest.raises(asyncpg.LockNotAvailableError):
+            async with service.transaction() as migration:
+                await migration.execute(
+                    "SET lock_timeout = 1; ALTER TABLE effactor_runs ADD x text"
+                )
