@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import shutil
 import socket
 import subprocess
@@ -26,6 +27,7 @@ listen_addr = 127.0.0.1
 listen_port = {port}
 unix_socket_dir =
 auth_type = any
+admin_users = {user}
 pool_mode = transaction
 server_login_retry = 0.2
 max_client_conn = 500
@@ -59,3 +61,13 @@ def behind_pgbouncer(server: PostgresNode, url: str, folder: Path) -> Generator[
                 raise RuntimeError(f"PgBouncer has not started:\n{output}")
             sleep(0.02)
         yield url.replace(f":{server.port}/", f":{port}/") + "?prepared_statements=off"
+
+
+def redirect_pgbouncer(folder: Path, old: PostgresNode, new: PostgresNode) -> None:
+    """Let the PgBouncer of a folder use another server. The folder must be open to all users."""
+    configuration = folder / "pgbouncer.ini"
+    text = configuration.read_text(encoding="utf-8")
+    configuration.write_text(text.replace(f"port={old.port} ", f"port={new.port} "), "utf-8")
+    [port] = re.findall(r"listen_port = (\d+)", text)
+    errors = new.run_script("RELOAD;", f"postgresql://{USER}@127.0.0.1:{port}/pgbouncer")
+    assert not errors, errors

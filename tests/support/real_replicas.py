@@ -15,6 +15,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Final, NamedTuple, TypeVar
 
 import replica_launcher
+from blocking_programs import BLOCKING
 from faulty_network import FaultyNetwork
 from progress_writers import write_stages
 from replica_launcher import Settings
@@ -131,7 +132,7 @@ class Cluster:
         self.url: Final = url
         self.notes: Final = notes
         self.client: Final = Durable(
-            system, url, [*NEW_RELEASE, *JOBS, write_stages], actors=[Tally]
+            system, url, [*NEW_RELEASE, *JOBS, *BLOCKING, write_stages], actors=[Tally]
         )
         self._launcher = launcher
         self._exits = exits

@@ -17,6 +17,7 @@ import traceback
 from importlib import import_module
 from typing import NamedTuple, NoReturn
 
+from blocking_programs import BLOCKING, add_slow_handlers, start_callers
 from progress_writers import Scribe, write_stages
 from replica_programs import CLOCKS, FOLDER_VARIABLE, NEW_RELEASE, OLD_RELEASE, Tally, note
 from tenant_jobs import JOBS, jobs_named
@@ -71,7 +72,7 @@ async def serve(settings: Settings) -> None:
     durable = Durable(
         system,
         settings.url,
-        [*programs, *JOBS, write_stages],
+        [*programs, *JOBS, *BLOCKING, write_stages],
         only=jobs_named(settings.only),
         actors=[Tally, Scribe],
         store=settings.store,
@@ -80,7 +81,10 @@ async def serve(settings: Settings) -> None:
     )
     async with system, durable:
         asyncio.get_running_loop().call_soon(note, "serving")  # when `serve` handles signals
+        callers = start_callers(durable)
         await system.serve(timeout=200)
+        for caller in callers:
+            caller.cancel()
 
 
 def be_replica(settings: Settings) -> NoReturn:
@@ -89,6 +93,7 @@ def be_replica(settings: Settings) -> NoReturn:
     CLOCKS.stop_in_pause = settings.clocks_stop_in_pause
     time.monotonic = CLOCKS.monotonic
     logging.getLogger().addHandler(LogToNotes())
+    add_slow_handlers()
     try:
         asyncio.run(serve(settings))
         note("left")
