@@ -63,8 +63,8 @@ test-python: venv ## the same on another Python, such as VERSION=3.13
 	$(MAKE) test-core VENV=.venv-$(VERSION)
 
 # The thread of a lease and the timeouts of statements depend on details of threads and of asyncio.
-LEASE_TESTS := tests/durable/test_lease_thread.py tests/storage/test_loop_time.py \
-	tests/storage/test_postgres_connections.py tests/storage/test_postgres_pool.py
+LEASE_TESTS := tests/durable/test_lease_thread.py tests/durable/test_blocked_workers.py \
+	tests/storage/test_loop_time.py tests/storage/test_postgres_connections.py tests/storage/test_postgres_pool.py
 test-leases: venv pgbouncer ## a blocked event loop on Postgres, on another Python, such as VERSION=3.13
 	.ci/other-python $(VERSION) .venv-$(VERSION)
 	$(UV) pip install --quiet --python .venv-$(VERSION) -c constraints.txt -b constraints.txt \

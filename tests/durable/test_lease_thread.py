@@ -8,6 +8,7 @@ import logging
 import os
 import threading
 import warnings
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from functools import partial
 from typing import TYPE_CHECKING, Any
@@ -130,7 +131,8 @@ def test_a_block_of_more_than_a_lease_repeats_no_step(
 
     async def blocking() -> None:
         begun.append("blocking")
-        store.block_for_renewals()
+        with ThreadPoolExecutor() as threads:  # so the loop stays at one line
+            threads.submit(store.block_for_renewals).result()
         block_is_over.set()
 
     async def work() -> None:
@@ -152,14 +154,34 @@ async def test_each_block_is_reported_while_it_lasts_with_its_line_and_the_cure(
 
     async with process(path=store.url, lease=LEASE):
         block_until(partial(is_named, "# one"))  # one
-        before = store.expiry()
-        await until(lambda: store.expiry() > before + LEASE / 10)
+        await asyncio.to_thread(store.block_for_renewals, LEASE / 10)  # the loop turns meanwhile
         block_until(partial(is_named, "# two"))  # two
     warning = logged(caplog, IS_BLOCKED)[-1]
     assert warning.levelname == "WARNING"
     assert "blocked for 0.9 s" in warning.getMessage()
     assert "up to 90 s" in warning.getMessage()
     assert "with free_thread" in warning.getMessage()
+
+
+@pytest.mark.parametrize(
+    ("lines", "warnings_at"),
+    [
+        ("aaaaaaaa", "..a....."),
+        ("aaaabbbbcccc", "..a...b...c."),
+        ("aabbbb", "..b..."),
+        ("abbbbb", "..b..."),
+        ("abcdefgh", "..c....."),
+        ("aaabbabba", "..a......"),
+        ("aaabbbaaabbb", "..a..b......"),
+    ],
+)
+def test_within_one_block_only_a_new_line_at_which_the_loop_stays_gets_a_further_warning(
+    lines: str, warnings_at: str
+) -> None:
+    """Each letter is the line at which one check finds the loop."""
+    block = lease_thread._Block()  # pyright: ignore[reportPrivateUsage]
+    found = [line if block.add_check(((line, 1),)) else "." for line in lines]
+    assert "".join(found) == warnings_at
 
 
 async def test_a_worker_that_is_blocked_from_entering_until_leaving_keeps_its_lease_and_leaves(

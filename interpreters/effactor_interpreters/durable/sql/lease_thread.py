@@ -5,8 +5,9 @@ Invariants:
 * The thread has an event loop and a connection of its own, so a blocked worker loop does not delay
   it. Only if the server refuses that connection, it borrows from the worker's pool and loop.
 * It runs no code of the user's. A log handler may be what blocks, so a short-lived thread logs.
-* A block is reported once, while it lasts. After `_LEASES_BEFORE_HANG` leases it counts as a hang,
-  and the lease ends. Otherwise one step that never returns would keep all runs of its worker.
+* Each line of a block is reported once, while it blocks. After `_LEASES_BEFORE_HANG` leases a block
+  counts as a hang, and the lease ends. Otherwise one step that never returns would keep all runs of
+  its worker.
 * We measure a block by counting our own checks, so a pause of the whole process is no block.
 * The thread ends after `stop`, or when the worker's loop is closed. It delays no exit.
 
@@ -25,6 +26,7 @@ import logging
 import sys
 import threading
 import time
+from collections import deque
 from contextlib import suppress
 from functools import partial
 from traceback import FrameSummary, format_list, walk_stack
@@ -43,6 +45,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.storage.transactions import Transaction
 
 A = TypeVar("A")
+_Lines = tuple[tuple[str, int | None], ...]  # the file and the line number of each frame of a stack
 
 THREAD_NAME: Final = "effactor-lease"
 
@@ -167,23 +170,24 @@ class LeaseThread:
         """Send the worker's loop one callback at a time, and count the checks until it has run."""
         pause = self._seconds / _CHECKS_PER_LEASE
         hang_seconds = self._seconds * _LEASES_BEFORE_HANG
+        checks_before_hang = _CHECKS_PER_LEASE * _LEASES_BEFORE_HANG
         has_turned = threading.Event()
         self.call_on_worker_loop(has_turned.set)
-        checks = 0
+        block = _Block()
         while not self._worker_loop.is_closed():
             await self._sleep_and_report_standstill(pause)
             if has_turned.is_set():
                 has_turned.clear()
                 self.call_on_worker_loop(has_turned.set)
-                checks = 0
+                block = _Block()
                 continue
-            checks += 1
-            if checks == _CHECKS_BEFORE_WARNING:
-                stack = _Stack(self._worker_thread)
-                _log(logging.WARNING, _IS_BLOCKED, checks * pause, hang_seconds, stack)
-            elif checks == _CHECKS_PER_LEASE * _LEASES_BEFORE_HANG:
-                _log(logging.ERROR, _HANGS, hang_seconds, _Stack(self._worker_thread))
+            stack = _Stack(self._worker_thread)
+            needs_warning = block.add_check(stack.lines)
+            if block.checks == checks_before_hang:
+                _log(logging.ERROR, _HANGS, hang_seconds, stack)
                 on_hang()
+            elif needs_warning and block.checks < checks_before_hang:
+                _log(logging.WARNING, _IS_BLOCKED, block.checks * pause, hang_seconds, stack)
         self._is_stopped.set()
 
     async def _sleep_and_report_standstill(self, pause: float) -> None:
@@ -194,6 +198,30 @@ class LeaseThread:
             delay = time.monotonic() - due
             if delay >= pause * _CHECKS_BEFORE_WARNING:
                 _log(logging.WARNING, _STOOD_STILL, delay, self._seconds)
+
+
+@final
+class _Block:
+    """The checks since the last turn of the worker's loop."""
+
+    def __init__(self) -> None:
+        self.checks = 0
+        self._latest: deque[_Lines] = deque(maxlen=_CHECKS_BEFORE_WARNING)
+        self._reported: set[_Lines] = set()
+
+    def add_check(self, lines: _Lines) -> bool:
+        """Count a check that found the loop at *lines*, and return whether to warn of them.
+
+        The first warning names whatever runs. A further one needs a new place at which the loop
+        stays just as long, so code that computes for minutes does not flood the log.
+        """
+        self.checks += 1
+        self._latest.append(lines)
+        has_stayed = self._latest.count(lines) == _CHECKS_BEFORE_WARNING
+        if self.checks == _CHECKS_BEFORE_WARNING or (has_stayed and lines not in self._reported):
+            self._reported.add(lines)
+            return True
+        return False
 
 
 @final
@@ -209,6 +237,7 @@ class _Stack:
             FrameSummary(frame.f_code.co_filename, line, frame.f_code.co_name, lookup_line=False)
             for frame, line in reversed(frames)
         ]
+        self.lines: Final[_Lines] = tuple((each.filename, each.lineno) for each in self._frames)
 
     @override
     def __str__(self) -> str:
