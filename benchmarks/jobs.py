@@ -1,4 +1,4 @@
-"""Jobs for each tenant on Postgres: a signal that starts its run, and a worker behind a backlog.
+"""Jobs for each tenant: a signal that starts its run, and a worker behind a backlog.
 
 The cost of a call is the processor time of the sender and of the server together. No worker runs
 meanwhile. DBOS gets the same job into a queue that deduplicates by the tenant.
@@ -15,6 +15,7 @@ from importlib import import_module
 from importlib.util import find_spec
 from itertools import count
 from statistics import median
+from tempfile import TemporaryDirectory
 from typing import Any, Final
 
 from benchmarks.durable import in_a_loop, in_a_process
@@ -22,11 +23,16 @@ from benchmarks.measuring import Case, Effort, Row, compare, overhead, speedup
 from benchmarks.on_postgres import SETTINGS, Server, support
 from effactor import ActorSystem, Do, free_call, free_signal, program
 from effactor.interpreters import Durable
+from effactor_interpreters.durable.interpreter import sql_engine_of
+from effactor_interpreters.durable.sql import inbox
 
 TOPIC = "jobs"
 
 CALLS: Final = 50
 BACKLOG: Final = 100_000
+FEW_SIGNALS: Final = 200
+MANY_SIGNALS: Final = 10_000
+ROUNDS: Final = 15  # in one sample
 
 _FILL_BACKLOG: Final = """
     INSERT INTO effactor.effactor_runs (id, program, state, started, state_changed, wake)
@@ -44,10 +50,25 @@ def render() -> Do[float]:
     return (yield from free_call(time.monotonic))
 
 
+_TURNS: Final[dict[int, asyncio.Queue[None]]] = {}
+"""The rounds that may still pass their step, by the size of their backlog."""
+
+
+async def take_turn(backlog: int) -> None:
+    await _TURNS[backlog].get()
+    _TURNS[backlog].task_done()
+
+
+@program
+def one_job(backlog: int) -> Do[None]:
+    yield from free_signal("job")
+    yield from free_call(take_turn, backlog)
+
+
 async def rows(effort: Effort) -> list[Row]:
     made: list[Row] = []
     with support("postgres_node").new_postgres(settings=SETTINGS) as node:
-        for measure in _costs, _behind_backlog:
+        for measure in _costs, _behind_backlog, _rounds_behind_signals:
             server = Server(node.new_database(), node.process.pid)
             made += in_a_process(in_a_loop, measure, effort, server)
     return made
@@ -121,3 +142,35 @@ async def _behind_backlog(effort: Effort, server: Server) -> list[Row]:
             made.append(Row(TOPIC, what, median(seconds), "s", detail, 0.2, at_least=False))
     await connection.close()
     return made
+
+
+async def _rounds_behind_signals(effort: Effort, server: Server) -> list[Row]:
+    made: list[Row] = []
+    with TemporaryDirectory() as folder:
+        for name, where in ("SQLite", f"{folder}/runs.db"), ("Postgres", server.url):
+            async with ActorSystem() as system:
+                durable = Durable(system, where, [one_job])
+                few = await _rounds_case(effort, durable, "few", FEW_SIGNALS)
+                many = await _rounds_case(effort, durable, "many", MANY_SIGNALS)
+                async with durable:
+                    comparison = await compare(effort, few, many, clock=server.processor_time)
+            what = f"{name}: a round behind {MANY_SIGNALS:,} signals, against {FEW_SIGNALS}"
+            made.append(overhead(TOPIC, what, comparison, "many", "few", 1.2))
+    return made
+
+
+async def _rounds_case(effort: Effort, durable: Durable, tenant: str, backlog: int) -> Case:
+    """Queue so many signals that *backlog* are left after the last sample."""
+    turns = asyncio.Queue[None]()
+    _TURNS[backlog] = turns
+    await durable.signal(tenant, "job", start=one_job(backlog))
+    signals = backlog + ROUNDS * (effort.repetitions + 1)
+    items = [inbox.NewItem(tenant, "signal", "job", "1")] * signals
+    await sql_engine_of("", durable).database.write(partial(inbox.send_all, items, time.time()))
+
+    async def run() -> None:
+        for _ in range(ROUNDS):
+            turns.put_nowait(None)
+        await turns.join()
+
+    return Case(tenant, ROUNDS, run)

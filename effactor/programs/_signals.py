@@ -13,6 +13,8 @@ from effactor._internal.typevars import T
 from effactor.programs._operation import Operation, R_co
 from effactor.programs._program import Program
 
+# In bytes. A name and the id of a run must fit into one entry of a Postgres index.
+_LONGEST_NAME: Final = 1000
 RESERVED_PREFIX: Final = "\t"
 """The name prefix of internal signals. Durable runs use these signals to receive the outcomes of
 child runs, and permits from a `Limit`.
@@ -63,7 +65,7 @@ def free_signal(name: str, type: Any = Any) -> Program[Any]:  # noqa: A002 - nam
     type has the zero value of that type, and one without a type never comes.
 
     Args:
-        name: The name of the signal.
+        name: The name of the signal, of at most 1,000 bytes.
         type: The type of its value: a builtin type, a standard value such as `datetime` or
             `Decimal`, an enum, a `Literal`, a dataclass, a typed dict, a class of attrs, msgspec or
             pydantic, or a union or container of these. It needs the extra `topics`.
@@ -77,17 +79,25 @@ def free_signal(name: str, type: Any = Any) -> Program[Any]:  # noqa: A002 - nam
 
 
 def check_signal_name(where: str, name: str) -> None:
-    """Check that *name* is a string, and is not reserved for internal signals."""
+    """Check that *name* is a short string, and is not reserved for internal signals."""
     check_type(where, "name", name, str, "a string")
+    if refusal := why_name_is_refused(name):
+        raise ValueError(f"{where}: {refusal}")
+
+
+def why_name_is_refused(name: str) -> str | None:
+    """Return why no user's signal may have this name, or None if it may."""
     if is_reserved(name):
-        raise ValueError(f"{where}: {reserved_name_text(name)}")
-
-
-def reserved_name_text(name: str) -> str:
-    return (
-        f"name must not begin with a tab, got {quoted(name)}; such names are reserved for child "
-        "runs and limits"
-    )
+        return (
+            f"name must not begin with a tab, got {quoted(name)}; such names are reserved for "
+            "child runs and limits"
+        )
+    if len(name.encode(errors="surrogatepass")) > _LONGEST_NAME:
+        return (
+            f"name must have at most {_LONGEST_NAME} bytes, got {quoted(name)}; "
+            "put the data into the signal's value"
+        )
+    return None
 
 
 def is_reserved(name: str) -> bool:

@@ -63,9 +63,19 @@ _RENEW: Final = """
         SELECT sender, receiver FROM effactor_channels WHERE holder {IN $1} {SKIP_LOCKED}
     )
 """
+# Steps through the index from one value of `needs` to the next. GROUP BY would read all channels.
+# https://wiki.postgresql.org/wiki/Loose_indexscan
 _OTHER_CHANNELS: Final = """
-    SELECT needs, min(expires) FROM effactor_channels WHERE NOT (holder {IN $1})
-    GROUP BY needs ORDER BY needs
+    WITH RECURSIVE all_needs (need) AS (
+        SELECT (SELECT needs FROM effactor_channels WHERE needs IS NOT NULL ORDER BY needs LIMIT 1)
+        UNION ALL
+        SELECT (SELECT needs FROM effactor_channels WHERE needs > need ORDER BY needs LIMIT 1)
+        FROM all_needs WHERE need IS NOT NULL
+    )
+    SELECT need, (
+        SELECT expires FROM effactor_channels WHERE needs = need AND NOT (holder {IN $1})
+        ORDER BY expires LIMIT 1
+    ) FROM all_needs WHERE need IS NOT NULL ORDER BY need
 """
 _CLAIM: Final = """
     UPDATE effactor_channels
@@ -276,7 +286,7 @@ def first_expiries(own_holders: list[str]) -> Transaction[dict[str, float]]:
     have available to deliver the messages.
     """
     rows = yield from execute(_OTHER_CHANNELS, own_holders)
-    return {row[0]: row[1] for row in rows}
+    return {needs: expires for needs, expires in rows if expires is not None}
 
 
 def claim(

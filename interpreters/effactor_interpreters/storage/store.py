@@ -23,15 +23,17 @@ if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
     from effactor_interpreters.storage.database import Database
-    from effactor_interpreters.storage.transactions import Transaction
+    from effactor_interpreters.storage.transactions import Row, Transaction
 
 PRUNE_BATCH_SIZE: Final = 5000
 """The most replies that one transaction deletes, so that other writers do not wait for long."""
 
+# We execute this for each message id, in one round trip, and ask for the state only once ($3). With
+# a list of ids, Postgres may read all replies of a busy actor, because the average actor has few.
 _LOAD: Final = """
-    SELECT version, state, reply.id, at, message, body
+    SELECT version, CASE WHEN $3 THEN state END, reply.id, at, message, body
     FROM effactor_actors AS actor
-    LEFT JOIN effactor_replies AS reply ON reply.name = actor.name AND reply.id {IN $2}
+    LEFT JOIN effactor_replies AS reply ON reply.name = actor.name AND reply.id = $2
     WHERE actor.name = $1
 """
 _CREATE: Final = """
@@ -51,14 +53,15 @@ _SAVE_REPLY: Final = """
 _PRUNE: Final = """
     DELETE FROM effactor_replies WHERE (name, id) IN (
         SELECT name, id FROM effactor_replies AS reply
-        WHERE at <= $1 AND NOT EXISTS (SELECT 1 FROM effactor_outbox WHERE id = reply.id)
+        WHERE at <= $1
+            AND NOT EXISTS (SELECT 1 FROM effactor_outbox WHERE id = reply.id {FOR_EACH_ROW})
         ORDER BY at LIMIT $2
     )
     RETURNING 1
 """
 _IDS: Final = """
-    SELECT DISTINCT id, whole_id FROM effactor_actors
-    WHERE kind = $1 AND id > $2 ORDER BY id LIMIT $3
+    SELECT id, min(whole_id) FROM effactor_actors
+    WHERE kind = $1 AND id > $2 GROUP BY id ORDER BY id LIMIT $3
 """
 
 
@@ -161,7 +164,7 @@ class Store:
         # too, because a system can be used without that.
         await self.database.migrate()
         ids = {as_key(message_id): message_id for message_id in message_ids}
-        rows = await self.database.read(partial(execute, _LOAD, as_key(name.text), list(ids)))
+        rows = await self.database.read(partial(_load, as_key(name.text), list(ids)))
         if not rows:
             return StoredActor(0, None, {}, fences)
         replies = {
@@ -216,6 +219,19 @@ class Store:
         """
         delete = partial(execute, _PRUNE, until, PRUNE_BATCH_SIZE)
         return bool(await self.database.write(delete, is_one_statement=True, is_repeatable=True))
+
+
+def _load(name: str, message_ids: Sequence[str]) -> Transaction[Sequence[Row]]:
+    """Return a row of `_LOAD` for each message id, or none if the actor was never saved.
+
+    Later rows may see a commit that the first has not seen. That is safe: their replies are valid,
+    and the version in the first row makes our next `save` fail.
+    """
+    ids = message_ids or [None]
+    lookups = [(name, message_id, index == 0) for index, message_id in enumerate(ids)]
+    rows = yield from execute_many(_LOAD, lookups)
+    # If the actor was created between two lookups, the row with its state is missing.
+    return rows if len(rows) == len(lookups) else []
 
 
 def _save_state(name: StoredName, loaded: StoredActor, state: str) -> Transaction[bool]:

@@ -58,6 +58,10 @@ _SPELLINGS: Final = {
     "FOR_SHARE": _Spelling("FOR SHARE", ""),
     "FOR_KEY_SHARE": _Spelling("FOR KEY SHARE", ""),  # keeps a row from being deleted
     "SKIP_LOCKED": _Spelling("FOR UPDATE SKIP LOCKED", ""),
+    # Ends a subquery of EXISTS, and keeps Postgres from turning it into a join that reads the whole
+    # table. See `simplify_EXISTS_query` in
+    # https://github.com/postgres/postgres/blob/REL_15_STABLE/src/backend/optimizer/plan/subselect.c
+    "FOR_EACH_ROW": _Spelling("OFFSET 0", ""),
     "LOCK": _Spelling("pg_advisory_xact_lock(hashtext(%))", "%"),
     "IN": _Spelling("= ANY(%)", "IN (SELECT value FROM json_each(%))"),
     # `{POSITION}(text, part)` is the 1-based index of `part` in `text`, or 0 if it is missing.

@@ -25,7 +25,7 @@ from typing import TYPE_CHECKING, Final, Literal, NamedTuple, TypeAlias, get_arg
 
 from effactor._internal.quoting import quoted
 from effactor.programs._errors import RunStuck
-from effactor.programs._signals import is_reserved, reserved_name_text
+from effactor.programs._signals import is_reserved, why_name_is_refused
 from effactor.topics._errors import Unencodable
 from effactor_interpreters.durable.engine import receives_no_signal_text
 from effactor_interpreters.durable.formats import (
@@ -293,8 +293,8 @@ async def _signal(durable: Durable, run: str, form: Mapping[str, str]) -> None:
         raise ActionRefused('the value must be JSON, such as "paid", 450 or true') from None
     digest = blake2b(repr(sorted(form.items())).encode(), digest_size=16).hexdigest()
     name = form.get("name", "")
-    if is_reserved(name):
-        raise ActionRefused(reserved_name_text(name))
+    if refusal := why_name_is_refused(name):
+        raise ActionRefused(refusal)
     try:
         await durable.signal(run, name, value, key=f"effactor ui {digest}")
     except UnknownRun:

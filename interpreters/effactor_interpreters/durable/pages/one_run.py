@@ -88,7 +88,7 @@ _READ_WITHOUT_WORKER: Final = f"""
         SELECT program FROM effactor_runs WHERE id = $1 AND state IN ('running', 'stuck')
         UNION
         SELECT program FROM effactor_children JOIN effactor_runs ON id = child
-        WHERE parent = $1 AND is_awaited
+        WHERE parent = $1 AND is_awaited = true
     ) AS needed WHERE {lacks_worker("program")} ORDER BY program
 """  # noqa: S608 - of constants
 _READ_TICKETS: Final = """

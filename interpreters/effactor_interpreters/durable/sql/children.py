@@ -41,7 +41,8 @@ _STOP_AWAITING: Final = """
     RETURNING parent, child
 """
 _STOP_AWAITING_ALL: Final = """
-    UPDATE effactor_children SET is_awaited = false WHERE parent = $1 AND is_awaited RETURNING child
+    UPDATE effactor_children SET is_awaited = false WHERE parent = $1 AND is_awaited = true
+    RETURNING child
 """
 _READ_ANCESTORS: Final = """
     WITH RECURSIVE awaiting (run, ancestor) AS (

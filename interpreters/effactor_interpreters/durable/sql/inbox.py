@@ -6,7 +6,12 @@ exactly if it was stored before the timeout was due, however late the run resume
 
 A program holds only `UNREAD_LIMIT` unread signals of each name, and the others stay in the inbox.
 `Again` copies the unread signals, so without a limit, working through a backlog would take
-quadratic time.
+quadratic time. For the same reason, an owner that loads a run reads only the oldest signals of each
+name: a run that waits in each round is loaded once for each round.
+
+Postgres usually has its statistics from a time when the inbox was almost empty. It then expects one
+row for each run, and sees no harm in reading all rows of a run. So the statements here leave it no
+such choice: they have no join and no list of numbers.
 
 Invariant: a run's items are numbered in commit order, without gaps.
 """
@@ -14,6 +19,7 @@ Invariant: a run's items are numbered in commit order, without gaps.
 from __future__ import annotations
 
 from collections import deque
+from heapq import heapify, heappop, heappush
 from typing import TYPE_CHECKING, Final, Literal, NamedTuple, cast, final
 
 from effactor.programs._signals import RESERVED_PREFIX, is_reserved
@@ -34,6 +40,19 @@ IS_USER_SIGNAL: Final = f"kind = 'signal' AND substr(key, 1, 1) <> '{RESERVED_PR
 """An SQL condition that matches users' signals, but not the internal signals for child outcomes and
 permits.
 """
+IS_INTERNAL_ITEM: Final = f"CASE WHEN n <= 0 OR {IS_USER_SIGNAL} THEN 0 ELSE 1 END = 1"
+"""An SQL condition that matches all other items: cancellations, internal signals and damaged rows.
+
+It repeats the condition of the index `effactor_inbox_internal`. Postgres has no statistics for a
+CASE, and so rightly expects few rows to match.
+"""
+INDEXED_RUN: Final = "run || ''"
+"""The run's id, as the indexes for `IS_USER_SIGNAL` and `IS_INTERNAL_ITEM` have it.
+
+With the plain column, SQLite and Postgres may prefer the primary key, and read the whole backlog.
+"""
+SIGNALS_PER_READ: Final = 2 * UNREAD_LIMIT
+"""How many signals of one name the owner of a run reads from a backlog at a time."""
 _PAGE: Final = 1000  # how many items one query reads
 
 # An SQL condition that is true if a new inbox item leaves the run's crash count unchanged. Items
@@ -61,13 +80,22 @@ _COUNT_ITEM: Final = f"""
 _INSERT_ITEM: Final = """
     INSERT INTO effactor_inbox (run, n, at, kind, key, body) VALUES ($1, $2, $3, $4, $5, $6)
 """
-# Reads inbox items with their tracing links. The link of item n is stored in a separate row, with
+# Selects the fields of `InboxItem`. The tracing link of item n is stored in a separate row, with
 # the number -n.
-_READ_ITEMS: Final = """
-    SELECT item.n, item.at, item.kind, item.key, item.body, coalesce(link.body, '')
+_SELECT_ITEMS: Final = """
+    SELECT n, at, kind, key, body,
+        coalesce((SELECT body FROM effactor_inbox WHERE run = $1 AND n = -item.n), '')
     FROM effactor_inbox AS item
-    LEFT JOIN effactor_inbox AS link ON link.run = item.run AND link.n = -item.n
-    WHERE item.run = $1 AND item.n > $2 ORDER BY item.n LIMIT $3
+"""
+_READ_ITEMS: Final = f"{_SELECT_ITEMS} WHERE run = $1 AND n > $2 ORDER BY n LIMIT $3"
+_INTERNAL_ITEMS_OF_RUN: Final = f"{INDEXED_RUN} = $1 AND {IS_INTERNAL_ITEM}"
+# Reads the signals that follow signal $3 of the name $2, and continues with the next names.
+# If Postgres expects fewer rows than the limit, it may fetch and sort them all. The subquery hides
+# the limit, so that it plans for a tenth of the rows. See `preprocess_limit` in
+# https://github.com/postgres/postgres/blob/REL_15_STABLE/src/backend/optimizer/plan/planner.c
+_READ_SIGNALS_BY_NAME: Final = f"""
+    {_SELECT_ITEMS} WHERE {INDEXED_RUN} = $1 AND {IS_USER_SIGNAL} AND (key, n) > ($2, $3)
+    ORDER BY key, n LIMIT (SELECT {SIGNALS_PER_READ})
 """
 # Overwrite any stale tracing link. After a downgrade, an older release may have deleted an earlier
 # run with this id, but left its links behind.
@@ -219,11 +247,15 @@ def add_key(signal: NewItem, number: int, key: str, now: float) -> Transaction[b
 
 def delete(run: str, numbers: list[int]) -> Transaction[None]:
     """Delete the given items, which are now stored as journal events."""
-    if numbers:
-        # Also delete the tracing links. The link of item n is in the row with the number -n.
-        with_links = [*numbers, *(-number for number in numbers)]
-        sql = "DELETE FROM effactor_inbox WHERE run = $1 AND n {IN $2}"
-        yield from execute(sql, run, with_links)
+    # Also delete the tracing links. The link of item n is in the row with the number -n.
+    with_links = [*numbers, *(-number for number in numbers)]
+    sql = "DELETE FROM effactor_inbox WHERE run = $1 AND n = $2"
+    yield from execute_many(sql, [(run, number) for number in with_links])
+
+
+def delete_internal_items(run: str) -> Transaction[None]:
+    """Delete the run's cancellations and internal signals. The run's row must be locked."""
+    yield from execute(f"DELETE FROM effactor_inbox WHERE {_INTERNAL_ITEMS_OF_RUN}", run)  # noqa: S608 - of constants
 
 
 def put_back(run: str, unread: Sequence[JournalEvent]) -> Transaction[None]:
@@ -248,12 +280,16 @@ def put_back(run: str, unread: Sequence[JournalEvent]) -> Transaction[None]:
 
 
 def has_items(run: str) -> Transaction[bool]:
-    sql = "SELECT 1 FROM effactor_inbox WHERE run = $1 AND n > 0 LIMIT 1"
+    # The order makes Postgres use the primary key, even if most rows belong to one run. We begin
+    # with the newest item, because the index keeps the entries of deleted items until a vacuum.
+    sql = "SELECT 1 FROM effactor_inbox WHERE run = $1 AND n > 0 ORDER BY n DESC LIMIT 1"
     return bool((yield from execute(sql, run)))
 
 
 def has_cancellation(run: str) -> Transaction[bool]:
-    sql = "SELECT 1 FROM effactor_inbox WHERE run = $1 AND kind = 'cancel' LIMIT 1"
+    sql = f"""
+        SELECT 1 FROM effactor_inbox WHERE {_INTERNAL_ITEMS_OF_RUN} AND kind = 'cancel' LIMIT 1
+    """  # noqa: S608 - of constants
     return bool((yield from execute(sql, run)))
 
 
@@ -267,35 +303,115 @@ def read_items(run: str, after: int = 0) -> Transaction[list[InboxItem]]:
             return items
 
 
-@final
-class Backlog:
-    """The inbox items that the run's owner has loaded, but not yet delivered to the program.
+class OldestItems(NamedTuple):
+    """The result of `read_oldest`.
 
     Attributes:
-        read_count: The number of the latest item that was read.
+        items: In no particular order.
+        cut_after: For each name that may have further signals, its last one in *items*.
+    """
+
+    items: list[InboxItem]
+    cut_after: list[InboxItem]
+
+
+def read_oldest(run: str) -> Transaction[OldestItems]:
+    """Read the run's items, but at most `SIGNALS_PER_READ` signals of each name."""
+    rows = yield from execute(f"{_SELECT_ITEMS} WHERE {_INTERNAL_ITEMS_OF_RUN}", run)
+    items = [InboxItem(*row) for row in rows]
+    cut_after: list[InboxItem] = []
+    page = yield from _read_by_name(run, "", 0)
+    while len(page) == SIGNALS_PER_READ:
+        items += page
+        cut_after.append(page[-1])
+        page = yield from _read_by_name(run, page[-1].key, LARGEST_COUNT)
+    return OldestItems(items + page, cut_after)
+
+
+def read_signals(run: str, name: str, after: int) -> Transaction[list[InboxItem]]:
+    """Read the next `SIGNALS_PER_READ` signals called *name*, after the number *after*."""
+    page = yield from _read_by_name(run, name, after)
+    return [item for item in page if item.key == name]
+
+
+def _read_by_name(run: str, name: str, after: int) -> Transaction[list[InboxItem]]:
+    rows = yield from execute(_READ_SIGNALS_BY_NAME, run, name, after)
+    return [InboxItem(*row) for row in rows]
+
+
+class UnloadedSignals(NamedTuple):
+    """The signals called *name* whose numbers are greater than *after*."""
+
+    name: str
+    after: int
+
+
+@final
+class Backlog:
+    """The inbox items that the run's owner knows, but has not yet delivered to the program.
+
+    Of a name with many signals, only the oldest are loaded. Before each call of `first`, the owner
+    must load the signals that `needed_signals` asks for.
+
+    Attributes:
+        read_count: The number of the latest item that is known.
     """
 
     def __init__(self) -> None:
         self.read_count: int = 0
-        self._new: deque[InboxItem] = deque()
-        # The signals that we hold back, by name, because the program already has `UNREAD_LIMIT`
-        # unread signals with that name.
-        self._held: dict[str, deque[InboxItem]] = {}
+        # The loaded signals of users, by name, and all other items under None. No queue is empty.
+        self._queues: dict[str | None, deque[InboxItem]] = {}
+        # A heap with the first item of each queue, except for the queues in `_held`.
+        self._heads: list[InboxItem] = []
+        # The names of which the program already has `UNREAD_LIMIT` unread signals.
+        self._held: list[str] = []
+        # For each name that is only partly loaded, the number of its last loaded signal.
+        self._last_loaded: dict[str, int] = {}
 
     def __len__(self) -> int:
-        return len(self._new) + sum(map(len, self._held.values()))
+        return sum(map(len, self._queues.values()))
+
+    def add_oldest(self, oldest: OldestItems, known_count: int) -> None:
+        """Fill an empty backlog with the items up to the number *known_count*.
+
+        Later items may have arrived between two statements of `read_oldest`, so it may have found
+        only some of them. We leave them all to `add`.
+        """
+        self.add(sorted(item for item in oldest.items if item.number <= known_count))
+        self.read_count = known_count
+        for signal in oldest.cut_after:
+            if signal.number < known_count:
+                self._last_loaded[signal.key] = signal.number
 
     def add(self, items: Iterable[InboxItem]) -> None:
-        """Append newly loaded items."""
+        """Append new items. Skip the signals that must wait for older ones to be loaded."""
         for item in items:
-            self._new.append(item)
+            if _queue_name(item) not in self._last_loaded:
+                self._append(item)
             self.read_count = item.number
+
+    def needed_signals(self) -> UnloadedSignals | None:
+        """Return a name whose loaded signals are used up, if it may have more."""
+        for name, after in self._last_loaded.items():
+            if name not in self._queues:
+                return UnloadedSignals(name, after)
+        return None
+
+    def add_signals(self, name: str, signals: Sequence[InboxItem]) -> None:
+        """Append the result of `read_signals`, except for the signals that `add` has yet to get."""
+        known = [signal for signal in signals if signal.number <= self.read_count]
+        for signal in known:
+            self._append(signal)
+        if len(known) == SIGNALS_PER_READ:
+            self._last_loaded[name] = known[-1].number
+        else:
+            del self._last_loaded[name]
 
     def keep_only_user_signals(self) -> None:
         """Drop cancellations and internal signals, which must not reach the run's next round."""
-        self._new = deque(
-            item for item in self._new if item.kind == "signal" and not is_reserved(item.key)
-        )
+        if None in self._queues:
+            self._heads.remove(self._queues.pop(None)[0])
+            heapify(self._heads)
 
     def first(self, count_unread: Callable[[str], int]) -> InboxItem | None:
         """Return the oldest item that we can deliver to the run, or None.
@@ -303,23 +419,37 @@ class Backlog:
         A signal is held back while the run already has `UNREAD_LIMIT` unread signals of the same
         name.
         """
-        # Signals that we held back earlier are older than anything in `_new`, so they go first.
-        # `min` orders the items by number.
-        held = [items[0] for name, items in self._held.items() if count_unread(name) < UNREAD_LIMIT]
-        if held:
-            return min(held)
-        while self._new:
-            item = self._new[0]
-            if item.kind != "signal" or count_unread(item.key) < UNREAD_LIMIT:
+        for released in [name for name in self._held if count_unread(name) < UNREAD_LIMIT]:
+            self._held.remove(released)
+            heappush(self._heads, self._queues[released][0])
+        while self._heads:
+            item = self._heads[0]
+            name = _queue_name(item)
+            if name is None or count_unread(name) < UNREAD_LIMIT:
                 return item
-            self._held.setdefault(item.key, deque()).append(self._new.popleft())
+            heappop(self._heads)
+            self._held.append(name)
         return None
 
     def remove(self, item: InboxItem) -> None:
         """Remove the item that `first` has returned."""
-        if self._new and self._new[0] is item:
-            self._new.popleft()
-            return
-        self._held[item.key].popleft()
-        if not self._held[item.key]:
-            del self._held[item.key]
+        heappop(self._heads)
+        name = _queue_name(item)
+        queue = self._queues[name]
+        queue.popleft()
+        if queue:
+            heappush(self._heads, queue[0])
+        else:
+            del self._queues[name]
+
+    def _append(self, item: InboxItem) -> None:
+        name = _queue_name(item)
+        if name not in self._queues:
+            self._queues[name] = deque()
+            heappush(self._heads, item)
+        self._queues[name].append(item)
+
+
+def _queue_name(item: InboxItem) -> str | None:
+    is_user_signal = item.kind == "signal" and not is_reserved(item.key)
+    return item.key if is_user_signal else None

@@ -36,7 +36,7 @@ from effactor_interpreters.durable.formats import (
 )
 from effactor_interpreters.durable.programs import ProgramCall
 from effactor_interpreters.durable.sql import commands, inbox, journal
-from effactor_interpreters.durable.sql.inbox import IS_USER_SIGNAL, DeliveryOutcome
+from effactor_interpreters.durable.sql.inbox import DeliveryOutcome
 from effactor_interpreters.durable.sql.run_formats import (
     IS_READABLE,
 )
@@ -262,8 +262,7 @@ def _close_round(run: str, ending: Ending, now: float) -> Transaction[ProgramCal
     Also delete the round's cancellations and internal signals, so that they do not reach the next
     round.
     """
-    sql = f"DELETE FROM effactor_inbox WHERE run = $1 AND n > 0 AND NOT ({IS_USER_SIGNAL})"  # noqa: S608 - of constants
-    yield from execute(sql, run)
+    yield from inbox.delete_internal_items(run)
     if ending.state == "failed":
         yield from execute(_COUNT_FAILURE, run, now, as_text(ending.reason))
     rows = yield from execute(_COUNT_ROUND, run)

@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from effactor_interpreters.durable.damage import is_time
 from effactor_interpreters.durable.sql.run_formats import is_readable_by
-from effactor_interpreters.storage.transactions import execute
+from effactor_interpreters.storage.transactions import execute, execute_many
 
 if TYPE_CHECKING:
     from collections.abc import Collection
@@ -169,18 +169,24 @@ def program_without_worker(run: str) -> Transaction[str | None]:
 
 def awaited_programs_without_worker(run: str) -> Transaction[list[str]]:
     """List the workflows that the run's awaited descendants need, but that no live worker runs."""
+    # We read one generation at a time. For a recursive query, Postgres scans all children and all
+    # runs as soon as some parent has many children.
+    read_children = """
+        SELECT child, (SELECT program FROM effactor_runs WHERE id = child AND state = 'running')
+        FROM effactor_children WHERE parent {IN $1} AND is_awaited = true
+    """
+    programs: dict[str, str | None] = {}
+    parents = [run]
+    while parents:
+        rows = yield from execute(read_children, parents)
+        parents = [child for child, _ in rows if child not in programs]
+        programs.update((child, program) for child, program in rows)
+    needed = sorted({program for program in programs.values() if isinstance(program, str)})
     sql = f"""
-        WITH RECURSIVE awaited (descendant) AS (
-            SELECT child FROM effactor_children WHERE parent = $1 AND is_awaited
-            UNION
-            SELECT child FROM effactor_children JOIN awaited ON parent = descendant WHERE is_awaited
-        )
-        SELECT program FROM (
-            SELECT DISTINCT program FROM awaited JOIN effactor_runs ON id = descendant
-            WHERE state = 'running'
-        ) AS needed WHERE {lacks_worker("program")} ORDER BY program
+        SELECT program FROM (SELECT CAST($1 AS text) AS program) AS needed
+        WHERE {lacks_worker("program")}
     """  # noqa: S608 - of constants
-    rows = yield from execute(sql, run)
+    rows = yield from execute_many(sql, [(program,) for program in needed])
     return [str(program) for [program] in rows]
 
 

@@ -108,6 +108,14 @@ CREATE TABLE IF NOT EXISTS effactor_inbox (
     body text,
     PRIMARY KEY (run, n)
 ) {WITHOUT_ROWID};
+-- A query must repeat the expressions of the next two indexes: see durable/sql/inbox.py, which also
+-- explains `run || ''`. The character in quotes is a tab.
+-- Finds cancellations and internal signals among any number of users' signals.
+CREATE INDEX IF NOT EXISTS effactor_inbox_internal ON effactor_inbox ((run || ''))
+    WHERE CASE WHEN n <= 0 OR kind = 'signal' AND substr(key, 1, 1) <> '	' THEN 0 ELSE 1 END = 1;
+-- Finds the oldest signals of each name.
+CREATE INDEX IF NOT EXISTS effactor_inbox_by_name ON effactor_inbox ((run || ''), key, n)
+    WHERE kind = 'signal' AND substr(key, 1, 1) <> '	';
 
 -- The starts and signals from users' transactions, until they are admitted. It is empty on SQLite.
 -- durable/sql/request_table.py explains the protocol. A later kind of request needs its own table.
@@ -129,8 +137,9 @@ CREATE TABLE IF NOT EXISTS effactor_requests (
 );
 CREATE INDEX IF NOT EXISTS effactor_requests_of_run ON effactor_requests (run, n)
     WHERE error IS NULL;
+-- Its last condition always holds. It keeps the statements about one run from scanning this index.
 CREATE INDEX IF NOT EXISTS effactor_requests_line ON effactor_requests (kind, n)
-    WHERE error IS NULL;
+    WHERE error IS NULL AND length(run) > 0;
 CREATE UNIQUE INDEX IF NOT EXISTS effactor_requests_start ON effactor_requests (run)
     WHERE kind = 'start' AND error IS NULL;
 
@@ -194,7 +203,9 @@ CREATE TABLE IF NOT EXISTS effactor_children (
     step text,  -- the key of the step that has started it
     is_awaited boolean  -- whether the parent has yet to get its exit, and so never after free_start
 ) {WITHOUT_ROWID};
-CREATE INDEX IF NOT EXISTS effactor_children_of_parent ON effactor_children (parent);
+-- Also finds the children that a parent still waits for, among any number of ended children.
+-- SQLite uses its second column only for a comparison, so write `is_awaited = true`.
+CREATE INDEX IF NOT EXISTS effactor_children_of_parent ON effactor_children (parent, is_awaited);
 
 -- ---------------------------------------------------------------- limits
 
@@ -287,3 +298,6 @@ CREATE TABLE IF NOT EXISTS effactor_channels (
     crashes bigint DEFAULT 0,
     PRIMARY KEY (sender, receiver)
 );
+CREATE INDEX IF NOT EXISTS effactor_channels_by_expiry
+    ON effactor_channels (needs, expires, sender, receiver);
+CREATE INDEX IF NOT EXISTS effactor_channels_by_holder ON effactor_channels (holder);
