@@ -6,6 +6,9 @@ A plan of Postgres depends on its statistics, which autovacuum gathers at moment
 So these tests have a server without autovacuum, and gather the statistics at each bad moment.
 """
 
+# Some statements have no function that returns their transaction.
+# pyright: reportPrivateUsage=false
+
 from __future__ import annotations
 
 from functools import partial
@@ -305,9 +308,11 @@ def may_be_costly(statement: StatementWork, plans: str) -> bool:
     # have to be updated for each permit.
     if "FROM effactor_limits WHERE waiting > 0" in statement.sql:
         return True
-    # A generic plan expects a LIMIT that is a parameter to return a tenth of all rows. So Postgres
-    # does not choose that plan by itself, which "auto" shows.
-    return plans == "force_generic_plan" and "LIMIT $" in statement.sql
+    # A generic plan expects a LIMIT that is a parameter to return a tenth of all rows, and a holder
+    # to have as many channels as were released. So Postgres does not choose that plan by itself,
+    # which "auto" shows.
+    is_overestimated = "LIMIT $" in statement.sql or "WHERE holder {IN" in statement.sql
+    return plans == "force_generic_plan" and is_overestimated
 
 
 async def costly_statements(database: Database, values: Values, plans: str) -> list[str]:
@@ -420,6 +425,10 @@ def add_signals(run: str, names: list[str], statistics: str) -> Transaction[None
         yield from analyze()
 
 
+def no_idle_seconds(*_: object) -> float:
+    return 0.0
+
+
 async def let_rounds_continue(durable: Durable, read: Callable[..., Awaitable[Any]]) -> None:
     """Send each round the signal that it waits for, once its run has left memory."""
     find_evicted = partial(execute, "SELECT 1 FROM effactor_runs WHERE owner IS NULL")
@@ -453,7 +462,7 @@ async def work_of_a_round(
         with pytest.MonkeyPatch.context() as patch:
             patch.setattr(database, "write", measured)
             patch.setattr(database, "read", measured)
-            patch.setattr(Replica, "idle_seconds", lambda *_: 0.0)
+            patch.setattr(Replica, "idle_seconds", no_idle_seconds)
             async with durable:
                 if waits:
                     await let_rounds_continue(durable, read)
@@ -479,7 +488,6 @@ async def test_a_round_costs_no_more_behind_10_000_signals_than_behind_200(
 ) -> None:
     short = await work_of_a_round(new_store(), statistics, BACKLOGS[backlog], 200, waits=waits)
     long = await work_of_a_round(new_store(), statistics, BACKLOGS[backlog], 10_000, waits=waits)
-    print("RATIO", statistics, backlog, waits, short, long, round(long / short, 2))
     assert 0 < long <= 1.2 * short
 
 

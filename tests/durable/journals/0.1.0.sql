@@ -270,7 +270,7 @@ CREATE TABLE migrations (
     statement bigint,
     PRIMARY KEY (migration, statement)
 ) WITHOUT ROWID;
-INSERT INTO "migrations" VALUES(1,40);
+INSERT INTO "migrations" VALUES(1,44);
 CREATE TABLE outbox (
     sender text ,
     receiver text ,
@@ -439,15 +439,19 @@ CREATE INDEX runs_owned ON runs (owner) WHERE owner IS NOT NULL;
 CREATE INDEX runs_by_start ON runs (started, id);
 CREATE INDEX runs_by_state ON runs (state, started, id);
 CREATE INDEX runs_by_program ON runs (program, state, started, id);
+CREATE INDEX inbox_internal ON inbox ((run || ''))
+    WHERE CASE WHEN n <= 0 OR kind = 'signal' AND substr(key, 1, 1) <> '	' THEN 0 ELSE 1 END = 1;
+CREATE INDEX inbox_by_name ON inbox ((run || ''), key, n)
+    WHERE kind = 'signal' AND substr(key, 1, 1) <> '	';
 CREATE INDEX requests_of_run ON requests (run, n)
     WHERE error IS NULL;
 CREATE INDEX requests_line ON requests (kind, n)
     WHERE error IS NULL;
 CREATE UNIQUE INDEX requests_start ON requests (run)
-    WHERE kind = 'start' AND error IS NULL;
+    WHERE CASE WHEN error IS NULL THEN kind END = 'start';
 CREATE INDEX rounds_failed ON rounds (failed_at)
     WHERE failed_at IS NOT NULL;
-CREATE INDEX children_of_parent ON children (parent);
+CREATE INDEX children_of_parent ON children (parent, is_awaited);
 CREATE INDEX limits_idle ON limits (idle_at)
     WHERE idle_at IS NOT NULL;
 CREATE INDEX tickets_line ON tickets (limit_name, n)
@@ -459,6 +463,9 @@ CREATE INDEX rests_by_end ON rests (limit_name, usable_at);
 CREATE INDEX actors_by_kind ON actors (kind, id);
 CREATE INDEX replies_at ON replies (at);
 CREATE INDEX outbox_by_id ON outbox (id);
+CREATE INDEX channels_by_expiry
+    ON channels (needs, expires, sender, receiver);
+CREATE INDEX channels_by_holder ON channels (holder);
 DELETE FROM "sqlite_sequence";
 INSERT INTO "sqlite_sequence" VALUES('tickets',3);
 COMMIT;

@@ -35,8 +35,6 @@ if TYPE_CHECKING:
 _SIGNALS_PER_PASS: Final = 20
 
 _WAITING: Final = "FROM effactor_requests WHERE error IS NULL"
-# Repeats the condition of the index `effactor_requests_line`.
-_IN_LINE: Final = f"{_WAITING} AND length(run) > 0"
 _MAY_WRITE: Final = """
     current_setting('transaction_read_only') = 'off' AND has_table_privilege(tableoid, 'DELETE')
 """
@@ -50,10 +48,10 @@ _READ_NUMBERS: Final = f"""
 # Reads the oldest signals and the oldest starts, so that an import of one kind does not hold up the
 # other. The first part names no kind, because it must also find a row whose kind is damaged.
 _READ_OLDEST: Final = f"""
-    (SELECT n, run, kind {_IN_LINE} AND n <= $1 ORDER BY kind, n LIMIT {_SIGNALS_PER_PASS})
+    (SELECT n, run, kind {_WAITING} AND n <= $1 ORDER BY kind, n LIMIT {_SIGNALS_PER_PASS})
     UNION
     (
-        SELECT n, run, kind {_IN_LINE} AND n <= $1 AND kind = 'start'
+        SELECT n, run, kind {_WAITING} AND n <= $1 AND kind = 'start'
         ORDER BY kind, n LIMIT {admission.BATCH_SIZE}
     )
     ORDER BY n

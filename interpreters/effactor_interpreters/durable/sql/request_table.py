@@ -91,11 +91,16 @@ _INSERT_ROUND: Final = """
     RETURNING {SET_FLAG $12}
 """
 # Reads the call of a run that has no rounds, or of the request that will start such a run.
+# The usual id has no requested start. EXISTS finds that out without reading its requested signals.
 _READ_SINGLE_CALL: Final = f"""
     SELECT call FROM effactor_runs WHERE id = $1 AND next_round IS NULL
     UNION ALL
     SELECT call FROM (
-        SELECT kind, call {_BEGINNINGS} AND (NOT {{IS_SERIALIZABLE}} OR {{HAS_FLAG $2}})
+        SELECT kind, call {_BEGINNINGS}
+            AND CASE WHEN NOT {{IS_SERIALIZABLE}} OR {{HAS_FLAG $2}} THEN EXISTS (
+                SELECT 1 FROM effactor_requests
+                WHERE run = $1 AND CASE WHEN error IS NULL THEN kind END = 'start'
+            ) END
         ORDER BY n LIMIT 1
     ) AS first_request WHERE kind = 'start'
 """  # noqa: S608 - of constants

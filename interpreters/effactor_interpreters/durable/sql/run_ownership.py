@@ -190,7 +190,7 @@ _POLL_OWN_RUNS: Final = """
     SELECT run, 0, NULL, NULL FROM effactor_terminations WHERE owner = $1
     UNION ALL
     SELECT '', NULL, NULL, NULL WHERE (
-        SELECT n FROM effactor_requests WHERE error IS NULL AND length(run) > 0 ORDER BY kind, n LIMIT 1
+        SELECT n FROM effactor_requests WHERE error IS NULL ORDER BY kind, n LIMIT 1
     ) IS NOT NULL
 """
 _POLL: Final = f"""

@@ -137,11 +137,11 @@ CREATE TABLE IF NOT EXISTS effactor_requests (
 );
 CREATE INDEX IF NOT EXISTS effactor_requests_of_run ON effactor_requests (run, n)
     WHERE error IS NULL;
--- Its last condition always holds. It keeps the statements about one run from scanning this index.
 CREATE INDEX IF NOT EXISTS effactor_requests_line ON effactor_requests (kind, n)
-    WHERE error IS NULL AND length(run) > 0;
+    WHERE error IS NULL;
+-- A query that repeats this condition cannot use the two indexes above, which may have many rows.
 CREATE UNIQUE INDEX IF NOT EXISTS effactor_requests_start ON effactor_requests (run)
-    WHERE kind = 'start' AND error IS NULL;
+    WHERE CASE WHEN error IS NULL THEN kind END = 'start';
 
 -- The keys of the signals that a run has got, so that a repeated one counts once.
 CREATE TABLE IF NOT EXISTS effactor_signal_keys (

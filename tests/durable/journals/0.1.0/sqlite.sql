@@ -20,10 +20,10 @@ CREATE TABLE channels (
     crashes bigint DEFAULT 0,
     PRIMARY KEY (sender, receiver)
 );
-INSERT INTO "channels" VALUES('account/ada','/virtual/released_features.Reader/one','["virtual", "released_features.Reader", "released_features:Reader"]','',915200116.4764171,1,0);
-INSERT INTO "channels" VALUES('account/ada','/reader','["actor", "/reader", ""]','',915200116.476444,2,0);
-INSERT INTO "channels" VALUES('account/ada','topic notes','["topic", "notes", "released_features:Account"]','',915200116.4764581,1,0);
-INSERT INTO "channels" VALUES('account/ada','program noted','["program", "noted", ""]','',915200116.4764669,1,0);
+INSERT INTO "channels" VALUES('account/ada','/virtual/released_features.Reader/one','["virtual", "released_features.Reader", "released_features:Reader"]','',915201123.5972321,1,0);
+INSERT INTO "channels" VALUES('account/ada','/reader','["actor", "/reader", ""]','',915201123.597261,2,0);
+INSERT INTO "channels" VALUES('account/ada','topic notes','["topic", "notes", "released_features:Account"]','',915201123.597276,1,0);
+INSERT INTO "channels" VALUES('account/ada','program noted','["program", "noted", ""]','',915201123.5972879,1,0);
 CREATE TABLE checkpoints (
     run text ,
     work text ,
@@ -36,22 +36,22 @@ CREATE TABLE checkpoints (
     body text,
     PRIMARY KEY (run, work, path)
 );
-INSERT INTO "checkpoints" VALUES('writing','0c148aa8dd63c929','e33723082985c149','','draft','1',915200115.9944589,0,'{"$ok":"checkpoint in deployment 1"}');
-INSERT INTO "checkpoints" VALUES('writing','120ba43eab47f2e5','c4905e590015cf0c','','help','1',915200116.000396,0,'{"$ok":"subtask in deployment 1"}');
+INSERT INTO "checkpoints" VALUES('writing','ec3c5efb4d443a01','d4d5c8df2e2af8de','','draft','1',915201122.7735469,0,'{"$ok":"checkpoint in deployment 1"}');
+INSERT INTO "checkpoints" VALUES('writing','d50895d9bbf91249','38e0529600a99155','','help','1',915201122.8063171,0,'{"$ok":"subtask in deployment 1"}');
 CREATE TABLE children (
     child text  PRIMARY KEY,
     parent text ,
     step text,
     is_awaited boolean
 ) WITHOUT ROWID;
-INSERT INTO "children" VALUES('child','parent','parent/5376d3bb/5',1);
-INSERT INTO "children" VALUES('child of a cleanup','cleaning','cleaning/d43033fb/1',1);
-INSERT INTO "children" VALUES('failed child','parent','parent/5376d3bb/3',0);
-INSERT INTO "children" VALUES('independent','parent','parent/5376d3bb/0',0);
-INSERT INTO "children" VALUES('parent/5376d3bb/1','parent','parent/5376d3bb/1',0);
+INSERT INTO "children" VALUES('child','parent','parent/08b95b1d/5',1);
+INSERT INTO "children" VALUES('child of a cleanup','cleaning','cleaning/c37bab25/1',1);
+INSERT INTO "children" VALUES('failed child','parent','parent/08b95b1d/3',0);
+INSERT INTO "children" VALUES('independent','parent','parent/08b95b1d/0',0);
+INSERT INTO "children" VALUES('parent/08b95b1d/1','parent','parent/08b95b1d/1',0);
 CREATE TABLE effactor_transactions (journal text, key text, run text, seed text, at bigint, result text, PRIMARY KEY (journal, key));
-INSERT INTO "effactor_transactions" VALUES('3464CB643D2505AA2947B9E724061B9F','writing/a69304de/0','writing','a69304de',915200115,'{"$ok":"transaction in deployment 1"}');
-INSERT INTO "effactor_transactions" VALUES('3464CB643D2505AA2947B9E724061B9F','writing/a69304de/1/2c1399155aec1a8e','writing','a69304de',915200116,'{"$ok":"transaction in a step in deployment 1"}');
+INSERT INTO "effactor_transactions" VALUES('688A6B38874FABC079F852C65B136631','writing/069fda87/0','writing','069fda87',915201122,'{"$ok":"transaction in deployment 1"}');
+INSERT INTO "effactor_transactions" VALUES('688A6B38874FABC079F852C65B136631','writing/069fda87/1/3890cce55c22d5cf','writing','069fda87',915201122,'{"$ok":"transaction in a step in deployment 1"}');
 CREATE TABLE events (
     run text ,
     n bigint,
@@ -66,79 +66,81 @@ CREATE TABLE events (
     waits text,
     PRIMARY KEY (run, n)
 ) WITHOUT ROWID;
-INSERT INTO "events" VALUES('child',0,915200116.0461941,'start','waiting','waiting()','["15d99c9cc6cbb8acea74d6325710cbd5",[],{},{}]','','{"begun":[{"position":"0","kind":"signal","name":"signal go","text":"signal ''go''"}]}',1,'[["0","signal","signal ''go''",null,""]]');
-INSERT INTO "events" VALUES('child of a cleanup',0,915200116.0981579,'start','waiting','waiting()','["0cef889064d3418ac2c8941dec6e031a",[],{},{},"cleanup"]','','{"begun":[{"position":"0","kind":"signal","name":"signal go","text":"signal ''go''"}]}',1,'[["0","signal","signal ''go''",null,""]]');
-INSERT INTO "events" VALUES('cleaning',0,915200115.816272,'start','cleaning','cleaning()','["d43033fb1eb747498f5f9118812ee558",[],{},{}]','','{"begun":[{"position":"0","kind":"signal","name":"signal never","text":"signal ''never''"}]}',1,'[["0","signal","signal ''never''",null,""]]');
-INSERT INTO "events" VALUES('cleaning',1,915200116.0807371,'cancel','','cancel','','','{"begun":[{"position":"1","kind":"step","name":"run waiting","digest":"bc1482e681888763","text":"start the child run waiting() as ''child of a cleanup''"}],"cancelled":["0"]}',1,'[["1","step","start the child run waiting() as ''child of a cleanup''",null,""]]');
-INSERT INTO "events" VALUES('cleaning',2,915200116.090111,'step','1','start the child run waiting() as ''child of a cleanup''','{"$ok":"child of a cleanup"}','succeeded','{"begun":[{"position":"2","kind":"signal","name":"signal \texit\tchild of a cleanup","text":"child run ''child of a cleanup''"}]}',1,'[["","only children","",null,""],["2","signal","child run ''child of a cleanup''",null,"child of a cleanup"]]');
-INSERT INTO "events" VALUES('edited',0,915200116.2056251,'start','edited','edited()','["741056a378f24e65811481e12050dc81",[],{},{}]','','{"begun":[{"position":"0","kind":"step","name":"call effect","digest":"e1472c468e8a5d0a","text":"call effect(''right'')","arguments":{"name":"''right''"}}]}',1,'[["0","step","call effect(''right'')",null,""]]');
-INSERT INTO "events" VALUES('edited',1,915200116.212785,'step','0','call effect(''right'')','{"$ok":"right in deployment 1"}','succeeded','{"begun":[{"position":"1","kind":"signal","name":"signal go","text":"signal ''go''"}]}',1,'[["1","signal","signal ''go''",null,""]]');
-INSERT INTO "events" VALUES('failed child',0,915200116.0127339,'start','declining','declining()','["4dba58103eff55ce93095bb2b3f62671",[],{},{}]','','{"has_ended":true}',1,'[]');
-INSERT INTO "events" VALUES('failed child',1,915200116.016356,'end','failed','str: declined','{"$failed":"declined"}','','{}',1,'[]');
-INSERT INTO "events" VALUES('failing_cleanup',0,915200115.8246081,'start','failing_cleanup','failing_cleanup()','["f3ef0c3fec564d0da1b000865a227f00",[],{},{}]','','{"begun":[{"position":"0","kind":"step","name":"call raise_at_first","digest":"b59e044d84bdda96","text":"call raise_at_first(9)","arguments":{"attempts":"9"}}]}',1,'[["0","step","call raise_at_first(9)",null,""]]');
-INSERT INTO "events" VALUES('failing_cleanup',1,915200115.845067,'step','0','call raise_at_first(9)','{"$died":{"$released_runs:DeclinedError":{"!args":["code 1"],".code":1,"!notes":["in /service/call#1: call raise_at_first(9)","Raised at (most recent call last):\n  File \"tests/support/released_runs.py\", line 333, in raise_at_first"]}}}','failed','{"begun":[{"position":"1","kind":"signal","name":"signal go","text":"signal ''go''"}],"raises":1,"unwindings":{"1":[{"point":1,"error":"{\"$died\":{\"$released_runs:DeclinedError\":{\"!args\":[\"code 1\"],\".code\":1,\"!notes\":[\"in /service/call#1: call raise_at_first(9)\",\"Raised at (most recent call last):\\n  File \\\"tests/support/released_runs.py\\\", line 333, in raise_at_first\",\"in step(program): call raise_at_first(9)\"]}}}"}]},"final_errors":1,"was_held":true,"continued_at":915200116.097435}',1,'[["1","signal","signal ''go''",null,""]]');
-INSERT INTO "events" VALUES('impatient',0,915200115.972857,'start','impatient','impatient()','["2ca0c6e5d0134f39bb024f8a5703bdca",[],{},{}]','','{"begun":[{"position":"0","kind":"signal","name":"signal go","text":"signal ''go''"}]}',1,'[["0","signal","signal ''go''",null,""],["0","timer","timer 0.01 s",915200115.982857,""]]');
-INSERT INTO "events" VALUES('impatient',1,915200115.98996,'timeout','0','timeout of 0.01 s','','[0,1,0.01]','{"was_held":true,"continued_at":915200116.336032,"was_ignored":true}',1,'[]');
-INSERT INTO "events" VALUES('impatient',2,915200116.3446569,'signal','wake up','signal ''wake up''','null','','{}',1,'[["0","signal","signal ''go''",null,""],["","unread","wake up",null,""]]');
-INSERT INTO "events" VALUES('in line',0,915200116.1477301,'start','limited','limited()','["0691318159e348548fd78fbc02efbdc6",[],{},{}]','','{"begun":[{"position":"0","kind":"step","name":"permit: take rate","digest":"0406a3da341ab5b8","text":"take a permit of Limit ''rate''"}]}',1,'[["0","step","take a permit of Limit ''rate''",null,""]]');
-INSERT INTO "events" VALUES('in line',1,915200116.156363,'step','0','take a permit of Limit ''rate''','{"$ok":["in line/06913181/0",0.0]}','succeeded','{"begun":[{"position":"1","kind":"step","name":"permit: return rate","digest":"aa1e0b4cba774cee","text":"return a permit of Limit ''rate''"}]}',1,'[["1","step","return a permit of Limit ''rate''",null,""]]');
-INSERT INTO "events" VALUES('in line',2,915200116.1667521,'step','1','return a permit of Limit ''rate''','{"$ok":null}','succeeded','{"begun":[{"position":"2","kind":"step","name":"call attempt_number","digest":"0406a3da341ab5b8","text":"call attempt_number()"}]}',1,'[["2","step","call attempt_number()",null,""]]');
-INSERT INTO "events" VALUES('in line',3,915200116.1685579,'step','2','call attempt_number()','{"$ok":1}','succeeded','{"begun":[{"position":"3","kind":"step","name":"permit: take single","digest":"0406a3da341ab5b8","text":"take a permit of Limit ''single''"}]}',1,'[["3","step","take a permit of Limit ''single''",null,""]]');
-INSERT INTO "events" VALUES('in line',4,915200116.1844821,'step','3','take a permit of Limit ''single''','{"$ok":["in line/06913181/3",null]}','succeeded','{"begun":[{"position":"4","kind":"signal","name":"signal \tpermit\tsingle\tin line/06913181/3","text":"permit of Limit ''single''"}]}',1,'[["4","signal","permit of Limit ''single''",null,""]]');
-INSERT INTO "events" VALUES('independent',0,915200115.833056,'start','waiting','waiting()','["fa691e6276dd54ffab1b85f2b77ac7fe",[],{},{}]','','{"begun":[{"position":"0","kind":"signal","name":"signal go","text":"signal ''go''"}]}',1,'[["0","signal","signal ''go''",null,""]]');
-INSERT INTO "events" VALUES('limited',0,915200115.977284,'start','limited','limited()','["38231ef284354db596e65ead84618623",[],{},{}]','','{"begun":[{"position":"0","kind":"step","name":"permit: take rate","digest":"0406a3da341ab5b8","text":"take a permit of Limit ''rate''"}]}',1,'[["0","step","take a permit of Limit ''rate''",null,""]]');
-INSERT INTO "events" VALUES('limited',1,915200115.989167,'step','0','take a permit of Limit ''rate''','{"$ok":["limited/38231ef2/0",0.0]}','succeeded','{"begun":[{"position":"1","kind":"step","name":"permit: return rate","digest":"faf77208c3bdeffd","text":"return a permit of Limit ''rate''"}]}',1,'[["1","step","return a permit of Limit ''rate''",null,""]]');
-INSERT INTO "events" VALUES('limited',2,915200115.9964731,'step','1','return a permit of Limit ''rate''','{"$ok":null}','succeeded','{"begun":[{"position":"2","kind":"step","name":"call attempt_number","digest":"0406a3da341ab5b8","text":"call attempt_number()"}]}',1,'[["2","step","call attempt_number()",null,""]]');
-INSERT INTO "events" VALUES('limited',3,915200115.999732,'step','2','call attempt_number()','{"$ok":1}','succeeded','{"begun":[{"position":"3","kind":"step","name":"permit: take single","digest":"0406a3da341ab5b8","text":"take a permit of Limit ''single''"}]}',1,'[["3","step","take a permit of Limit ''single''",null,""]]');
-INSERT INTO "events" VALUES('limited',4,915200116.005764,'step','3','take a permit of Limit ''single''','{"$ok":["limited/38231ef2/3",0.0]}','succeeded','{"begun":[{"position":"4","kind":"signal","name":"signal go","text":"signal ''go''"}]}',1,'[["4","signal","signal ''go''",null,""]]');
-INSERT INTO "events" VALUES('not begun',0,915200116.466655,'start','waiting','waiting()','["c3f6a013ac694fb1a8efc8820895e54f",[],{},{}]','','{}',0,'[]');
-INSERT INTO "events" VALUES('other steps',0,915200115.981041,'start','other_steps','other_steps()','["151a534aba784fb18e010c3f5deb763f",[],{},{}]','','{"begun":[{"position":"0","kind":"step","name":"look up /spare","digest":"536fd5a56c585c00","text":"look up /spare"}]}',1,'[["0","step","look up /spare",null,""]]');
-INSERT INTO "events" VALUES('other steps',1,915200115.9913731,'step','0','look up /spare','{"$ok":{"$ActorRef":"/spare"}}','succeeded','{"begun":[{"position":"1","kind":"step","name":"tell /spare str","digest":"ff93d2a6741786e1","text":"tell /spare ''told''","arguments":{"message":"''told''"}}]}',1,'[["1","step","tell /spare ''told''",null,""]]');
-INSERT INTO "events" VALUES('other steps',2,915200115.9948709,'step','1','tell /spare ''told''','{"$ok":null}','succeeded','{"begun":[{"position":"2","kind":"step","name":"publish news","digest":"900ca01c56f61eb2","text":"publish ''open'' to news","arguments":{"message":"''open''"}}]}',1,'[["2","step","publish ''open'' to news",null,""]]');
-INSERT INTO "events" VALUES('other steps',3,915200115.9987941,'step','2','publish ''open'' to news','{"$ok":null}','succeeded','{"begun":[{"position":"3","kind":"step","name":"subscribers of news","digest":"536fd5a56c585c00","text":"subscribers of news"}]}',1,'[["3","step","subscribers of news",null,""]]');
-INSERT INTO "events" VALUES('other steps',4,915200116.0016911,'step','3','subscribers of news','{"$ok":{"$tuple":[]}}','succeeded','{"begun":[{"position":"4","kind":"step","name":"stop /spare","digest":"bba8d1bc865f3200","text":"stop /spare"}]}',1,'[["4","step","stop /spare",null,""]]');
-INSERT INTO "events" VALUES('other steps',5,915200116.0038481,'step','4','stop /spare','{"$ok":null}','succeeded','{"begun":[{"position":"5","kind":"step","name":"join /spare","digest":"536fd5a56c585c00","text":"join /spare"}]}',1,'[["5","step","join /spare",null,""]]');
-INSERT INTO "events" VALUES('other steps',6,915200116.0135319,'step','5','join /spare','{"$ok":null}','succeeded','{"begun":[{"position":"6","kind":"step","name":"perform Quote","digest":"55dbe28d8812d319","text":"Perform(effect=Quote(item=''tea''))","arguments":{"effect":"Quote(item=''tea'')"}}]}',1,'[["6","step","Perform(effect=Quote(item=''tea''))",null,""]]');
-INSERT INTO "events" VALUES('other steps',7,915200116.020572,'step','6','Perform(effect=Quote(item=''tea''))','{"$ok":"Quote(item=''tea'')"}','succeeded','{"has_ended":true}',1,'[]');
-INSERT INTO "events" VALUES('other steps',8,915200116.021138,'end','succeeded','','{"$ok":"Quote(item=''tea'')"}','','{}',1,'[]');
-INSERT INTO "events" VALUES('parent',0,915200115.7925279,'start','parent','parent()','["5376d3bb720f4907968457c8e2b88eb2",[],{},{}]','','{"begun":[{"position":"0","kind":"step","name":"start waiting","digest":"08bc9b73604f7d0a","text":"start the run waiting() as ''independent''"}]}',1,'[["0","step","start the run waiting() as ''independent''",null,""]]');
-INSERT INTO "events" VALUES('parent',1,915200115.81002,'step','0','start the run waiting() as ''independent''','{"$ok":"independent"}','succeeded','{"begun":[{"position":"1","kind":"step","name":"run noted","digest":"2e222d50ec69cd20","text":"start the child run noted(''child'')"}]}',1,'[["1","step","start the child run noted(''child'')",null,""]]');
-INSERT INTO "events" VALUES('parent',2,915200115.8327501,'step','1','start the child run noted(''child'')','{"$ok":"parent/5376d3bb/1"}','succeeded','{"begun":[{"position":"2","kind":"signal","name":"signal \texit\tparent/5376d3bb/1","text":"child run ''parent/5376d3bb/1''"}]}',1,'[["","only children","",null,""],["2","signal","child run ''parent/5376d3bb/1''",null,"parent/5376d3bb/1"]]');
-INSERT INTO "events" VALUES('parent',3,915200115.992558,'signal','	exit	parent/5376d3bb/1','child run ''parent/5376d3bb/1''','{"$ok":"child in deployment 1"}','succeeded','{"begun":[{"position":"3","kind":"step","name":"run declining","digest":"53c55248caa73d70","text":"start the child run declining() as ''failed child''"}],"received":{"2":3}}',1,'[["3","step","start the child run declining() as ''failed child''",null,""]]');
-INSERT INTO "events" VALUES('parent',4,915200115.9993269,'step','3','start the child run declining() as ''failed child''','{"$ok":"failed child"}','succeeded','{"begun":[{"position":"4","kind":"signal","name":"signal \texit\tfailed child","text":"child run ''failed child''"}]}',1,'[["","only children","",null,""],["4","signal","child run ''failed child''",null,"failed child"]]');
-INSERT INTO "events" VALUES('parent',5,915200116.020854,'signal','	exit	failed child','child run ''failed child''','{"$failed":"declined"}','failed','{"begun":[{"position":"5","kind":"step","name":"run waiting","digest":"3acd14800e3e9972","text":"start the child run waiting() as ''child''"}],"received":{"4":5}}',1,'[["5","step","start the child run waiting() as ''child''",null,""]]');
-INSERT INTO "events" VALUES('parent',6,915200116.0323639,'step','5','start the child run waiting() as ''child''','{"$ok":"child"}','succeeded','{"begun":[{"position":"6","kind":"signal","name":"signal \texit\tchild","text":"child run ''child''"}]}',1,'[["","only children","",null,""],["6","signal","child run ''child''",null,"child"]]');
-INSERT INTO "events" VALUES('parent/5376d3bb/1',0,915200115.970427,'start','noted','noted(''child'')','["2e4d851453feb475bec65df8924ef1a8",["child"],{},{}]','','{"begun":[{"position":"0","kind":"step","name":"call effect","digest":"85d4bf9dfe71bdd2","text":"call effect(''child'')","arguments":{"name":"''child''"}}]}',1,'[["0","step","call effect(''child'')",null,""]]');
-INSERT INTO "events" VALUES('parent/5376d3bb/1',1,915200115.9816151,'step','0','call effect(''child'')','{"$ok":"child in deployment 1"}','succeeded','{"has_ended":true}',1,'[]');
-INSERT INTO "events" VALUES('parent/5376d3bb/1',2,915200115.9872179,'end','succeeded','','{"$ok":"child in deployment 1"}','','{}',1,'[]');
-INSERT INTO "events" VALUES('patched',0,915200116.0559499,'start','patched','patched(is_first=False)','["2379b3d6e12b176f91fd702c0a0f628f4f72cac1",[],{"is_first":false},{}]','','{"begun":[{"position":"0","kind":"step","name":"call report","digest":"0406a3da341ab5b8","text":"call report()"}]}',1,'[]');
-INSERT INTO "events" VALUES('patched',1,915200116.0559499,'signal','item','signal ''item''','"no item"','','{}',1,'[]');
-INSERT INTO "events" VALUES('patched',2,915200116.0559499,'signal','item','signal ''item''','{"name":"tea"}','','{}',1,'[]');
-INSERT INTO "events" VALUES('patched',3,915200116.0559499,'signal','never read','signal ''never read''','null','','{}',1,'[["0","step","call report()",null,""],["","unread","item",null,""],["","unread","never read",null,""]]');
-INSERT INTO "events" VALUES('patched',4,915200116.067091,'step','0','call report()','{"$ok":null}','succeeded','{"begun":[{"position":"1","kind":"signal","name":"signal item","text":"signal ''item''"},{"position":"2","kind":"signal","name":"signal go","text":"signal ''go''"}],"received":{"1":2},"converted":{"1":"{\"$released_runs:Item\":{\"name\":\"tea\",\"?count\":1,\"?tags\":[]}}"},"set_aside":{"1":"it does not fit Item: expected `object`, got `str`"},"patches":["new"]}',1,'[["2","signal","signal ''go''",null,""],["","unread","never read",null,""]]');
-INSERT INTO "events" VALUES('resumed',0,915200115.975347,'start','resumed','resumed()','["d96f6280cdd64a7591119958e9d0487b",[],{},{}]','','{"begun":[{"position":"0","kind":"step","name":"ask /moody Charge","digest":"7ef0a765f93fad8e:83760fcce0fc19d2:3d6298d29d2a18f0","text":"ask /moody Charge(cents=1, currency=''EUR'')","arguments":{"message":"Charge(cents=1, currency=''EUR'')"}}]}',1,'[["0","step","ask /moody Charge(cents=1, currency=''EUR'')",null,""]]');
-INSERT INTO "events" VALUES('resumed',1,915200115.9778719,'set aside','0','ask /moody Charge(cents=1, currency=''EUR'')','{"$failed":{"$released_runs:DeclinedError":{"!args":["code 0"],".code":0}}}','resumed','{"was_held":true,"continued_at":915200116.098407,"renews_key":true}',1,'[["0","step","ask /moody Charge(cents=1, currency=''EUR'')",null,""]]');
-INSERT INTO "events" VALUES('resumed',2,915200116.1033731,'step','0','ask /moody Charge(cents=1, currency=''EUR'')','{"$ok":1}','succeeded','{"begun":[{"position":"1","kind":"step","name":"call raise_at_first","digest":"91c72e80b4f940cb","text":"call raise_at_first(1)","arguments":{"attempts":"1"}}]}',1,'[["1","step","call raise_at_first(1)",null,""]]');
-INSERT INTO "events" VALUES('resumed',3,915200116.1086681,'step','1','call raise_at_first(1)','{"$died":{"$released_runs:DeclinedError":{"!args":["code 1"],".code":1,"!notes":["in /service/call#2: call raise_at_first(1)","Raised at (most recent call last):\n  File \"tests/support/released_runs.py\", line 333, in raise_at_first"]}}}','failed','{"was_held":true}',0,'[]');
-INSERT INTO "events" VALUES('retrying',0,915200115.8563609,'start','retrying','retrying()','["a19ca3c91b594405bc7db295726bcbab",[],{},{}]','','{"begun":[{"position":"0","kind":"step","name":"call attempt_number","digest":"0406a3da341ab5b8","text":"call attempt_number()"}]}',1,'[["0","step","call attempt_number()",null,""]]');
-INSERT INTO "events" VALUES('retrying',1,915200115.973165,'step','0','call attempt_number()','{"$ok":1}','succeeded','{"begun":[{"position":"1","kind":"step","name":"call attempt_number","digest":"0406a3da341ab5b8","text":"call attempt_number()","repeats":"0","earlier_attempts":1,"rejected_results":1}],"attempts":[2]}',1,'[["1","step","call attempt_number()",null,""]]');
-INSERT INTO "events" VALUES('retrying',2,915200115.9819059,'step','1','call attempt_number()','{"$ok":2}','succeeded','{"begun":[{"position":"2","kind":"group","name":"race","text":"race"},{"position":"3","kind":"group","name":"gather","text":"gather"},{"position":"3.0.0","kind":"step","name":"call attempt_number","digest":"0406a3da341ab5b8","text":"call attempt_number()"},{"position":"3.1.0","kind":"step","name":"call attempt_number","digest":"0406a3da341ab5b8","text":"call attempt_number()"}],"cancelled_pauses":["2.0.0~0"]}',1,'[["3.0.0","step","call attempt_number()",null,""],["3.1.0","step","call attempt_number()",null,""],["3.0.0","timer","timer 600.0 s",915200715.981906,""],["3.1.0","timer","timer 600.0 s",915200715.981906,""]]');
-INSERT INTO "events" VALUES('retrying',3,915200115.9912021,'continued','3.1.0','waits for a thread','','postponed','{}',1,'[["3.0.0","step","call attempt_number()",null,""],["3.1.0","step","call attempt_number()",null,""],["3.0.0","timer","timer 600.0 s",915200715.981906,""],["3.1.0","timer","timer 600.0 s",null,""]]');
-INSERT INTO "events" VALUES('retrying',4,915200115.9945979,'step','3.0.0','call attempt_number()','{"$ok":1}','succeeded','{}',1,'[]');
-INSERT INTO "events" VALUES('retrying',5,915200115.9950881,'continued','3.1.0','has a thread','','','{}',1,'[["3.1.0","step","call attempt_number()",null,""],["3.1.0","timer","timer 600.0 s",915200715.995088,""]]');
-INSERT INTO "events" VALUES('retrying',6,915200115.9968259,'step','3.1.0','call attempt_number()','{"$ok":1}','succeeded','{"begun":[{"position":"4","kind":"step","name":"call rare_values","digest":"0406a3da341ab5b8","text":"call rare_values()"}]}',1,'[["4","step","call rare_values()",null,""]]');
-INSERT INTO "events" VALUES('retrying',7,915200116.001375,'step','4','call rare_values()','{"$ok":[{"$IPv4Address":"192.0.2.1"},{"$IPv6Address":"2001:db8::1"},{"$IPv4Network":"192.0.2.1/32"},{"$IPv6Network":"2001:db8::1/128"},{"$IPv4Interface":"192.0.2.1/32"},{"$IPv6Interface":"2001:db8::1/128"},{"$PurePosixPath":"a"},{"$PureWindowsPath":"a"},{"$defaultdict":["int",[["a",1]]]},{"$IO":1},{"$IOSuccess":1},{"$IOFailure":1},{"$UNSET":null},{"$unset":null},{"$registered":["released_features:Money","1 EUR","1 EUR"]},{"$released_features:Login":{"password":{"$hidden":"word"}}},{"$KeyError":{"!args":["with a part that cannot be stored"],".part":{"$omitted":["KeyError.part","type","<class ''memoryview''>",null,"type"]},"!cause":{"$OmittedError":"a cause whose class was not found"}}}]}','succeeded','{"begun":[{"position":"5","kind":"signal","name":"signal go","text":"signal ''go''"}]}',1,'[["5","signal","signal ''go''",null,""]]');
-INSERT INTO "events" VALUES('rounds',0,915200116.4139681,'start','in_rounds','in_rounds()','["91fe7774367d034cac5e5097f0ecbb867c6e113b",[],{},{}]','','{"begun":[{"position":"0","kind":"signal","name":"signal job","text":"signal ''job''"}]}',1,'[["0","signal","signal ''job''",null,""]]');
-INSERT INTO "events" VALUES('rounds',1,915200116.4183631,'signal','job','signal ''job''','"wait"','','{"begun":[{"position":"1","kind":"signal","name":"signal go","text":"signal ''go''"}],"received":{"0":1}}',1,'[["1","signal","signal ''go''",null,""]]');
-INSERT INTO "events" VALUES('terminated',0,915200116.467443,'start','waiting','waiting()','["3bcf67b6da6243a882b08782c0287b55",[],{},{}]','','{}',0,'[]');
-INSERT INTO "events" VALUES('terminated',1,915200116.4726739,'end','cancelled','it was terminated, without its cleanup','{"$interrupted":null}','','{}',1,'[]');
-INSERT INTO "events" VALUES('writing',0,915200115.8443949,'start','writing','writing()','["a69304def9034d108ad79b184a565c4b",[],{},{}]','','{"begun":[{"position":"0","kind":"step","name":"call book","digest":"aec11b400a3ea65d","text":"call book(''transaction'')","arguments":{"name":"''transaction''"}}]}',1,'[["0","step","call book(''transaction'')",null,""]]');
-INSERT INTO "events" VALUES('writing',1,915200115.988066,'step','0','call book(''transaction'')','{"$ok":"transaction in deployment 1"}','succeeded','{"begun":[{"position":"1","kind":"step","name":"ask a new Author","digest":"127ea01233d32967:8b2579f24be5c136:1018075062c5ca7a","text":"ask a new Author Task(input=''checkpoint'', id=None)","arguments":{"message":"Task(input=''checkpoint'', id=None)"}}]}',1,'[["1","step","ask a new Author Task(input=''checkpoint'', id=None)",null,""]]');
-INSERT INTO "events" VALUES('yearly',0,915200115.7998531,'start','yearly','yearly()','["e149cee83fd5483ea6a874315eba2f4a",[],{},{}]','','{"begun":[{"position":"0","kind":"group","name":"race","text":"race"},{"position":"0.0.0","kind":"sleep","name":"sleep","text":"sleep 1.55907e+07 s","arguments":{"cron":"0 3 1 7 * Europe/Berlin"},"branch":"e39525d748a06e2c"},{"position":"0.1.0","kind":"signal","name":"signal go","text":"signal ''go''"}]}',1,'[["0.1.0","signal","signal ''go''",null,""],["0.0.0","timer","timer 15590684.200147 s",930790800.0,""]]');
-INSERT INTO "events" VALUES('yearly',1,915200116.3419991,'timer','0.0.0','new cron expression','','cron changed','{"begun":[{"position":"0.0.1","kind":"sleep","name":"sleep","text":"sleep 1.55943e+07 s","arguments":{"cron":"0 4 1 7 * Europe/Berlin"}}]}',1,'[]');
-INSERT INTO "events" VALUES('yearly',2,915200116.3436339,'signal','wake up','signal ''wake up''','null','','{}',1,'[["0.1.0","signal","signal ''go''",null,""],["0.0.1","timer","timer 15594283.658001 s",930794400.0,""],["","unread","wake up",null,""]]');
+INSERT INTO "events" VALUES('child',0,915201122.926872,'start','waiting','waiting()','["5643ddf96f967e7ea86f3da4a854c15e",[],{},{}]','','{"begun":[{"position":"0","kind":"signal","name":"signal go","text":"signal ''go''"}]}',1,'[["0","signal","signal ''go''",null,""]]');
+INSERT INTO "events" VALUES('child of a cleanup',0,915201123.0796771,'start','waiting','waiting()','["0c4553bf7a1aff071cdf4abc4b47ea9a",[],{},{},"cleanup"]','','{"begun":[{"position":"0","kind":"signal","name":"signal go","text":"signal ''go''"}]}',1,'[["0","signal","signal ''go''",null,""]]');
+INSERT INTO "events" VALUES('cleaning',0,915201121.9422729,'start','cleaning','cleaning()','["c37bab25daef478591762d3d8b037da6",[],{},{}]','','{"begun":[{"position":"0","kind":"signal","name":"signal never","text":"signal ''never''"}]}',1,'[["0","signal","signal ''never''",null,""]]');
+INSERT INTO "events" VALUES('cleaning',1,915201123.043082,'cancel','','cancel','','','{"begun":[{"position":"1","kind":"step","name":"run waiting","digest":"bc1482e681888763","text":"start the child run waiting() as ''child of a cleanup''"}],"cancelled":["0"]}',1,'[["1","step","start the child run waiting() as ''child of a cleanup''",null,""]]');
+INSERT INTO "events" VALUES('cleaning',2,915201123.0570481,'step','1','start the child run waiting() as ''child of a cleanup''','{"$ok":"child of a cleanup"}','succeeded','{"begun":[{"position":"2","kind":"signal","name":"signal \texit\tchild of a cleanup","text":"child run ''child of a cleanup''"}]}',1,'[["","only children","",null,""],["2","signal","child run ''child of a cleanup''",null,"child of a cleanup"]]');
+INSERT INTO "events" VALUES('edited',0,915201123.1850071,'start','edited','edited()','["673cb1e5da184393a6342277d2aadc79",[],{},{}]','','{"begun":[{"position":"0","kind":"step","name":"call effect","digest":"e1472c468e8a5d0a","text":"call effect(''right'')","arguments":{"name":"''right''"}}]}',1,'[["0","step","call effect(''right'')",null,""]]');
+INSERT INTO "events" VALUES('edited',1,915201123.196018,'step','0','call effect(''right'')','{"$ok":"right in deployment 1"}','succeeded','{"begun":[{"position":"1","kind":"signal","name":"signal go","text":"signal ''go''"}]}',1,'[["1","signal","signal ''go''",null,""]]');
+INSERT INTO "events" VALUES('failed child',0,915201122.8060091,'start','declining','declining()','["57ac26c85ffff889f1f3fa7e5b9fc201",[],{},{}]','','{"has_ended":true}',1,'[]');
+INSERT INTO "events" VALUES('failed child',1,915201122.8337679,'end','failed','str: declined','{"$failed":"declined"}','','{}',1,'[]');
+INSERT INTO "events" VALUES('failing_cleanup',0,915201121.9468811,'start','failing_cleanup','failing_cleanup()','["61b2bfdd499e4aaa9b412bf818f989ac",[],{},{}]','','{"begun":[{"position":"0","kind":"step","name":"call raise_at_first","digest":"b59e044d84bdda96","text":"call raise_at_first(9)","arguments":{"attempts":"9"}}]}',1,'[["0","step","call raise_at_first(9)",null,""]]');
+INSERT INTO "events" VALUES('failing_cleanup',1,915201121.9687,'step','0','call raise_at_first(9)','{"$died":{"$released_runs:DeclinedError":{"!args":["code 1"],".code":1,"!notes":["in /service/call#1: call raise_at_first(9)","Raised at (most recent call last):\n  File \"tests/support/released_runs.py\", line 333, in raise_at_first"]}}}','failed','{"begun":[{"position":"1","kind":"signal","name":"signal go","text":"signal ''go''"}],"raises":1,"unwindings":{"1":[{"point":1,"error":"{\"$died\":{\"$released_runs:DeclinedError\":{\"!args\":[\"code 1\"],\".code\":1,\"!notes\":[\"in /service/call#1: call raise_at_first(9)\",\"Raised at (most recent call last):\\n  File \\\"tests/support/released_runs.py\\\", line 333, in raise_at_first\",\"in step(program): call raise_at_first(9)\"]}}}"}]},"final_errors":1,"was_held":true,"continued_at":915201123.057515}',1,'[["1","signal","signal ''go''",null,""]]');
+INSERT INTO "events" VALUES('impatient',0,915201122.470892,'start','impatient','impatient()','["959ab5cff4074989b1598532a9cc8c37",[],{},{}]','','{"begun":[{"position":"0","kind":"signal","name":"signal go","text":"signal ''go''"}]}',1,'[["0","signal","signal ''go''",null,""],["0","timer","timer 0.01 s",915201122.480892,""]]');
+INSERT INTO "events" VALUES('impatient',1,915201122.648886,'timeout','0','timeout of 0.01 s','','[0,1,0.01]','{"was_held":true,"continued_at":915201123.415934,"was_ignored":true}',1,'[]');
+INSERT INTO "events" VALUES('impatient',2,915201123.438129,'signal','wake up','signal ''wake up''','null','','{}',1,'[["0","signal","signal ''go''",null,""],["","unread","wake up",null,""]]');
+INSERT INTO "events" VALUES('in line',0,915201123.109442,'start','limited','limited()','["9f08bdf6cd1648f282c92bbc567a3141",[],{},{}]','','{"begun":[{"position":"0","kind":"step","name":"permit: take rate","digest":"0406a3da341ab5b8","text":"take a permit of Limit ''rate''"}]}',1,'[["0","step","take a permit of Limit ''rate''",null,""]]');
+INSERT INTO "events" VALUES('in line',1,915201123.13535,'step','0','take a permit of Limit ''rate''','{"$ok":["in line/9f08bdf6/0",0.0]}','succeeded','{"begun":[{"position":"1","kind":"step","name":"permit: return rate","digest":"e043a564886d30c8","text":"return a permit of Limit ''rate''"}]}',1,'[["1","step","return a permit of Limit ''rate''",null,""]]');
+INSERT INTO "events" VALUES('in line',2,915201123.1462359,'step','1','return a permit of Limit ''rate''','{"$ok":null}','succeeded','{"begun":[{"position":"2","kind":"step","name":"call attempt_number","digest":"0406a3da341ab5b8","text":"call attempt_number()"}]}',1,'[["2","step","call attempt_number()",null,""]]');
+INSERT INTO "events" VALUES('in line',3,915201123.154057,'step','2','call attempt_number()','{"$ok":1}','succeeded','{"begun":[{"position":"3","kind":"step","name":"permit: take single","digest":"0406a3da341ab5b8","text":"take a permit of Limit ''single''"}]}',1,'[["3","step","take a permit of Limit ''single''",null,""]]');
+INSERT INTO "events" VALUES('in line',4,915201123.162081,'step','3','take a permit of Limit ''single''','{"$ok":["in line/9f08bdf6/3",null]}','succeeded','{"begun":[{"position":"4","kind":"signal","name":"signal \tpermit\tsingle\tin line/9f08bdf6/3","text":"permit of Limit ''single''"}]}',1,'[["4","signal","permit of Limit ''single''",null,""]]');
+INSERT INTO "events" VALUES('independent',0,915201121.9501071,'start','waiting','waiting()','["d19ad7c1d564a57a28b03edd4a06e075",[],{},{}]','','{"begun":[{"position":"0","kind":"signal","name":"signal go","text":"signal ''go''"}]}',1,'[["0","signal","signal ''go''",null,""]]');
+INSERT INTO "events" VALUES('limited',0,915201122.6371739,'start','limited','limited()','["88ef826b29b2490fa0bc8d4d6e861a44",[],{},{}]','','{"begun":[{"position":"0","kind":"step","name":"permit: take rate","digest":"0406a3da341ab5b8","text":"take a permit of Limit ''rate''"}]}',1,'[["0","step","take a permit of Limit ''rate''",null,""]]');
+INSERT INTO "events" VALUES('limited',1,915201122.7559309,'step','0','take a permit of Limit ''rate''','{"$ok":["limited/88ef826b/0",0.0]}','succeeded','{"begun":[{"position":"1","kind":"step","name":"permit: return rate","digest":"8d7493343a434b09","text":"return a permit of Limit ''rate''"}]}',1,'[["1","step","return a permit of Limit ''rate''",null,""]]');
+INSERT INTO "events" VALUES('limited',2,915201122.8060679,'step','1','return a permit of Limit ''rate''','{"$ok":null}','succeeded','{"begun":[{"position":"2","kind":"step","name":"call attempt_number","digest":"0406a3da341ab5b8","text":"call attempt_number()"}]}',1,'[["2","step","call attempt_number()",null,""]]');
+INSERT INTO "events" VALUES('limited',3,915201122.848438,'step','2','call attempt_number()','{"$ok":1}','succeeded','{"begun":[{"position":"3","kind":"step","name":"permit: take single","digest":"0406a3da341ab5b8","text":"take a permit of Limit ''single''"}]}',1,'[["3","step","take a permit of Limit ''single''",null,""]]');
+INSERT INTO "events" VALUES('limited',4,915201122.8928981,'step','3','take a permit of Limit ''single''','{"$ok":["limited/88ef826b/3",0.0]}','succeeded','{"begun":[{"position":"4","kind":"signal","name":"signal go","text":"signal ''go''"}]}',1,'[["4","signal","signal ''go''",null,""]]');
+INSERT INTO "events" VALUES('not begun',0,915201123.5712709,'start','waiting','waiting()','["615b50250c584d598451fe7b29db6ff0",[],{},{}]','','{}',0,'[]');
+INSERT INTO "events" VALUES('other steps',0,915201122.805337,'start','other_steps','other_steps()','["5d2551ddbd2d4c3ea5c7bfbdcfb80879",[],{},{}]','','{"begun":[{"position":"0","kind":"step","name":"look up /spare","digest":"536fd5a56c585c00","text":"look up /spare"}]}',1,'[["0","step","look up /spare",null,""]]');
+INSERT INTO "events" VALUES('other steps',1,915201122.8480451,'step','0','look up /spare','{"$ok":{"$ActorRef":"/spare"}}','succeeded','{"begun":[{"position":"1","kind":"step","name":"tell /spare str","digest":"ff93d2a6741786e1","text":"tell /spare ''told''","arguments":{"message":"''told''"}}]}',1,'[["1","step","tell /spare ''told''",null,""]]');
+INSERT INTO "events" VALUES('other steps',2,915201122.8555789,'step','1','tell /spare ''told''','{"$ok":null}','succeeded','{"begun":[{"position":"2","kind":"step","name":"publish news","digest":"900ca01c56f61eb2","text":"publish ''open'' to news","arguments":{"message":"''open''"}}]}',1,'[["2","step","publish ''open'' to news",null,""]]');
+INSERT INTO "events" VALUES('other steps',3,915201122.90065,'step','2','publish ''open'' to news','{"$ok":null}','succeeded','{"begun":[{"position":"3","kind":"step","name":"subscribers of news","digest":"536fd5a56c585c00","text":"subscribers of news"}]}',1,'[["3","step","subscribers of news",null,""]]');
+INSERT INTO "events" VALUES('other steps',4,915201122.9095559,'step','3','subscribers of news','{"$ok":{"$tuple":[]}}','succeeded','{"begun":[{"position":"4","kind":"step","name":"stop /spare","digest":"bba8d1bc865f3200","text":"stop /spare"}]}',1,'[["4","step","stop /spare",null,""]]');
+INSERT INTO "events" VALUES('other steps',5,915201122.9203441,'step','4','stop /spare','{"$ok":null}','succeeded','{"begun":[{"position":"5","kind":"step","name":"join /spare","digest":"536fd5a56c585c00","text":"join /spare"}]}',1,'[["5","step","join /spare",null,""]]');
+INSERT INTO "events" VALUES('other steps',6,915201122.9272649,'step','5','join /spare','{"$ok":null}','succeeded','{"begun":[{"position":"6","kind":"step","name":"perform Quote","digest":"55dbe28d8812d319","text":"Perform(effect=Quote(item=''tea''))","arguments":{"effect":"Quote(item=''tea'')"}}]}',1,'[["6","step","Perform(effect=Quote(item=''tea''))",null,""]]');
+INSERT INTO "events" VALUES('other steps',7,915201122.9406321,'step','6','Perform(effect=Quote(item=''tea''))','{"$ok":"Quote(item=''tea'')"}','succeeded','{"has_ended":true}',1,'[]');
+INSERT INTO "events" VALUES('other steps',8,915201122.9409421,'end','succeeded','','{"$ok":"Quote(item=''tea'')"}','','{}',1,'[]');
+INSERT INTO "events" VALUES('parent',0,915201121.9133411,'start','parent','parent()','["08b95b1db338486f8f0285e72a83a26a",[],{},{}]','','{"begun":[{"position":"0","kind":"step","name":"start waiting","digest":"08bc9b73604f7d0a","text":"start the run waiting() as ''independent''"}]}',1,'[["0","step","start the run waiting() as ''independent''",null,""]]');
+INSERT INTO "events" VALUES('parent',1,915201121.936435,'step','0','start the run waiting() as ''independent''','{"$ok":"independent"}','succeeded','{"begun":[{"position":"1","kind":"step","name":"run noted","digest":"2e222d50ec69cd20","text":"start the child run noted(''child'')"}]}',1,'[["1","step","start the child run noted(''child'')",null,""]]');
+INSERT INTO "events" VALUES('parent',2,915201121.9498291,'step','1','start the child run noted(''child'')','{"$ok":"parent/08b95b1d/1"}','succeeded','{"begun":[{"position":"2","kind":"signal","name":"signal \texit\tparent/08b95b1d/1","text":"child run ''parent/08b95b1d/1''"}]}',1,'[["","only children","",null,""],["2","signal","child run ''parent/08b95b1d/1''",null,"parent/08b95b1d/1"]]');
+INSERT INTO "events" VALUES('parent',3,915201122.6984179,'signal','	exit	parent/08b95b1d/1','child run ''parent/08b95b1d/1''','{"$ok":"child in deployment 1"}','succeeded','{"begun":[{"position":"3","kind":"step","name":"run declining","digest":"53c55248caa73d70","text":"start the child run declining() as ''failed child''"}],"received":{"2":3}}',1,'[["3","step","start the child run declining() as ''failed child''",null,""]]');
+INSERT INTO "events" VALUES('parent',4,915201122.7732129,'step','3','start the child run declining() as ''failed child''','{"$ok":"failed child"}','succeeded','{"begun":[{"position":"4","kind":"signal","name":"signal \texit\tfailed child","text":"child run ''failed child''"}]}',1,'[["","only children","",null,""],["4","signal","child run ''failed child''",null,"failed child"]]');
+INSERT INTO "events" VALUES('parent',5,915201122.854995,'signal','	exit	failed child','child run ''failed child''','{"$failed":"declined"}','failed','{"begun":[{"position":"5","kind":"step","name":"run waiting","digest":"3acd14800e3e9972","text":"start the child run waiting() as ''child''"}],"received":{"4":5}}',1,'[["5","step","start the child run waiting() as ''child''",null,""]]');
+INSERT INTO "events" VALUES('parent',6,915201122.9069271,'step','5','start the child run waiting() as ''child''','{"$ok":"child"}','succeeded','{"begun":[{"position":"6","kind":"signal","name":"signal \texit\tchild","text":"child run ''child''"}]}',1,'[["","only children","",null,""],["6","signal","child run ''child''",null,"child"]]');
+INSERT INTO "events" VALUES('parent/08b95b1d/1',0,915201122.4645081,'start','noted','noted(''child'')','["a3bc6c225ebf9ebe47c5e64dc34c533b",["child"],{},{}]','','{"begun":[{"position":"0","kind":"step","name":"call effect","digest":"85d4bf9dfe71bdd2","text":"call effect(''child'')","arguments":{"name":"''child''"}}]}',1,'[["0","step","call effect(''child'')",null,""]]');
+INSERT INTO "events" VALUES('parent/08b95b1d/1',1,915201122.607734,'step','0','call effect(''child'')','{"$ok":"child in deployment 1"}','succeeded','{"has_ended":true}',1,'[]');
+INSERT INTO "events" VALUES('parent/08b95b1d/1',2,915201122.6244061,'end','succeeded','','{"$ok":"child in deployment 1"}','','{}',1,'[]');
+INSERT INTO "events" VALUES('patched',0,915201122.9876621,'start','patched','patched(is_first=False)','["f7192d3752c26cee54b372f5774d075658ebd3d3",[],{"is_first":false},{}]','','{"begun":[{"position":"0","kind":"step","name":"call report","digest":"0406a3da341ab5b8","text":"call report()"}]}',1,'[]');
+INSERT INTO "events" VALUES('patched',1,915201122.9876621,'signal','item','signal ''item''','"no item"','','{}',1,'[]');
+INSERT INTO "events" VALUES('patched',2,915201122.9876621,'signal','item','signal ''item''','{"name":"tea"}','','{}',1,'[]');
+INSERT INTO "events" VALUES('patched',3,915201122.9876621,'signal','never read','signal ''never read''','null','','{}',1,'[["0","step","call report()",null,""],["","unread","item",null,""],["","unread","never read",null,""]]');
+INSERT INTO "events" VALUES('patched',4,915201123.008498,'step','0','call report()','{"$ok":null}','succeeded','{"begun":[{"position":"1","kind":"signal","name":"signal item","text":"signal ''item''"},{"position":"2","kind":"signal","name":"signal go","text":"signal ''go''"}],"received":{"1":2},"converted":{"1":"{\"$released_runs:Item\":{\"name\":\"tea\",\"?count\":1,\"?tags\":[]}}"},"set_aside":{"1":"it does not fit Item: expected `object`, got `str`"},"patches":["new"]}',1,'[["2","signal","signal ''go''",null,""],["","unread","never read",null,""]]');
+INSERT INTO "events" VALUES('resumed',0,915201122.607419,'start','resumed','resumed()','["153cb2a6a4d744f9bbcd0f31776130f0",[],{},{}]','','{"begun":[{"position":"0","kind":"step","name":"ask /moody Charge","digest":"7ef0a765f93fad8e:83760fcce0fc19d2:3d6298d29d2a18f0","text":"ask /moody Charge(cents=1, currency=''EUR'')","arguments":{"message":"Charge(cents=1, currency=''EUR'')"}}]}',1,'[["0","step","ask /moody Charge(cents=1, currency=''EUR'')",null,""]]');
+INSERT INTO "events" VALUES('resumed',1,915201122.658149,'set aside','0','ask /moody Charge(cents=1, currency=''EUR'')','{"$failed":{"$released_runs:DeclinedError":{"!args":["code 0"],".code":0}}}','resumed','{"was_held":true,"continued_at":915201123.060856,"renews_key":true}',1,'[["0","step","ask /moody Charge(cents=1, currency=''EUR'')",null,""]]');
+INSERT INTO "events" VALUES('resumed',2,915201123.0689321,'step','0','ask /moody Charge(cents=1, currency=''EUR'')','{"$ok":1}','succeeded','{"begun":[{"position":"1","kind":"step","name":"call raise_at_first","digest":"91c72e80b4f940cb","text":"call raise_at_first(1)","arguments":{"attempts":"1"}}]}',1,'[["1","step","call raise_at_first(1)",null,""]]');
+INSERT INTO "events" VALUES('resumed',3,915201123.080533,'step','1','call raise_at_first(1)','{"$died":{"$released_runs:DeclinedError":{"!args":["code 1"],".code":1,"!notes":["in /service/call#2: call raise_at_first(1)","Raised at (most recent call last):\n  File \"tests/support/released_runs.py\", line 333, in raise_at_first"]}}}','failed','{"was_held":true}',0,'[]');
+INSERT INTO "events" VALUES('retrying',0,915201121.9820089,'start','retrying','retrying()','["de317e2482e94a129e1d1aaa233f6407",[],{},{}]','','{"begun":[{"position":"0","kind":"step","name":"call attempt_number","digest":"0406a3da341ab5b8","text":"call attempt_number()"}]}',1,'[["0","step","call attempt_number()",null,""]]');
+INSERT INTO "events" VALUES('retrying',1,915201122.471314,'step','0','call attempt_number()','{"$ok":1}','succeeded','{"begun":[{"position":"1","kind":"step","name":"call attempt_number","digest":"0406a3da341ab5b8","text":"call attempt_number()","repeats":"0","earlier_attempts":1,"rejected_results":1}],"attempts":[2]}',1,'[["1","step","call attempt_number()",null,""]]');
+INSERT INTO "events" VALUES('retrying',2,915201122.608119,'step','1','call attempt_number()','{"$ok":2}','succeeded','{"begun":[{"position":"2","kind":"group","name":"race","text":"race"},{"position":"3","kind":"group","name":"gather","text":"gather"},{"position":"3.0.0","kind":"step","name":"call attempt_number","digest":"0406a3da341ab5b8","text":"call attempt_number()"},{"position":"3.1.0","kind":"step","name":"call attempt_number","digest":"0406a3da341ab5b8","text":"call attempt_number()"}],"cancelled_pauses":["2.0.0~0"]}',1,'[["3.0.0","step","call attempt_number()",null,""],["3.1.0","step","call attempt_number()",null,""],["3.0.0","timer","timer 600.0 s",915201722.608119,""],["3.1.0","timer","timer 600.0 s",915201722.608119,""]]');
+INSERT INTO "events" VALUES('retrying',3,915201122.6445711,'continued','3.0.0','waits for a thread','','postponed','{}',1,'[]');
+INSERT INTO "events" VALUES('retrying',4,915201122.6446669,'continued','3.1.0','waits for a thread','','postponed','{}',1,'[["3.0.0","step","call attempt_number()",null,""],["3.1.0","step","call attempt_number()",null,""],["3.0.0","timer","timer 600.0 s",null,""],["3.1.0","timer","timer 600.0 s",null,""]]');
+INSERT INTO "events" VALUES('retrying',5,915201122.7157569,'continued','3.0.0','has a thread','','','{}',1,'[["3.0.0","step","call attempt_number()",null,""],["3.1.0","step","call attempt_number()",null,""],["3.0.0","timer","timer 600.0 s",915201722.715757,""],["3.1.0","timer","timer 600.0 s",null,""]]');
+INSERT INTO "events" VALUES('retrying',6,915201122.722826,'step','3.0.0','call attempt_number()','{"$ok":1}','succeeded','{}',1,'[]');
+INSERT INTO "events" VALUES('retrying',7,915201122.7229869,'continued','3.1.0','has a thread','','','{}',1,'[]');
+INSERT INTO "events" VALUES('retrying',8,915201122.727217,'step','3.1.0','call attempt_number()','{"$ok":1}','succeeded','{"begun":[{"position":"4","kind":"step","name":"call rare_values","digest":"0406a3da341ab5b8","text":"call rare_values()"}]}',1,'[["4","step","call rare_values()",null,""]]');
+INSERT INTO "events" VALUES('retrying',9,915201122.7749209,'step','4','call rare_values()','{"$ok":[{"$IPv4Address":"192.0.2.1"},{"$IPv6Address":"2001:db8::1"},{"$IPv4Network":"192.0.2.1/32"},{"$IPv6Network":"2001:db8::1/128"},{"$IPv4Interface":"192.0.2.1/32"},{"$IPv6Interface":"2001:db8::1/128"},{"$PurePosixPath":"a"},{"$PureWindowsPath":"a"},{"$defaultdict":["int",[["a",1]]]},{"$IO":1},{"$IOSuccess":1},{"$IOFailure":1},{"$UNSET":null},{"$unset":null},{"$registered":["released_features:Money","1 EUR","1 EUR"]},{"$released_features:Login":{"password":{"$hidden":"word"}}},{"$KeyError":{"!args":["with a part that cannot be stored"],".part":{"$omitted":["KeyError.part","type","<class ''memoryview''>",null,"type"]},"!cause":{"$OmittedError":"a cause whose class was not found"}}}]}','succeeded','{"begun":[{"position":"5","kind":"signal","name":"signal go","text":"signal ''go''"}]}',1,'[["5","signal","signal ''go''",null,""]]');
+INSERT INTO "events" VALUES('rounds',0,915201123.5213239,'start','in_rounds','in_rounds()','["dffa5a386d56e431ddd5c4bcc62567e86eeaa625",[],{},{}]','','{"begun":[{"position":"0","kind":"signal","name":"signal job","text":"signal ''job''"}]}',1,'[["0","signal","signal ''job''",null,""]]');
+INSERT INTO "events" VALUES('rounds',1,915201123.5305531,'signal','job','signal ''job''','"wait"','','{"begun":[{"position":"1","kind":"signal","name":"signal go","text":"signal ''go''"}],"received":{"0":1}}',1,'[["1","signal","signal ''go''",null,""]]');
+INSERT INTO "events" VALUES('terminated',0,915201123.575733,'start','waiting','waiting()','["9665cb8bce334cebb452a9bc9153a3e7",[],{},{}]','','{}',0,'[]');
+INSERT INTO "events" VALUES('terminated',1,915201123.58845,'end','cancelled','it was terminated, without its cleanup','{"$interrupted":null}','','{}',1,'[]');
+INSERT INTO "events" VALUES('writing',0,915201121.9677961,'start','writing','writing()','["069fda87ad9d457a845e72a93b242a29",[],{},{}]','','{"begun":[{"position":"0","kind":"step","name":"call book","digest":"aec11b400a3ea65d","text":"call book(''transaction'')","arguments":{"name":"''transaction''"}}]}',1,'[["0","step","call book(''transaction'')",null,""]]');
+INSERT INTO "events" VALUES('writing',1,915201122.7151361,'step','0','call book(''transaction'')','{"$ok":"transaction in deployment 1"}','succeeded','{"begun":[{"position":"1","kind":"step","name":"ask a new Author","digest":"127ea01233d32967:8b2579f24be5c136:1018075062c5ca7a","text":"ask a new Author Task(input=''checkpoint'', id=None)","arguments":{"message":"Task(input=''checkpoint'', id=None)"}}]}',1,'[["1","step","ask a new Author Task(input=''checkpoint'', id=None)",null,""]]');
+INSERT INTO "events" VALUES('yearly',0,915201121.9248509,'start','yearly','yearly()','["59c0315da2f64b88892cc108adef2212",[],{},{}]','','{"begun":[{"position":"0","kind":"group","name":"race","text":"race"},{"position":"0.0.0","kind":"sleep","name":"sleep","text":"sleep 1.55897e+07 s","arguments":{"cron":"0 3 1 7 * Europe/Berlin"},"branch":"e39525d748a06e2c"},{"position":"0.1.0","kind":"signal","name":"signal go","text":"signal ''go''"}]}',1,'[["0.1.0","signal","signal ''go''",null,""],["0.0.0","timer","timer 15589678.075149 s",930790800.0,""]]');
+INSERT INTO "events" VALUES('yearly',1,915201123.416244,'timer','0.0.0','new cron expression','','cron changed','{"begun":[{"position":"0.0.1","kind":"sleep","name":"sleep","text":"sleep 1.55933e+07 s","arguments":{"cron":"0 4 1 7 * Europe/Berlin"}}]}',1,'[]');
+INSERT INTO "events" VALUES('yearly',2,915201123.4188881,'signal','wake up','signal ''wake up''','null','','{}',1,'[["0.1.0","signal","signal ''go''",null,""],["0.0.1","timer","timer 15593276.583756 s",930794400.0,""],["","unread","wake up",null,""]]');
 CREATE TABLE identity(identity);
-INSERT INTO "identity" VALUES('3464CB643D2505AA2947B9E724061B9F');
+INSERT INTO "identity" VALUES('688A6B38874FABC079F852C65B136631');
 CREATE TABLE inbox (
     run text ,
     n bigint,
@@ -148,7 +150,7 @@ CREATE TABLE inbox (
     body text,
     PRIMARY KEY (run, n)
 ) WITHOUT ROWID;
-INSERT INTO "inbox" VALUES('edited',1,915200116.398453,'signal','wake up','null');
+INSERT INTO "inbox" VALUES('edited',1,915201123.497824,'signal','wake up','null');
 CREATE TABLE limits (
     name text  PRIMARY KEY,
     size bigint,
@@ -159,7 +161,7 @@ CREATE TABLE limits (
     rests_until float8 DEFAULT 0,
     idle_at float8
 );
-INSERT INTO "limits" VALUES('rate',5,3600.0,0,0,2,915203716.164494,915203716.164494);
+INSERT INTO "limits" VALUES('rate',5,3600.0,0,0,2,915204723.144007,915204723.144007);
 INSERT INTO "limits" VALUES('single',1,0.0,1,1,0,0.0,NULL);
 CREATE TABLE marks (
     run text ,
@@ -171,15 +173,15 @@ CREATE TABLE marks (
     what text,
     PRIMARY KEY (run, epoch, position)
 ) WITHOUT ROWID;
-INSERT INTO "marks" VALUES('resumed',3,'0',2,915200116.101177,'repeated','ask /moody Charge(cents=1, currency=''EUR'')');
-INSERT INTO "marks" VALUES('writing',3,'',2,915200116.3312371,'takeover','by a495d01dac2c');
-INSERT INTO "marks" VALUES('writing',3,'1',2,915200116.334795,'repeated','ask a new Author Task(input=''checkpoint'', id=None)');
+INSERT INTO "marks" VALUES('resumed',3,'0',2,915201123.062181,'repeated','ask /moody Charge(cents=1, currency=''EUR'')');
+INSERT INTO "marks" VALUES('writing',3,'',2,915201123.3792641,'takeover','by 4e9fc5066633');
+INSERT INTO "marks" VALUES('writing',3,'1',2,915201123.403029,'repeated','ask a new Author Task(input=''checkpoint'', id=None)');
 CREATE TABLE migrations (
     migration bigint,
     statement bigint,
     PRIMARY KEY (migration, statement)
 ) WITHOUT ROWID;
-INSERT INTO "migrations" VALUES(1,40);
+INSERT INTO "migrations" VALUES(1,44);
 CREATE TABLE outbox (
     sender text ,
     receiver text ,
@@ -194,12 +196,12 @@ CREATE TABLE outbox (
     state text DEFAULT 'waiting',
     PRIMARY KEY (sender, receiver, version, n)
 );
-INSERT INTO "outbox" VALUES('account/ada','/virtual/released_features.Reader/ill',1,0,'19bcb4bf92c5499097ba79421b05072b',915200116.3870549,'["virtual", "released_features.Reader", "released_features:Reader"]','["/virtual/released_features.Reader/ill","poison",{"id":"19bcb4bf92c5499097ba79421b05072b","correlation_id":"first","priority":null,"cancellation":null,"headers":{}},null]',1,'1 attempts have failed, the last with ValueError: poison in deployment 2','set_aside');
-INSERT INTO "outbox" VALUES('account/ada','/virtual/released_features.Reader/one',1,1,'bd00c27083b6490d8e6dbd4693c8779a',915200116.3870549,'["virtual", "released_features.Reader", "released_features:Reader"]','["/virtual/released_features.Reader/one","for a virtual actor",{"id":"bd00c27083b6490d8e6dbd4693c8779a","correlation_id":"first","priority":null,"cancellation":null,"headers":{}},null]',0,'ConnectionError','waiting');
-INSERT INTO "outbox" VALUES('account/ada','/reader',1,2,'e8717942d2ef45de97b494fe13364aab',915200116.3870549,'["actor", "/reader", ""]','["/reader","for a spawned actor",{"id":"e8717942d2ef45de97b494fe13364aab","correlation_id":"first","priority":null,"cancellation":null,"headers":{}},null]',0,'ConnectionError','waiting');
-INSERT INTO "outbox" VALUES('account/ada','/reader',1,3,'a263ab8b34574383815713e93f2d1444',915200116.3870549,'["actor", "/reader", ""]','["/reader","for a topic",{"id":"a263ab8b34574383815713e93f2d1444","correlation_id":"first","priority":null,"cancellation":null,"headers":{"topic":"notes","key":null}},null]',0,'','waiting');
-INSERT INTO "outbox" VALUES('account/ada','topic notes',1,4,'5138b6fa0b244e7eb9d1efc1d8e39c88',915200116.3870549,'["topic", "notes", "released_features:Account"]','["for a topic",null,["/virtual/account/ada","/reader"]]',0,'ConnectionError','waiting');
-INSERT INTO "outbox" VALUES('account/ada','program noted',1,5,'from the outbox',915200116.3870549,'["program", "noted", ""]','["from the outbox",["noted","noted(''for a run'')","1b7afc0d8ad31a8e","[\"9c7f7e8ce026442a9f0ebf33f3e342b3\",[\"for a run\"],{},{}]"]]',0,'ConnectionError','waiting');
+INSERT INTO "outbox" VALUES('account/ada','/virtual/released_features.Reader/ill',1,0,'5bed489a97f84f039bd232b3e6d1226a',915201123.4731391,'["virtual", "released_features.Reader", "released_features:Reader"]','["/virtual/released_features.Reader/ill","poison",{"id":"5bed489a97f84f039bd232b3e6d1226a","correlation_id":"first","priority":null,"cancellation":null,"headers":{}},null]',1,'1 attempts have failed, the last with ValueError: poison in deployment 2','set_aside');
+INSERT INTO "outbox" VALUES('account/ada','/virtual/released_features.Reader/one',1,1,'38ac6691f4f948aea1cc27a0fbade6db',915201123.4731391,'["virtual", "released_features.Reader", "released_features:Reader"]','["/virtual/released_features.Reader/one","for a virtual actor",{"id":"38ac6691f4f948aea1cc27a0fbade6db","correlation_id":"first","priority":null,"cancellation":null,"headers":{}},null]',0,'ConnectionError','waiting');
+INSERT INTO "outbox" VALUES('account/ada','/reader',1,2,'393f92e330c54435b79324206b2a2be5',915201123.4731391,'["actor", "/reader", ""]','["/reader","for a spawned actor",{"id":"393f92e330c54435b79324206b2a2be5","correlation_id":"first","priority":null,"cancellation":null,"headers":{}},null]',0,'ConnectionError','waiting');
+INSERT INTO "outbox" VALUES('account/ada','/reader',1,3,'d63a7ae31c43442e9d2d80f78419f2d5',915201123.4731391,'["actor", "/reader", ""]','["/reader","for a topic",{"id":"d63a7ae31c43442e9d2d80f78419f2d5","correlation_id":"first","priority":null,"cancellation":null,"headers":{"topic":"notes","key":null}},null]',0,'','waiting');
+INSERT INTO "outbox" VALUES('account/ada','topic notes',1,4,'b8d208ff043247a692a71e7f2aaa3e11',915201123.4731391,'["topic", "notes", "released_features:Account"]','["for a topic",null,["/virtual/account/ada","/reader"]]',0,'ConnectionError','waiting');
+INSERT INTO "outbox" VALUES('account/ada','program noted',1,5,'from the outbox',915201123.4731391,'["program", "noted", ""]','["from the outbox",["noted","noted(''for a run'')","1b7afc0d8ad31a8e","[\"4cd23bc45619492fb0b9e26f3e76ff22\",[\"for a run\"],{},{}]"]]',0,'ConnectionError','waiting');
 CREATE TABLE progress (
     run text ,
     n bigint,
@@ -211,7 +213,7 @@ CREATE TABLE progress (
     PRIMARY KEY (run, n)
 );
 INSERT INTO "progress" VALUES('patched',1,13,0,1,'	0	','{"done":1}');
-INSERT INTO "progress" VALUES('patched',2,43,0,2,'98a7414ea19b79b1	1	','"of a step"');
+INSERT INTO "progress" VALUES('patched',2,43,0,2,'2aac829e6cc8bbf9	1	','"of a step"');
 CREATE TABLE replicas (
     name text PRIMARY KEY,
     expires float8 NOT NULL,
@@ -228,7 +230,7 @@ CREATE TABLE replies (
     body text,
     PRIMARY KEY (name, id)
 );
-INSERT INTO "replies" VALUES('account/ada','first',915200116.3870549,'Add 9f1ba57fa7b346ac','{"$ok":5}');
+INSERT INTO "replies" VALUES('account/ada','first',915201123.4731391,'Add 9f1ba57fa7b346ac','{"$ok":5}');
 CREATE TABLE requests (
     n INTEGER PRIMARY KEY AUTOINCREMENT,
     run text  NOT NULL,
@@ -250,8 +252,8 @@ CREATE TABLE rests (
     limit_name text ,
     usable_at float8
 );
-INSERT INTO "rests" VALUES(1,'rate',915203715.9939499);
-INSERT INTO "rests" VALUES(2,'rate',915203716.164494);
+INSERT INTO "rests" VALUES(1,'rate',915204722.7966781);
+INSERT INTO "rests" VALUES(2,'rate',915204723.144007);
 CREATE TABLE rounds (
     run text  PRIMARY KEY,
     program text,
@@ -265,7 +267,7 @@ CREATE TABLE rounds (
     failed_at float8,
     failure text DEFAULT ''
 );
-INSERT INTO "rounds" VALUES('rounds','in_rounds','in_rounds()','02c7652d4d73760a','["",[],{},{}]','',1,2,1,915200116.4139681,'str: of a round');
+INSERT INTO "rounds" VALUES('rounds','in_rounds','in_rounds()','02c7652d4d73760a','["",[],{},{}]','',1,2,1,915201123.5213239,'str: of a round');
 CREATE TABLE runs (
     id text  PRIMARY KEY,
     program text,
@@ -291,27 +293,27 @@ CREATE TABLE runs (
     next_round text,
     format bigint NOT NULL DEFAULT 6
 );
-INSERT INTO "runs" VALUES('parent','parent','parent()','6e1a161d0daa29e0','running',915200115.7925279,915200115.7925279,0,'','','',NULL,3,0.0,'',0,0,2,2,0,0,NULL,6);
-INSERT INTO "runs" VALUES('yearly','yearly','yearly()','2c5e02f48c148259','running',915200115.7998531,915200115.7998531,0,'','','',NULL,3,0.0,'',0,0,1,1,0,0,NULL,6);
-INSERT INTO "runs" VALUES('independent','waiting','waiting()','31ab85a061e50c1b','running',915200115.804409,915200115.804409,0,'','','',NULL,4,0.0,'',0,0,0,0,0,0,NULL,6);
-INSERT INTO "runs" VALUES('cleaning','cleaning','cleaning()','9298e2d73edcb3bc','running',915200115.816272,915200115.816272,0,'','','',NULL,3,0.0,'',0,0,1,1,0,0,NULL,6);
-INSERT INTO "runs" VALUES('parent/5376d3bb/1','noted','noted(''child'')','9318d3dd92ed3757','succeeded',915200115.824388,915200115.9872179,0,'','','',NULL,2,NULL,'',0,0,0,0,0,0,NULL,6);
-INSERT INTO "runs" VALUES('failing_cleanup','failing_cleanup','failing_cleanup()','ff17a31447b6c9d7','running',915200115.8246081,915200116.0849929,0,'','','',NULL,6,0.0,'',0,0,0,0,0,0,NULL,6);
-INSERT INTO "runs" VALUES('writing','writing','writing()','7a65d40de57b4691','running',915200115.8443949,915200115.8443949,0,'','','',NULL,4,0.0,'',0,0,0,0,0,0,NULL,6);
-INSERT INTO "runs" VALUES('retrying','retrying','retrying()','947b747b65ef9db1','running',915200115.8563609,915200115.8563609,0,'','','',NULL,3,0.0,'',0,0,0,0,0,0,NULL,6);
-INSERT INTO "runs" VALUES('impatient','impatient','impatient()','9f3ba0cb430f9c56','running',915200115.972857,915200116.3455181,0,'','','',NULL,3,0.0,'',0,0,1,1,0,0,NULL,6);
-INSERT INTO "runs" VALUES('resumed','resumed','resumed()','6717ce105ba7d817','stuck',915200115.975347,915200116.109601,0,'its step `raise_at_first` has raised DeclinedError: code 1; fix the cause and resume the run, or fail the run','','{"event":3,"cause":"its step `raise_at_first` has raised DeclinedError: code 1","way_out":"fix the cause and resume the run, or fail the run","body":"{\"$died\":{\"$released_runs:DeclinedError\":{\"!args\":[\"code 1\"],\".code\":1,\"!notes\":[\"in /service/call#2: call raise_at_first(1)\",\"Raised at (most recent call last):\\n  File \\\"tests/support/released_runs.py\\\", line 333, in raise_at_first\",\"in step(program): call raise_at_first(1)\",\"Raised at (most recent call last):\\n  File \\\"tests/support/released_features.py\\\", line 313, in resumed\\n  File \\\"tests/support/released_runs.py\\\", line 333, in raise_at_first\"]}}}","traceback":"Traceback (most recent call last):\n  File \"tests/support/released_features.py\", line 313, in resumed\n    yield from free_call(raise_at_first, 1)\n  File \"tests/support/released_runs.py\", line 333, in raise_at_first\n    raise DeclinedError(1)\nreleased_runs.DeclinedError: code 1\nin /service/call#2: call raise_at_first(1)\nin step(program): call raise_at_first(1)","position":"1","step":"call raise_at_first(1)","key":"resumed/d96f6280/1","retry_position":"","is_interruptible":true,"is_resumable":true,"limits":[],"children":[],"is_in_cleanup":false}',NULL,6,NULL,'a495d01dac2c',0,0,0,0,0,0,NULL,6);
-INSERT INTO "runs" VALUES('limited','limited','limited()','38a3a2eeca68cfa7','running',915200115.977284,915200115.977284,0,'','','',NULL,3,0.0,'',0,0,0,0,0,0,NULL,6);
-INSERT INTO "runs" VALUES('other steps','other_steps','other_steps()','f6090a8f4bfc4d2f','succeeded',915200115.981041,915200116.021138,0,'','','',NULL,1,NULL,'',0,0,0,0,0,0,NULL,6);
-INSERT INTO "runs" VALUES('failed child','declining','declining()','1ff9c0206d123e9b','failed',915200115.9974799,915200116.016356,0,'str: declined','','',NULL,2,NULL,'',0,0,0,0,0,0,NULL,6);
-INSERT INTO "runs" VALUES('child','waiting','waiting()','31ab85a061e50c1b','running',915200116.028743,915200116.028743,0,'','','',NULL,4,0.0,'',0,0,0,0,0,0,NULL,6);
-INSERT INTO "runs" VALUES('patched','patched','patched(is_first=True)','61305ed62462cfdc','running',915200116.0289481,915200116.0289481,1,'','','',NULL,3,0.0,'',0,0,4,4,0,0,NULL,6);
-INSERT INTO "runs" VALUES('child of a cleanup','waiting','waiting()','31ab85a061e50c1b','running',915200116.08481,915200116.08481,0,'','','',NULL,4,0.0,'',0,0,0,0,0,0,NULL,6);
-INSERT INTO "runs" VALUES('in line','limited','limited()','38a3a2eeca68cfa7','running',915200116.1477301,915200116.1477301,0,'','','',NULL,3,0.0,'',0,0,0,0,0,0,NULL,6);
-INSERT INTO "runs" VALUES('edited','edited','edited()','0cdf058e5b016fde','stuck',915200116.2056251,915200116.3415401,0,'at event 1 its journal has `call effect(''right'')`, but this code begins `call effect(''wrong'')`; restore the code, and put the change behind free_patched; if the code is unchanged, it may read a clock, random numbers or a database outside of a step, so use free_now, free_random, free_uuid or a step; or it may depend on the order of a set, which differs between processes, so use sorted(...); if the values are equal, check that the codec encodes Money as it did before','{"position":"0","stored":"`call effect(''right'')`","found":"begins `call effect(''wrong'')`","misfit":"at event 1 its journal has `call effect(''right'')`, but this code begins `call effect(''wrong'')`; restore the code, and put the change behind free_patched; if the code is unchanged, it may read a clock, random numbers or a database outside of a step, so use free_now, free_random, free_uuid or a step; or it may depend on the order of a set, which differs between processes, so use sorted(...); if the values are equal, check that the codec encodes Money as it did before","misfit_by":"a495d01dac2c"}','',NULL,5,NULL,'a495d01dac2c',0,0,1,0,0,0,NULL,6);
-INSERT INTO "runs" VALUES('rounds','in_rounds','in_rounds()','02c7652d4d73760a','running',915200116.4139681,915200116.4139681,1,'','','',NULL,2,0.0,'',0,0,2,2,0,1,'if_read',6);
-INSERT INTO "runs" VALUES('not begun','waiting','waiting()','31ab85a061e50c1b','running',915200116.466655,915200116.466655,0,'','','',NULL,0,915200116.466655,'',0,0,0,0,0,0,NULL,6);
-INSERT INTO "runs" VALUES('terminated','waiting','waiting()','31ab85a061e50c1b','cancelled',915200116.467443,915200116.4726739,0,'it was terminated, without its cleanup','','',NULL,1,NULL,'',0,0,0,0,0,0,NULL,6);
+INSERT INTO "runs" VALUES('parent','parent','parent()','6e1a161d0daa29e0','running',915201121.9133411,915201121.9133411,0,'','','',NULL,3,0.0,'',0,0,2,2,0,0,NULL,6);
+INSERT INTO "runs" VALUES('yearly','yearly','yearly()','2c5e02f48c148259','running',915201121.9248509,915201121.9248509,0,'','','',NULL,3,0.0,'',0,0,1,1,0,0,NULL,6);
+INSERT INTO "runs" VALUES('independent','waiting','waiting()','31ab85a061e50c1b','running',915201121.9256389,915201121.9256389,0,'','','',NULL,4,0.0,'',0,0,0,0,0,0,NULL,6);
+INSERT INTO "runs" VALUES('cleaning','cleaning','cleaning()','9298e2d73edcb3bc','running',915201121.9422729,915201121.9422729,0,'','','',NULL,5,0.0,'',0,0,1,1,0,0,NULL,6);
+INSERT INTO "runs" VALUES('parent/08b95b1d/1','noted','noted(''child'')','9318d3dd92ed3757','succeeded',915201121.94665,915201122.6244061,0,'','','',NULL,2,NULL,'',0,0,0,0,0,0,NULL,6);
+INSERT INTO "runs" VALUES('failing_cleanup','failing_cleanup','failing_cleanup()','ff17a31447b6c9d7','running',915201121.9468811,915201123.032047,0,'','','',NULL,6,0.0,'',0,0,0,0,0,0,NULL,6);
+INSERT INTO "runs" VALUES('writing','writing','writing()','7a65d40de57b4691','running',915201121.9677961,915201121.9677961,0,'','','',NULL,4,0.0,'',0,0,0,0,0,0,NULL,6);
+INSERT INTO "runs" VALUES('retrying','retrying','retrying()','947b747b65ef9db1','running',915201121.9820089,915201121.9820089,0,'','','',NULL,3,0.0,'',0,0,0,0,0,0,NULL,6);
+INSERT INTO "runs" VALUES('impatient','impatient','impatient()','9f3ba0cb430f9c56','running',915201122.470892,915201123.4385669,0,'','','',NULL,3,0.0,'',0,0,1,1,0,0,NULL,6);
+INSERT INTO "runs" VALUES('resumed','resumed','resumed()','6717ce105ba7d817','stuck',915201122.607419,915201123.0895159,0,'its step `raise_at_first` has raised DeclinedError: code 1; fix the cause and resume the run, or fail the run','','{"event":3,"cause":"its step `raise_at_first` has raised DeclinedError: code 1","way_out":"fix the cause and resume the run, or fail the run","body":"{\"$died\":{\"$released_runs:DeclinedError\":{\"!args\":[\"code 1\"],\".code\":1,\"!notes\":[\"in /service/call#2: call raise_at_first(1)\",\"Raised at (most recent call last):\\n  File \\\"tests/support/released_runs.py\\\", line 333, in raise_at_first\",\"in step(program): call raise_at_first(1)\",\"Raised at (most recent call last):\\n  File \\\"tests/support/released_features.py\\\", line 313, in resumed\\n  File \\\"tests/support/released_runs.py\\\", line 333, in raise_at_first\"]}}}","traceback":"Traceback (most recent call last):\n  File \"tests/support/released_features.py\", line 313, in resumed\n    yield from free_call(raise_at_first, 1)\n  File \"tests/support/released_runs.py\", line 333, in raise_at_first\n    raise DeclinedError(1)\nreleased_runs.DeclinedError: code 1\nin /service/call#2: call raise_at_first(1)\nin step(program): call raise_at_first(1)","position":"1","step":"call raise_at_first(1)","key":"resumed/153cb2a6/1","retry_position":"","is_interruptible":true,"is_resumable":true,"limits":[],"children":[],"is_in_cleanup":false}',NULL,6,NULL,'4e9fc5066633',0,0,0,0,0,0,NULL,6);
+INSERT INTO "runs" VALUES('limited','limited','limited()','38a3a2eeca68cfa7','running',915201122.6371739,915201122.6371739,0,'','','',NULL,3,0.0,'',0,0,0,0,0,0,NULL,6);
+INSERT INTO "runs" VALUES('other steps','other_steps','other_steps()','f6090a8f4bfc4d2f','succeeded',915201122.71981,915201122.9409421,0,'','','',NULL,2,NULL,'',0,0,0,0,0,0,NULL,6);
+INSERT INTO "runs" VALUES('failed child','declining','declining()','1ff9c0206d123e9b','failed',915201122.753891,915201122.8337679,0,'str: declined','','',NULL,2,NULL,'',0,0,0,0,0,0,NULL,6);
+INSERT INTO "runs" VALUES('child','waiting','waiting()','31ab85a061e50c1b','running',915201122.8961949,915201122.8961949,0,'','','',NULL,4,0.0,'',0,0,0,0,0,0,NULL,6);
+INSERT INTO "runs" VALUES('patched','patched','patched(is_first=True)','61305ed62462cfdc','running',915201122.9449589,915201122.9449589,1,'','','',NULL,3,0.0,'',0,0,4,4,0,0,NULL,6);
+INSERT INTO "runs" VALUES('child of a cleanup','waiting','waiting()','31ab85a061e50c1b','running',915201123.0529461,915201123.0529461,0,'','','',NULL,4,0.0,'',0,0,0,0,0,0,NULL,6);
+INSERT INTO "runs" VALUES('in line','limited','limited()','38a3a2eeca68cfa7','running',915201123.109442,915201123.109442,0,'','','',NULL,3,0.0,'',0,0,0,0,0,0,NULL,6);
+INSERT INTO "runs" VALUES('edited','edited','edited()','0cdf058e5b016fde','stuck',915201123.1850071,915201123.454819,0,'at event 1 its journal has `call effect(''right'')`, but this code begins `call effect(''wrong'')`; restore the code, and put the change behind free_patched; if the code is unchanged, it may read a clock, random numbers or a database outside of a step, so use free_now, free_random, free_uuid or a step; or it may depend on the order of a set, which differs between processes, so use sorted(...); if the values are equal, check that the codec encodes Money as it did before','{"position":"0","stored":"`call effect(''right'')`","found":"begins `call effect(''wrong'')`","misfit":"at event 1 its journal has `call effect(''right'')`, but this code begins `call effect(''wrong'')`; restore the code, and put the change behind free_patched; if the code is unchanged, it may read a clock, random numbers or a database outside of a step, so use free_now, free_random, free_uuid or a step; or it may depend on the order of a set, which differs between processes, so use sorted(...); if the values are equal, check that the codec encodes Money as it did before","misfit_by":"4e9fc5066633"}','',NULL,5,NULL,'4e9fc5066633',0,0,1,0,0,0,NULL,6);
+INSERT INTO "runs" VALUES('rounds','in_rounds','in_rounds()','02c7652d4d73760a','running',915201123.5213239,915201123.5213239,1,'','','',NULL,2,0.0,'',0,0,2,2,0,1,'if_read',6);
+INSERT INTO "runs" VALUES('not begun','waiting','waiting()','31ab85a061e50c1b','running',915201123.5712709,915201123.5712709,0,'','','',NULL,0,915201123.5712709,'',0,0,0,0,0,0,NULL,6);
+INSERT INTO "runs" VALUES('terminated','waiting','waiting()','31ab85a061e50c1b','cancelled',915201123.575733,915201123.58845,0,'it was terminated, without its cleanup','','',NULL,1,NULL,'',0,0,0,0,0,0,NULL,6);
 CREATE TABLE service (
     id bigint PRIMARY KEY,
     name text NOT NULL
@@ -325,7 +327,7 @@ CREATE TABLE signal_keys (
     at float8,
     PRIMARY KEY (run, key)
 ) WITHOUT ROWID;
-INSERT INTO "signal_keys" VALUES('patched','first','item',1,915200116.0363569);
+INSERT INTO "signal_keys" VALUES('patched','first','item',1,915201122.9603541);
 CREATE TABLE terminations (
     owner text,
     run text ,
@@ -342,8 +344,8 @@ CREATE TABLE tickets (
     usable_at float8,
     granted_by text
 );
-INSERT INTO "tickets" VALUES(2,'limited/38231ef2/3','single','limited',915200116.003046,0.0,NULL);
-INSERT INTO "tickets" VALUES(4,'in line/06913181/3','single','in line',915200116.1754179,NULL,NULL);
+INSERT INTO "tickets" VALUES(2,'limited/88ef826b/3','single','limited',915201122.88499,0.0,NULL);
+INSERT INTO "tickets" VALUES(4,'in line/9f08bdf6/3','single','in line',915201123.1565011,NULL,NULL);
 CREATE INDEX runs_due ON runs (wake)
     WHERE owner IS NULL AND wake IS NOT NULL AND epoch > first_epoch;
 CREATE INDEX runs_new ON runs (wake)
@@ -355,15 +357,19 @@ CREATE INDEX runs_owned ON runs (owner) WHERE owner IS NOT NULL;
 CREATE INDEX runs_by_start ON runs (started, id);
 CREATE INDEX runs_by_state ON runs (state, started, id);
 CREATE INDEX runs_by_program ON runs (program, state, started, id);
+CREATE INDEX inbox_internal ON inbox ((run || ''))
+    WHERE CASE WHEN n <= 0 OR kind = 'signal' AND substr(key, 1, 1) <> '	' THEN 0 ELSE 1 END = 1;
+CREATE INDEX inbox_by_name ON inbox ((run || ''), key, n)
+    WHERE kind = 'signal' AND substr(key, 1, 1) <> '	';
 CREATE INDEX requests_of_run ON requests (run, n)
     WHERE error IS NULL;
 CREATE INDEX requests_line ON requests (kind, n)
     WHERE error IS NULL;
 CREATE UNIQUE INDEX requests_start ON requests (run)
-    WHERE kind = 'start' AND error IS NULL;
+    WHERE CASE WHEN error IS NULL THEN kind END = 'start';
 CREATE INDEX rounds_failed ON rounds (failed_at)
     WHERE failed_at IS NOT NULL;
-CREATE INDEX children_of_parent ON children (parent);
+CREATE INDEX children_of_parent ON children (parent, is_awaited);
 CREATE INDEX limits_idle ON limits (idle_at)
     WHERE idle_at IS NOT NULL;
 CREATE INDEX tickets_line ON tickets (limit_name, n)
@@ -375,6 +381,9 @@ CREATE INDEX rests_by_end ON rests (limit_name, usable_at);
 CREATE INDEX actors_by_kind ON actors (kind, id);
 CREATE INDEX replies_at ON replies (at);
 CREATE INDEX outbox_by_id ON outbox (id);
+CREATE INDEX channels_by_expiry
+    ON channels (needs, expires, sender, receiver);
+CREATE INDEX channels_by_holder ON channels (holder);
 DELETE FROM "sqlite_sequence";
 INSERT INTO "sqlite_sequence" VALUES('tickets',4);
 INSERT INTO "sqlite_sequence" VALUES('rests',2);
