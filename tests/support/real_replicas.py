@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple, TypeVar
 import replica_launcher
 from blocking_programs import BLOCKING
 from faulty_network import FaultyNetwork
+from office_programs import OFFICE
 from progress_writers import write_stages
 from replica_launcher import Settings
 from replica_programs import NEW_RELEASE, PACKERS, PARCELS, Note, Receipt, Tally, add, order
@@ -132,7 +133,7 @@ class Cluster:
         self.url: Final = url
         self.notes: Final = notes
         self.client: Final = Durable(
-            system, url, [*NEW_RELEASE, *JOBS, *BLOCKING, write_stages], actors=[Tally]
+            system, url, [*NEW_RELEASE, *JOBS, *BLOCKING, *OFFICE, write_stages], actors=[Tally]
         )
         self._launcher = launcher
         self._exits = exits

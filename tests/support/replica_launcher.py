@@ -18,6 +18,7 @@ from importlib import import_module
 from typing import NamedTuple, NoReturn
 
 from blocking_programs import BLOCKING, add_slow_handlers, start_callers
+from office_programs import OFFICE
 from progress_writers import Scribe, write_stages
 from replica_programs import CLOCKS, FOLDER_VARIABLE, NEW_RELEASE, OLD_RELEASE, Tally, note
 from tenant_jobs import JOBS, jobs_named
@@ -72,7 +73,7 @@ async def serve(settings: Settings) -> None:
     durable = Durable(
         system,
         settings.url,
-        [*programs, *JOBS, *BLOCKING, write_stages],
+        [*programs, *JOBS, *BLOCKING, *OFFICE, write_stages],
         only=jobs_named(settings.only),
         actors=[Tally, Scribe],
         store=settings.store,
