@@ -29,7 +29,6 @@ from effactor_interpreters.durable.interpreter import listed_status
 from effactor_interpreters.durable.programs import ProgramCall
 from effactor_interpreters.durable.sql import admission, commands, request_table
 from effactor_interpreters.durable.sql.admitter import Admitter
-from effactor_interpreters.storage import postgres
 
 if TYPE_CHECKING:
     from collections.abc import AsyncGenerator, Awaitable, Callable
@@ -260,13 +259,13 @@ async def test_a_call_costs_the_transaction_few_statements(
 
 def record_statements(monkeypatch: pytest.MonkeyPatch) -> list[str]:
     statements: list[str] = []
-    fetch = postgres._fetch  # pyright: ignore[reportPrivateUsage]
+    fetch = asyncpg.Connection.fetch
 
-    def recording(connection: Any, sql: str, *more: Any) -> Any:
+    def recording(connection: Any, sql: str, *values: Any, **options: Any) -> Any:
         statements.append(sql)
-        return fetch(connection, sql, *more)
+        return fetch(connection, sql, *values, **options)
 
-    monkeypatch.setattr(postgres, "_fetch", recording)
+    monkeypatch.setattr(asyncpg.Connection, "fetch", recording)
     return statements
 
 

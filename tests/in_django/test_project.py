@@ -18,7 +18,7 @@ from urllib.parse import urlsplit
 import httpx
 import pytest
 from fragments import file_of
-from race_sessions import table_in
+from race_sessions import kinds_in, table_in
 from sessions import ENVIRONMENT, plugin_options
 from waiting import TIMEOUT, block_until
 
@@ -174,6 +174,22 @@ def test_views_that_start_and_signal_runs_are_raced(project: Project, postgres_u
     row = r"\ndata +POST /orders/{order}/once twice .*effactor.effactor_inbox"
     assert re.search(row, table_in(output))
     assert "2 pairs raced: 1 data, 1 ok (2 of 2 operations)" in output
+
+
+def test_views_that_leave_requests_are_compared_by_what_their_requests_do(
+    project: Project, postgres_url: str
+) -> None:
+    project.use(postgres(postgres_url))
+    server, _, name = postgres_url.rpartition("/")
+    output = run_tests(project, "of_atomic_views.py", f"--races={server}/test_{name}", status=1)
+    assert kinds_in(output, only="twice") == {
+        "POST /orders/{order}/if-running twice": "ok",
+        "POST /orders/{order}/start-again twice": "ok",
+        "POST /orders/{order}/add/{cents} twice": "ok",
+        "POST /orders/{order}/start-once twice": "data",
+    }
+    assert "effactor.effactor_runs has 1 row more" in output
+    assert "effactor_requests has" not in output
 
 
 @pytest.mark.process

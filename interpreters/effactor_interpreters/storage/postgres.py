@@ -46,13 +46,13 @@ from effactor_interpreters.storage.postgres_schema import (
 )
 from effactor_interpreters.storage.schema import check_format, missing_changes, not_migrated_message
 from effactor_interpreters.storage.transactions import execute
-from effactor_interpreters.storage.user_connections import OfAsyncpg, UserConnection
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
     from effactor_interpreters.storage.postgres_pool import AsyncpgConnection
     from effactor_interpreters.storage.transactions import Row, Statement, Transaction
+    from effactor_interpreters.storage.user_connections import UserConnection
 
 A = TypeVar("A")
 
@@ -405,29 +405,16 @@ class PostgresDatabase:
         if self._identity is None:
             await self._check_tables()
         try:
-            return await self._run_within(connection, self._in_these_tables(make()))
-        except _DriverError as error:
-            sqlstate: str | None = error.sqlstate
-            reason = error.reason
+            return await connection.run(self.schema, self._in_these_tables(make()))
         except Exception as error:
             # Detect missing tables from the error. Checking the catalog beforehand would cost about
             # a third of the call's time.
             sqlstate = sqlstate_of(error) or sqlstate_of(error.__cause__)
             if sqlstate != NO_TABLE and not self._needs_migration(sqlstate):
                 raise
-            reason = str(error)
         if self._needs_migration(sqlstate):
             raise StoreFailed(self.path, self._migration_advice())
-        if sqlstate == NO_TABLE:
-            raise self._other_tables()
-        raise StoreFailed(self.path, reason)
-
-    async def _run_within(self, connection: UserConnection, transaction: Transaction[A]) -> A:
-        if not isinstance(connection, OfAsyncpg):
-            return await connection.run(self.schema, transaction)
-        driver = connection.in_transaction()
-        async with driver.transaction():
-            return await _run(driver, self.schema, transaction)
+        raise self._other_tables()
 
     def _in_these_tables(self, transaction: Transaction[A]) -> Transaction[A]:
         rows = yield from execute("SELECT identity FROM effactor_format")

@@ -201,19 +201,44 @@ def _run(
 
 @final
 class OfAsyncpg:
-    """Wraps an asyncpg connection, which `PostgresDatabase` can use without translation."""
+    """Wraps an asyncpg connection.
+
+    We create the savepoint with plain SQL, because asyncpg's `transaction()` refuses a transaction
+    that the user has begun with plain SQL.
+    """
 
     def __init__(self, connection: AsyncpgConnection) -> None:
-        self.connection: AsyncpgConnection = connection
+        self._connection = connection
 
-    def in_transaction(self) -> AsyncpgConnection:
-        """Return the connection, or raise `ValueError` if it has no open transaction."""
-        if not self.connection.is_in_transaction():
+    async def run(self, schema: str, transaction: Transaction[A]) -> A:
+        """Run *transaction* in a savepoint of the user's transaction."""
+        if not self._connection.is_in_transaction():
             raise ValueError(
                 'connection has no open transaction; use it inside of "async with '
                 'connection.transaction()"'
             )
-        return self.connection
+        await self._connection.execute(_SAVEPOINT)
+        try:
+            outcome = await self._run_statements(schema, transaction)
+        except BaseException:
+            if not self._connection.is_closed():
+                await self._connection.execute(f"ROLLBACK TO {_SAVEPOINT}; RELEASE {_SAVEPOINT}")
+            raise
+        await self._connection.execute(f"RELEASE {_SAVEPOINT}")
+        return outcome
+
+    async def _run_statements(self, schema: str, transaction: Transaction[A]) -> A:
+        try:
+            statement = next(transaction)
+            while True:
+                sql = in_schema(schema, statement.sql)
+                rows: list[Row] = []
+                for values in statement.values, *statement.more_values:
+                    rows += await self._connection.fetch(sql, *values)
+                statement = transaction.send(rows)
+        except StopIteration as end:
+            outcome: A = end.value
+            return outcome
 
 
 # ---------------------------------------------------------------- SQLAlchemy
@@ -374,4 +399,19 @@ class TakesConnections(Protocol):
         self, connection: UserConnection, make: Callable[[], Transaction[A]]
     ) -> A:
         """Run our statements inside the transaction that is open on a user's connection."""
+        ...
+
+
+@runtime_checkable
+class FollowsCommits(Protocol):
+    """The simulated replacement of Postgres, which learns of each commit of a user at once.
+
+    Attributes:
+        after_commit: Is called when a user's transaction has committed rows of `effactor_requests`.
+    """
+
+    after_commit: Callable[[], None]
+
+    def write_now(self, make: Callable[[], Transaction[A]]) -> A:
+        """Commit a transaction within the current step of the simulation."""
         ...

@@ -39,6 +39,9 @@ _LOCK_OLDEST: Final = f"""
     SELECT {_COLUMNS} FROM effactor_requests WHERE run {{IN $1}} AND n <= $2 AND error IS NULL
     ORDER BY n LIMIT {BATCH_SIZE} {{FOR_UPDATE}}
 """  # noqa: S608 - of constants
+_LOCK_ALL: Final = f"""
+    SELECT {_COLUMNS} FROM effactor_requests WHERE error IS NULL ORDER BY n {{FOR_UPDATE}}
+"""  # noqa: S608 - of constants
 _LOCK_ONE: Final = f"""
     SELECT {_COLUMNS} FROM effactor_requests WHERE n = $1 AND error IS NULL {{FOR_UPDATE}}
 """  # noqa: S608 - of constants
@@ -101,6 +104,11 @@ def admit(runs: Sequence[str], last: int) -> Transaction[Admitted]:
 def admit_one(number: int) -> Transaction[Admitted]:
     """Admit one request. The earlier requests of its run must have been admitted."""
     return (yield from _admit((yield from execute(_LOCK_ONE, number))))
+
+
+def admit_all() -> Transaction[Admitted]:
+    """Admit all requests at once. This is for tests, in which nobody competes for the locks."""
+    return (yield from _admit((yield from execute(_LOCK_ALL))))
 
 
 def set_aside(number: int, error: str) -> Transaction[list[SetAside]]:

@@ -30,6 +30,7 @@ if TYPE_CHECKING:
 
     from effactor_interpreters.storage.database import Database
     from effactor_interpreters.storage.transactions import Transaction
+    from effactor_interpreters.storage.user_connections import FollowsCommits
 
 # How many signals we admit between two batches of starts. Each may need its own transaction.
 _SIGNALS_PER_PASS: Final = 20
@@ -63,13 +64,22 @@ _READ_ARRIVALS: Final = f"""
 """  # noqa: S608 - of constants
 
 
+def admit_at_each_commit(database: FollowsCommits) -> None:
+    """Let a simulation admit requests in the step that commits them, so that none ever waits."""
+
+    def admit() -> None:
+        admission.report(database.write_now(admission.admit_all).set_aside)
+
+    database.after_commit = admit
+
+
 @final
 class Admitter:
     """Admits the requests in one database.
 
     Attributes:
         is_needed: Whether requests can wait in this database. SQLite takes no `connection=`, and a
-            simulation performs each request at its commit.
+            simulation admits each request at its commit.
     """
 
     def __init__(self, database: Database) -> None:

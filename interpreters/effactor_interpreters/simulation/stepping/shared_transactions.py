@@ -1,11 +1,19 @@
 """`SimulatedPostgres`: keep durable runs in memory, while `connection=` uses a real Postgres.
 
-The writes of `start` and `signal` wait here until the user's transaction commits. The server tells
-us which writes have committed: each write sends a notification in the user's transaction. Postgres
-delivers the notifications exactly at the commit, and drops those from a savepoint that was rolled
-back.
+As in production, `start` and `signal` only insert a request, which is admitted after the commit.
+Here the request's row waits outside of the table until the user's transaction commits. The server
+tells us which calls have committed: each call sends a notification in the user's transaction.
+Postgres delivers the notifications exactly at the commit, and drops those from a savepoint that was
+rolled back.
 
-Invariant: the writes are applied in the same step as the commit, so no crash can come in between.
+Invariants:
+
+* The rows are inserted and admitted in the same step as the commit, so no crash can come in
+  between.
+* A second transaction that starts the same id waits for the first. In production it waits at a
+  unique index; here it waits for an advisory lock on the real server.
+
+A call always reads the latest state of the runs, even if its transaction has an older snapshot.
 
 Rejected: hooks in each driver. They would miss a COMMIT in raw SQL, and we would have to track
 savepoints ourselves.
@@ -13,7 +21,6 @@ savepoints ourselves.
 
 from __future__ import annotations
 
-from contextlib import suppress
 from functools import partial
 from itertools import count
 from typing import TYPE_CHECKING, Final, NamedTuple
@@ -22,49 +29,54 @@ from effactor._internal.typevars import A
 from effactor_interpreters.simulation.servers.connections import current_connections
 from effactor_interpreters.simulation.servers.postgres import CHANNEL, PostgresWatchers
 from effactor_interpreters.simulation.stepping.outside import SimulatedDatabase
-from effactor_interpreters.storage.postgres import STATEMENT_TIMEOUT
 from effactor_interpreters.storage.postgres_schema import DEFAULT_SCHEMA
 from effactor_interpreters.storage.sqlite import run_transaction
-from effactor_interpreters.storage.transactions import execute
-from effactor_interpreters.storage.user_connections import OfAsyncpg
+from effactor_interpreters.storage.transactions import execute, lock
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-    from sqlite3 import Connection
+    from collections.abc import Callable, Sequence
 
     from effactor_interpreters.simulation.servers.connections import OpenConnections
     from effactor_interpreters.storage.transactions import Row, Transaction
     from effactor_interpreters.storage.user_connections import UserConnection
 
-# The SQL that we run in the user's transaction for each pending write. It sends the write's number
-# in a NOTIFY, which arrives at commit. It also appends the number to a transaction-local setting,
-# which lists the writes so far. A rollback to a savepoint undoes both.
+# The SQL that we run in the user's transaction for each call. It sends the call's number in a
+# NOTIFY, which arrives at commit. It also appends the number to a transaction-local setting, which
+# lists the calls so far. A rollback to a savepoint undoes both.
 _MARK: Final = """
-    SELECT current_database(),
+    SELECT current_database(), current_setting('transaction_isolation'),
         set_config('effactor.marks', concat(current_setting('effactor.marks', true), ' {0}'), true),
         pg_notify('{1}', '{0}')
 """
+_WITH_SNAPSHOT: Final = frozenset({"repeatable read", "serializable"})
+_FAIL_TO_SERIALIZE: Final = """
+    DO $$ BEGIN
+        RAISE serialization_failure
+        USING MESSAGE = 'could not serialize access due to concurrent update';
+    END $$
+"""
 
 
-class _Write(NamedTuple):
-    """A write to the in-memory store that waits until the user's real transaction commits."""
+class _Request(NamedTuple):
+    """A row of `effactor_requests`. *columns* has all its values, except for its number."""
+
+    run: str
+    kind: str
+    columns: Row
+
+
+class _Call(NamedTuple):
+    """A call of `start` or `signal` that waits until the user's real transaction commits."""
 
     database: SimulatedPostgres
-    make: Callable[[], Transaction[object]]
-
-    def apply(self) -> None:
-        # If this write is a signal, its durable run may have been deleted while we waited for the
-        # commit. Ignore that, since in production the user's open transaction would have blocked
-        # the deletion.
-        with suppress(LookupError):
-            self.database.apply(partial(run_transaction, self.make))
+    requests: Sequence[_Request]
 
 
-class _WaitingWrites:
-    """The writes in one simulated run that wait for a commit, keyed by serial number."""
+class _WaitingCalls:
+    """The calls in one simulated run that wait for a commit, keyed by serial number."""
 
     def __init__(self, connections: OpenConnections) -> None:
-        self.writes: dict[str, _Write] = {}
+        self.calls: dict[str, _Call] = {}
         self.numbers = count(1)
         self.watchers = connections.state(PostgresWatchers).watchers
         for watcher in self.watchers:
@@ -72,55 +84,79 @@ class _WaitingWrites:
         connections.after_transaction.append(self._store_committed)
 
     def _store_committed(self) -> None:
-        for watcher in self.watchers if self.writes else ():
+        for watcher in self.watchers if self.calls else ():
             for number in watcher.take_notifications():
-                if write := self.writes.pop(number, None):
-                    write.apply()
-                    write.database.hints.wake_all()
+                if call := self.calls.pop(number, None):
+                    call.database.write_now(partial(_insert, call.requests))
+                    call.database.after_commit()
+                    call.database.hints.wake_all()
 
     def end(self) -> None:
-        self.writes.clear()
+        self.calls.clear()
 
 
 class SimulatedPostgres(SimulatedDatabase):
-    """An in-memory database that can defer a write until the user's real transaction commits."""
+    """An in-memory database whose requests appear when the user's real transaction commits.
+
+    It implements `TakesConnections` and `FollowsCommits`.
+    """
+
+    def __init__(self, path: str) -> None:
+        super().__init__(path)
+        self.after_commit: Callable[[], None] = lambda: None
+
+    def write_now(self, make: Callable[[], Transaction[A]]) -> A:
+        return self.apply(partial(run_transaction, make))
 
     async def write_within(
         self, connection: UserConnection, make: Callable[[], Transaction[A]]
     ) -> A:
-        """Schedule the transaction `make()` to be applied when *connection* commits.
+        """Return the result of `make()`, and insert its requests when *connection* commits.
 
-        Return its result immediately, from a trial execution.
+        The transaction must change no other table than `effactor_requests`.
 
         Raises:
             ValueError: If *connection* has no open transaction in one of the `servers` databases.
         """
         connections = current_connections.get()
         assert connections is not None
-        waiting = connections.state(_WaitingWrites)
+        waiting = connections.state(_WaitingCalls)
         number = str(next(waiting.numbers))
-        database, numbers, _ = await _fetch_row(connection, _MARK.format(number, CHANNEL))
+        on_server = partial(connection.run, DEFAULT_SCHEMA)
+        mark = execute(_MARK.format(number, CHANNEL))
+        [[database, isolation, numbers, _]] = await on_server(mark)
         if all(watcher.database != database for watcher in waiting.watchers):
             raise ValueError(
                 f"connection leads to the database {database}, whose commits the simulation cannot "
                 "follow; add its URL to servers="
             )
-        earlier = [waiting.writes[each] for each in numbers.split() if each in waiting.writes]
-
-        def after_earlier(db: Connection) -> A:
-            for write in earlier:
-                if write.database is self:
-                    write.apply()
-            return run_transaction(make, db)
-
-        result = self.run_and_roll_back(after_earlier)
-        waiting.writes[number] = _Write(self, make)
+        calls = [waiting.calls[each] for each in numbers.split() if each in waiting.calls]
+        earlier = [request for call in calls if call.database is self for request in call.requests]
+        attempt = partial(run_transaction, partial(_with_new_requests, earlier, make))
+        result, requests = self.run_and_roll_back(attempt)
+        for run in [request.run for request in requests if request.kind == "start"]:
+            await on_server(lock(f"start {run}"))
+            result, requests = self.run_and_roll_back(attempt)
+            # Another transaction has taken the id meanwhile, which a snapshot would not show.
+            if not requests and isolation in _WITH_SNAPSHOT:
+                await on_server(execute(_FAIL_TO_SERIALIZE))
+        waiting.calls[number] = _Call(self, requests)
         return result
 
 
-async def _fetch_row(connection: UserConnection, sql: str) -> Row:
-    if isinstance(connection, OfAsyncpg):
-        [row] = await connection.in_transaction().fetch(sql, timeout=STATEMENT_TIMEOUT)
-    else:
-        [row] = await connection.run(DEFAULT_SCHEMA, execute(sql))
-    return row
+def _insert(requests: Sequence[_Request]) -> Transaction[None]:
+    for request in requests:
+        parameters = ", ".join(f"${n}" for n in range(1, len(request.columns) + 1))
+        sql = f"INSERT INTO effactor_requests VALUES (NULL, {parameters})"  # noqa: S608 - of numbers
+        yield from execute(sql, *request.columns)
+
+
+def _with_new_requests(
+    earlier: Sequence[_Request], make: Callable[[], Transaction[A]]
+) -> Transaction[tuple[A, list[_Request]]]:
+    """Run `make()` after its transaction's *earlier* requests; also return those that it adds."""
+    yield from _insert(earlier)
+    [[last]] = yield from execute("SELECT coalesce(max(n), 0) FROM effactor_requests")
+    result = yield from make()
+    rows = yield from execute("SELECT run, kind, * FROM effactor_requests WHERE n > $1", last)
+    return result, [_Request(run, kind, columns) for run, kind, _, *columns in rows]

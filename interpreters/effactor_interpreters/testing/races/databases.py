@@ -41,6 +41,7 @@ from effactor_interpreters.simulation.sandbox.guard import outside_simulation
 from effactor_interpreters.simulation.servers.postgres import connect_to_postgres
 from effactor_interpreters.simulation.servers.redis import RedisWatcher
 from effactor_interpreters.storage.sqlite_files import FileConnection
+from effactor_interpreters.storage.user_connections import OfAsyncpg
 from effactor_interpreters.testing.races.blocked_sockets import real_sockets
 from effactor_interpreters.testing.races.generated import MIN_GENERATED_INTEGER
 from effactor_interpreters.testing.races.outcomes import Column, Row, Table, pattern_of
@@ -114,6 +115,10 @@ class Database(ABC):
         If *through* is given, it runs the queries. Callers use it to read through a test's
         connection, which also sees the test's uncommitted rows.
         """
+
+    def read_settled(self) -> Snapshot:
+        """Return a snapshot for comparison, after the work that is due at once has been done."""
+        return self.read()
 
     def move_sequences(self, snapshot: Snapshot, variant: int) -> None:  # noqa: B027 - optional
         """Advance the id sequences, so that new ids differ between tables and between runs.
@@ -248,6 +253,7 @@ _SET_SEQUENCES: Final = """
 SELECT setval(name::regclass, value, is_called)
 FROM unnest($1::text[], $2::bigint[], $3::boolean[]) AS each (name, value, is_called)
 """
+_REQUESTS: Final = "effactor_requests"
 _OTHER_ROLE: Final = "name a superuser in the URL, while your service keeps its own role"
 _WITHOUT_TRIGGERS: Final = "SET session_replication_role = replica"
 """Disables triggers. That also disables foreign key checks, which Postgres implements as triggers.
@@ -315,6 +321,14 @@ class _Relation(NamedTuple):
         return table if key is None else replace(table, key=key.name, is_numbered=key.is_numbered)
 
 
+async def _admit_requests(schema: str, connection: Any) -> None:
+    # Most services have no durable runs, so do not load their engine before it is needed.
+    from effactor_interpreters.durable.sql import admission
+
+    async with connection.transaction():
+        await OfAsyncpg(connection).run(schema, admission.admit_all())
+
+
 class PostgresDatabase(ServerDatabase):
     def __init__(self, url: ServerUrl) -> None:
         super().__init__(url)
@@ -377,6 +391,22 @@ class PostgresDatabase(ServerDatabase):
                 tables[relation.name] = relation.table(json.loads(text or "[]"))
         self._check_size(sum(len(table.rows) for table in tables.values()))
         return Snapshot(tables, sequences)
+
+    @override
+    def read_settled(self) -> Snapshot:
+        """Admit the starts and signals of committed transactions first, as a worker would.
+
+        Their requests cannot be compared. Two signals with one key leave two rows, but count once.
+        """
+        snapshot = self.read()
+        schemas = [
+            name.rpartition(".")[0] or "public"
+            for name, table in snapshot.tables.items()
+            if name.rpartition(".")[2] == _REQUESTS and None in table.values_of("error")
+        ]
+        for schema in schemas:
+            self._run(partial(_admit_requests, schema))
+        return self.read() if schemas else snapshot
 
     @override
     def restore(self, snapshot: Snapshot) -> None:

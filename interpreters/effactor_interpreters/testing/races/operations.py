@@ -10,6 +10,7 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Literal, NamedTuple
 
+from effactor_interpreters.storage.schema import table_names
 from effactor_interpreters.testing.races.outcomes import Row, Table, Tables
 
 
@@ -24,6 +25,11 @@ class Change(NamedTuple):
     def text(self) -> str:
         """The change as reports show it: `+table`, `-table` or `table.column`."""
         return f"{self.sign}{self.target}"
+
+    @property
+    def is_of_durable_runs(self) -> bool:
+        """Whether the table is effactor's. Its changes depend on who admits a waiting request."""
+        return self.table.rpartition(".")[2] in table_names()
 
     @property
     def target(self) -> str:

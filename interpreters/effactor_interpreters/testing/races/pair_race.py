@@ -52,7 +52,7 @@ from effactor_interpreters.testing.races.findings import (
 )
 from effactor_interpreters.testing.races.fixes import Evidence
 from effactor_interpreters.testing.races.later_rows import LaterRows, not_combined
-from effactor_interpreters.testing.races.operations import changes_between
+from effactor_interpreters.testing.races.operations import Change, changes_between
 from effactor_interpreters.testing.races.outcomes import OperationResult, Outcome, SerialRun
 from effactor_interpreters.testing.races.own_connections import (
     separate_requests,
@@ -556,9 +556,7 @@ class _PairSearch:
         if not models:
             raise self._mismatch(index, runs[0])
         made = {change for each in alone for change in changes_between(each.before, each.after)}
-        missing = [
-            [each.text for each in model.operation.changes if each not in made] for model in models
-        ]
+        missing = [_own_changes_beyond(model.operation.changes, made) for model in models]
         if all(missing):
             text = f"it changed {', '.join(missing[0])} in its test, and not when it was sent again"
             raise self._mismatch(index, runs[0], text)
@@ -698,3 +696,8 @@ class _PairSearch:
         options = self._runs.settings.report
         explain = partial(finding_in_words, finding, self._name, self._start, found, options)
         return self._runs.call_in_fork(explain)
+
+
+def _own_changes_beyond(changes: Iterable[Change], others: Collection[Change]) -> list[str]:
+    """Describe the *changes* of the service's own tables that are not among *others*."""
+    return [each.text for each in changes if each not in others and not each.is_of_durable_runs]

@@ -129,7 +129,7 @@ class _UsedDatabases:
             return
         try:
             database = self._databases.begin_use(location)
-            before = database.read()
+            before = database.read_settled()
         except DatabaseAccessError as trouble:
             # Also report the error to the simulator. If we only raised it, the application might
             # catch it and answer 500.
@@ -142,7 +142,8 @@ class _UsedDatabases:
     def tables(self) -> tuple[dict[str, Table], dict[str, Table]]:
         """Return the tables of all used databases, as (before the run, now)."""
         used = sorted(self._used.values(), key=lambda each: each[0].name)
-        return _merged([before for _, before in used]), _merged([each.read() for each, _ in used])
+        now = [each.read_settled() for each, _ in used]
+        return _merged([before for _, before in used]), _merged(now)
 
 
 def _merged(snapshots: Sequence[Snapshot]) -> dict[str, Table]:
