@@ -247,7 +247,7 @@ async def check_block_that_outlasts_the_lease(failover: Failover, case: Case) ->
 
 
 async def check_block_that_ends_within_the_lease(failover: Failover, case: Case) -> None:
-    """The clocks still allow the next step, and the loop has no turn before that step."""
+    """The clocks would still allow the step that directly follows the block."""
     lease = 10.0
     cluster = case.cluster
     standby = failover.standby
