@@ -15,7 +15,7 @@ from unittest.mock import Mock
 import httpx
 import pytest
 from lives import engine_of, outsider, process
-from overlaps import asyncpg, new_tables
+from overlaps import asyncpg
 from postgres_node import with_search_path
 from ui_clients import anyone
 from waiting import eventually, until
@@ -26,15 +26,12 @@ from effactor.coordination import Limit
 from effactor.interpreters import Durable, ui
 from effactor.programs import free_start
 from effactor_interpreters.durable.interpreter import listed_status
-from effactor_interpreters.durable.programs import ProgramCall
-from effactor_interpreters.durable.sql import admission, commands, request_table
+from effactor_interpreters.durable.sql import admission
 from effactor_interpreters.durable.sql.admitter import Admitter
 
 if TYPE_CHECKING:
     from collections.abc import AsyncGenerator, Awaitable, Callable
 
-    from effactor_interpreters.durable.engine import StartedRun
-    from effactor_interpreters.storage.transactions import Transaction
 
 LEVELS = ["read_committed", "repeatable_read", "serializable"]
 each_level = pytest.mark.parametrize("level", LEVELS)
@@ -183,23 +180,13 @@ async def test_a_second_start_of_an_id_waits_and_learns_the_first_call(service: 
     assert await service.errors() == [None]
 
 
-async def test_a_start_that_a_run_overtakes_at_once_leaves_no_request(service: Service) -> None:
-    first = ProgramCall("echo", "echo(1)", "first", "[]")
-    second = ProgramCall("echo", "echo(2)", "second", "[]")
-
-    def overtaken_after_its_insert() -> Transaction[StartedRun]:
-        starting = request_table.request_start("r", second, 1.0)
-        rows = yield next(starting)
-        yield from commands.create("r", first, 1.0)
-        try:
-            while True:
-                rows = yield starting.send(rows)
-        except StopIteration as end:
-            started: StartedRun = end.value
-            return started
-
-    async with new_tables(service.url) as tables:
-        assert (await tables.write(overtaken_after_its_insert())).digest == "first"
+@each_level
+async def test_repeated_starts_of_an_existing_run_do_not_wait(service: Service, level: str) -> None:
+    await service.web.start(echo(), id="r")
+    async with service.transaction(level) as one, service.transaction(level) as two:
+        for connection in one, two:
+            await connection.execute("SET LOCAL lock_timeout = 1")
+            await service.web.start(echo(), id="r", connection=connection)
     assert await service.errors() == []
 
 

@@ -11,6 +11,7 @@ So these tests have a server without autovacuum, and gather the statistics at ea
 
 from __future__ import annotations
 
+from contextlib import suppress
 from functools import partial
 from itertools import pairwise
 from statistics import median
@@ -240,6 +241,7 @@ def of_requests() -> dict[str, Transaction[Any]]:
             f"request start of {run}": request_table.request_start(run, CALL, NOW),
             f"request signal of {run}": request_table.request_signal(signal, "key", "seed", NOW),
         }
+    transactions["request start of new"] = request_table.request_start("new", CALL, NOW)
     for run in "small", "bulk", "new":
         signal = inbox.NewItem(run, "signal", "job", "1")
         request = request_table.request_round(signal, "key", CALL, "seed", NOW)
@@ -299,7 +301,8 @@ def try_out(meter: WorkMeter, transaction: Transaction[Any], plans: str) -> Tran
     if plans:
         yield from execute(f"SET LOCAL plan_cache_mode = {plans}")
     yield from execute("SAVEPOINT trial")
-    yield from meter.measure(transaction)
+    with suppress(request_table.IdTaken):
+        yield from meter.measure(transaction)
     yield from execute("ROLLBACK TO trial")
 
 

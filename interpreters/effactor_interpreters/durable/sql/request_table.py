@@ -48,16 +48,20 @@ _BEGINNINGS: Final = f"""
         SELECT 1 FROM effactor_runs WHERE id = $1 AND (next_round IS NULL OR kind = 'start')
     )
 """  # noqa: S608 - of constants
-_INSERT_START: Final = f"""
+# The usual start needs only the next two statements. We keep them simple, because Django prepares
+# no statement, so Postgres plans them again in each view.
+_INSERT_START: Final = """
     INSERT INTO effactor_requests (run, at, kind, program, call, digest, call_body)
-    SELECT $1, $2, 'start', $3, $4, $5, $6
-    WHERE NOT EXISTS (SELECT 1 FROM effactor_runs WHERE id = $1)
-        AND CASE WHEN {{IS_SERIALIZABLE}} AND NOT {{HAS_FLAG $7}} THEN true
-            ELSE NOT EXISTS (SELECT 1 {_BEGINNINGS}) END
+    VALUES ($1, $2, 'start', $3, $4, $5, $6)
     ON CONFLICT DO NOTHING
-    RETURNING n, {{SET_FLAG $8}}
+    RETURNING n, {SET_FLAG $7}
+"""
+_FIND_OTHER_CALL: Final = f"""
+    SELECT 1 FROM effactor_runs WHERE id = $1
+    UNION ALL
+    SELECT 1 {_REQUESTS_OF_RUN} AND program IS NOT NULL AND n <> $2
+        AND (NOT {{IS_SERIALIZABLE}} OR {{HAS_FLAG $3}})
 """  # noqa: S608 - of constants
-_READ_RUN: Final = "SELECT call, digest, state FROM effactor_runs WHERE id = $1"
 # Reads the call that has an id. That is the call of its run, unless the run is a round that has
 # ended and the next round is requested.
 _READ_CALL: Final = f"""
@@ -106,20 +110,35 @@ _READ_SINGLE_CALL: Final = f"""
 """  # noqa: S608 - of constants
 
 
-def request_start(run: str, call: ProgramCall, now: float) -> Transaction[StartedRun]:
-    """Request a run unless the id is taken, and return the call that has the id."""
-    values = (run, now, *_columns_of(call), _HAS_REQUESTED_ROUND, _HAS_REQUESTED_START)
-    while not (inserted := (yield from execute(_INSERT_START, *values))):
-        # If the existing run was pruned just now, there is no row, and we try the insert again.
-        for text, digest, state, _ in (yield from execute(_READ_CALL, run)):
-            return StartedRun(text, digest, has_failed=state == "failed")
-    # The insert may have waited for another request of this id, which was then admitted. Our
-    # request comes too late in that case, and only a new statement sees the run.
-    for text, digest, state in (yield from execute(_READ_RUN, run)):
-        [[number, _]] = inserted
-        yield from execute("DELETE FROM effactor_requests WHERE n = $1", number)
-        return StartedRun(text, digest, has_failed=state == "failed")
-    return StartedRun(call.text, call.digest)
+class IdTaken(Exception):
+    """An earlier call has the id of a start.
+
+    This is an exception so that it rolls back our savepoint. Deleting our request would not do,
+    because other starts of the id would still wait for its entry in the unique index.
+
+    Attributes:
+        earlier: That call.
+    """
+
+    def __init__(self, earlier: StartedRun) -> None:
+        super().__init__(earlier)
+        self.earlier: Final = earlier
+
+
+def request_start(run: str, call: ProgramCall, now: float) -> Transaction[None]:
+    """Request a run, or raise `IdTaken`."""
+    values = (run, now, *_columns_of(call), _HAS_REQUESTED_START)
+    while True:  # it repeats if the request that was in our way has been set aside or pruned
+        inserted = yield from execute(_INSERT_START, *values)
+        own = inserted[0][0] if inserted else None
+        # We look for a run only after the insert, which may have waited for another request of this
+        # id. That request may have become a run by now.
+        if inserted and not (yield from execute(_FIND_OTHER_CALL, run, own, _HAS_REQUESTED_ROUND)):
+            return
+        for text, digest, state, number in (yield from execute(_READ_CALL, run)):
+            if inserted and number == own:
+                return
+            raise IdTaken(StartedRun(text, digest, has_failed=state == "failed"))
 
 
 def request_signal(item: NewItem, key: str | None, seed: str, now: float) -> Transaction[bool]:

@@ -136,10 +136,13 @@ class SimulatedPostgres(SimulatedDatabase):
         result, requests = self.run_and_roll_back(attempt)
         for run in [request.run for request in requests if request.kind == "start"]:
             await on_server(lock(f"start {run}"))
-            result, requests = self.run_and_roll_back(attempt)
-            # Another transaction has taken the id meanwhile, which a snapshot would not show.
-            if not requests and isolation in _WITH_SNAPSHOT:
-                await on_server(execute(_FAIL_TO_SERIALIZE))
+            try:
+                result, requests = self.run_and_roll_back(attempt)
+            except Exception:
+                # Another transaction has taken the id meanwhile, which a snapshot would not show.
+                if isolation in _WITH_SNAPSHOT:
+                    await on_server(execute(_FAIL_TO_SERIALIZE))
+                raise
         waiting.calls[number] = _Call(self, requests)
         return result
 
