@@ -230,6 +230,27 @@ async def test_a_call_gets_the_usual_answers(service: Service, level: str) -> No
     assert await service.errors() == []
 
 
+@pytest.mark.parametrize(
+    ("level", "error"),
+    [
+        ("read_committed", ValueError),
+        ("repeatable_read", ValueError),
+        ("serializable", asyncpg.SerializationError),
+    ],
+)
+async def test_a_start_notices_an_earlier_commit_that_is_admitted_after_its_snapshot(
+    service: Service, level: str, error: type[Exception]
+) -> None:
+    async with service.transaction() as connection:
+        await service.web.start(echo("first"), id="r", connection=connection)
+    async with service.transaction(level) as connection:
+        await connection.execute("SELECT")  # takes the snapshot
+        await service.web.status("r")
+        with pytest.raises(error):
+            await service.web.start(echo("second"), id="r", connection=connection)
+    assert await service.errors() == []
+
+
 async def test_a_call_costs_the_transaction_few_statements(
     service: Service, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -98,6 +98,19 @@ async def test_a_start_and_a_signal_count_only_if_the_transaction_commits(
     await done(connection.close())
 
 
+@on_postgres
+async def test_each_driver_starts_a_run_in_a_serializable_transaction(url: str) -> None:
+    async with (
+        opened(url, isolation_level="SERIALIZABLE") as bank,
+        outsider(waiting, path=url) as durable,
+    ):
+        session = bank.sessions()
+        await durable.start(waiting(), id="100%: $1", connection=session)
+        await done(session.commit())
+        await done(session.close())
+        assert [status.id for status in await durable.runs()] == ["100%: $1"]
+
+
 @pytest.mark.parametrize("url", POSTGRES[2:3], indirect=True)
 async def test_a_signal_that_is_not_committed_delays_no_other_run(bank: Bank) -> None:
     async with process(waiting, path=bank.url) as durable:

@@ -54,7 +54,7 @@ _INSERT_START: Final = """
     INSERT INTO effactor_requests (run, at, kind, program, call, digest, call_body)
     VALUES ($1, $2, 'start', $3, $4, $5, $6)
     ON CONFLICT DO NOTHING
-    RETURNING n, {SET_FLAG $7}
+    RETURNING n, {IS_SERIALIZABLE}, {SET_FLAG $7}
 """
 _FIND_OTHER_CALL: Final = f"""
     SELECT 1 FROM effactor_runs WHERE id = $1
@@ -62,6 +62,20 @@ _FIND_OTHER_CALL: Final = f"""
     SELECT 1 {_REQUESTS_OF_RUN} AND program IS NOT NULL AND n <> $2
         AND (NOT {{IS_SERIALIZABLE}} OR {{HAS_FLAG $3}})
 """  # noqa: S608 - of constants
+# A SERIALIZABLE start does not read the requests. So it would miss one that was committed before
+# its snapshot and admitted after it: the row no longer conflicts, and the run is not visible. This
+# block raises a serialization failure then, as ON CONFLICT does for a row outside of the snapshot.
+# It undoes its insert at once, and uses a table that no request reads. A DO block takes no
+# parameters, so it gets the id from a transaction-local setting.
+_SET_PROBED_ID: Final = "SELECT set_config('effactor.probed_id', $1, true)"
+_FAIL_IF_STARTED_SINCE_SNAPSHOT: Final = """
+    DO $$ BEGIN
+        INSERT INTO effactor_events (run, n) VALUES (current_setting('effactor.probed_id'), 0)
+        ON CONFLICT DO NOTHING;
+        RAISE 'undo the insert';
+    EXCEPTION WHEN raise_exception THEN NULL;
+    END $$
+"""
 # Reads the call that has an id. That is the call of its run, unless the run is a round that has
 # ended and the next round is requested.
 _READ_CALL: Final = f"""
@@ -130,10 +144,13 @@ def request_start(run: str, call: ProgramCall, now: float) -> Transaction[None]:
     values = (run, now, *_columns_of(call), _HAS_REQUESTED_START)
     while True:  # it repeats if the request that was in our way has been set aside or pruned
         inserted = yield from execute(_INSERT_START, *values)
-        own = inserted[0][0] if inserted else None
+        own, is_serializable, _ = inserted[0] if inserted else (None, False, None)
         # We look for a run only after the insert, which may have waited for another request of this
         # id. That request may have become a run by now.
         if inserted and not (yield from execute(_FIND_OTHER_CALL, run, own, _HAS_REQUESTED_ROUND)):
+            if is_serializable:
+                yield from execute(_SET_PROBED_ID, run)
+                yield from execute(_FAIL_IF_STARTED_SINCE_SNAPSHOT)
             return
         for text, digest, state, number in (yield from execute(_READ_CALL, run)):
             if inserted and number == own:
