@@ -51,6 +51,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from effactor.interpreters import Durable
+    from effactor_interpreters.durable.sql.routing import Workflows
 
 SERVER = "postgresql://db/shop"
 
@@ -516,3 +517,31 @@ async def test_a_signal_counts_once_for_its_key_until_its_run_is_pruned() -> Non
             with pytest.raises(LookupError, match="has ended"):
                 await durable.signal("r", "outcome", "late", key="c")
             assert await durable.prune(0) == 1
+
+
+@simulated
+async def test_a_worker_that_begins_to_leave_while_it_joins_again_starts_no_step(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.undo()  # `simulated` runs a test several times
+    take = replica_leases.FileLease.take
+    begun: list[str] = []
+
+    async def take_slowly(lease: replica_leases.FileLease, workflows: Workflows) -> bool:
+        await asyncio.sleep(10)
+        return await take(lease, workflows)
+
+    async def charge() -> None:
+        begun.append("charge")
+
+    main = as_main(free_call(charge))
+    async with process(main) as durable:
+        engine = engine_of(durable)
+        assert engine.replica is not None
+        monkeypatch.setattr(replica_leases.FileLease, "take", take_slowly)
+        engine.replica.lease.end()
+        await asyncio.sleep(5)
+        await durable.start(main(), id="r")
+        await engine.suspend(0)
+        await asyncio.sleep(60)
+    assert not begun
