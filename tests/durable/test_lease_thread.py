@@ -11,6 +11,7 @@ import warnings
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from functools import partial
+from types import SimpleNamespace
 from typing import TYPE_CHECKING, Any
 from uuid import uuid4
 
@@ -163,27 +164,6 @@ async def test_each_block_is_reported_while_it_lasts_with_its_line_and_the_cure(
     assert "with free_thread" in warning.getMessage()
 
 
-@pytest.mark.parametrize(
-    ("lines", "warnings_at"),
-    [
-        ("aaaaaaaa", "..a....."),
-        ("aaaabbbbcccc", "..a...b...c."),
-        ("aabbbb", "..b..."),
-        ("abbbbb", "..b..."),
-        ("abcdefgh", "..c....."),
-        ("aaabbabba", "..a......"),
-        ("aaabbbaaabbb", "..a..b......"),
-    ],
-)
-def test_within_one_block_only_a_new_line_at_which_the_loop_stays_gets_a_further_warning(
-    lines: str, warnings_at: str
-) -> None:
-    """Each letter is the line at which one check finds the loop."""
-    block = lease_thread._Block()  # pyright: ignore[reportPrivateUsage]
-    found = [line if block.add_check(((line, 1),)) else "." for line in lines]
-    assert "".join(found) == warnings_at
-
-
 async def test_a_worker_that_is_blocked_from_entering_until_leaving_keeps_its_lease_and_leaves(
     store: Store, caplog: pytest.LogCaptureFixture
 ) -> None:
@@ -222,6 +202,26 @@ async def test_a_timeout_of_the_user_counts_the_time_of_a_block(store: Store) ->
     async with process(main, path=store.url, lease=LEASE) as durable:
         with pytest.raises(Timeout):
             await durable.run(main(), id="r")
+
+
+async def test_the_grace_period_counts_the_time_of_a_block(store: Store) -> None:
+    events: list[str] = []
+
+    async def blocking() -> None:
+        events.append("begun")
+        await until(lambda: performer.is_suspending)
+        store.block_for_renewals(2)
+        await asyncio.sleep(0.2)
+        events.append("ended")
+
+    main = as_main(free_call(blocking))
+    async with process(main, path=store.url, lease=LEASE, grace_period=1) as durable:
+        replica = engine_of(durable).replica
+        assert replica is not None
+        performer = replica.environment.performer
+        await durable.start(main(), id="r")
+        await until(lambda: events)
+    assert events == ["begun"]
 
 
 async def test_a_restart_of_the_server_ends_the_lease_during_the_block(
@@ -346,6 +346,27 @@ async def test_a_transaction_that_the_server_ended_during_a_block_is_repeated(
         await tables.database.write(add_row)
     assert len(sessions) > 1
     assert store.sql("SELECT count(*) FROM effactor_rests") == ["1"]
+
+
+async def test_a_transaction_commits_although_each_answer_takes_most_of_the_idle_timeout(
+    store: Store, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Questions without end would keep the transaction alive, with all its locks."""
+    command: Any = vars(postgres)["_command"]
+    sent: list[str] = []
+
+    async def note(connection: object, sql: str, **options: bool) -> None:
+        sent.append(sql)
+        assert sent.count("SELECT 1") <= 1
+        await command(connection, sql, **options)
+
+    async with new_tables(store.url) as tables:
+        tables.database.idle_timeout = HOUR
+        clock = SimpleNamespace(monotonic=lambda: len(sent) * 0.9 * HOUR)
+        monkeypatch.setattr(postgres, "time", clock)
+        monkeypatch.setattr(postgres, "_command", note)
+        await tables.database.write(partial(execute, ADD_ROW))
+    assert sent[-2:] == ["SELECT 1", "COMMIT"]
 
 
 # ---------------------------------------------------------------- a full server

@@ -518,10 +518,13 @@ class PostgresDatabase:
                 raise
             if begins:
                 # If our loop was blocked, the server may have ended the idle transaction. After a
-                # COMMIT, we could not tell that nothing was stored. So ask first, and ask again if
-                # the loop was blocked before it read the answer.
-                while (now := time.monotonic()) - alive_at >= self.idle_timeout * _OLD_TRANSACTION:
+                # COMMIT, we could not tell that nothing was stored. So ask first. Ask again only
+                # after a whole idle timeout, or a loop that is always slow would ask for ever, and
+                # so keep its locks.
+                old_age = self.idle_timeout * _OLD_TRANSACTION
+                while (now := time.monotonic()) - alive_at >= old_age:
                     alive_at = now
+                    old_age = self.idle_timeout
                     await _command(connection, "SELECT 1")
                 await _command(connection, "COMMIT", is_commit=True)
             is_clean = True
