@@ -8,11 +8,12 @@ from typing import Any
 
 import pytest
 from every_engine import on_engines
-from lives import DAY, Engine, engine_of, outsider, process, simulated
+from lives import DAY, Engine, as_main, engine_of, outsider, process, simulated
 
 from effactor import Do, free_signal, free_sleep, program
 from effactor.errors import RunCancelled, RunStuck
 from effactor_interpreters.durable.sql import inbox
+from effactor_interpreters.durable.sql.driver import SqlDriver
 from effactor_interpreters.durable.sql.inbox import SIGNALS_PER_READ, InboxItem
 from effactor_interpreters.storage.transactions import execute
 
@@ -70,6 +71,30 @@ async def test_signals_that_are_not_loaded_win_against_a_timeout_that_was_due_la
 
 
 @simulated
+async def test_a_signal_that_is_stored_in_time_during_a_slow_read_wins_against_the_timeout(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.undo()  # `simulated` runs a test several times
+    read_signals = vars(SqlDriver)["_read_signals"]
+
+    async def read_slowly(driver: SqlDriver, needed: inbox.UnloadedSignals) -> None:
+        await web.signal("r", "go", "go", key="once")
+        await asyncio.sleep(DAY)
+        await read_signals(driver, needed)
+
+    monkeypatch.setattr(SqlDriver, "_read_signals", read_slowly)
+    main = as_main(receive([*["job"] * MANY, "go"]).timeout(100))
+    async with process(main) as durable:
+        await durable.start(main(), id="r")
+        await asyncio.sleep(1)
+    async with outsider(main) as web:
+        for number in range(MANY):
+            await web.signal("r", "job", number)
+        async with process(main) as durable:
+            assert await durable.result("r") == [*range(MANY), "go"]
+
+
+@simulated
 async def test_a_cancellation_does_not_wait_behind_signals_that_are_not_loaded() -> None:
     async with process(receive) as durable:
         await durable.start(receive(["never"]), id="r")
@@ -95,6 +120,14 @@ async def test_a_damaged_item_deep_in_a_backlog_makes_the_run_stuck(damage: str)
             await durable.result("r")
 
 
+def deliver_all(backlog: inbox.Backlog) -> list[InboxItem]:
+    delivered: list[InboxItem] = []
+    while (item := backlog.first(lambda _: 0)) is not None:
+        backlog.remove(item)
+        delivered.append(item)
+    return delivered
+
+
 def test_a_signal_that_arrives_during_a_read_is_delivered_once() -> None:
     job, mail, later_job, later_mail = (
         InboxItem(number, 0, "signal", name, "", "")
@@ -104,12 +137,21 @@ def test_a_signal_that_arrives_during_a_read_is_delivered_once() -> None:
     backlog.add_oldest(inbox.OldestItems([job, mail, later_mail], [job, later_mail]), 2)
     backlog.add_signals("job", [later_job])
     backlog.add([later_job, later_mail])
-    delivered: list[InboxItem] = []
-    while (item := backlog.first(lambda _: 0)) is not None:
-        backlog.remove(item)
-        delivered.append(item)
-    assert delivered == [job, mail, later_job, later_mail]
+    assert deliver_all(backlog) == [job, mail, later_job, later_mail]
     assert backlog.needed_signals() is None
+
+
+def test_signals_of_several_names_keep_their_order_when_a_round_drops_a_cancellation() -> None:
+    first_a, first_b, first_c, second_a = (
+        InboxItem(number, 0, "signal", name, "", "")
+        for number, name in [(1, "a"), (3, "b"), (4, "c"), (5, "a")]
+    )
+    backlog = inbox.Backlog()
+    backlog.add([first_a, InboxItem(2, 0, "cancel", "", "", ""), first_b, first_c, second_a])
+    assert backlog.first(lambda _: 0) == first_a
+    backlog.remove(first_a)
+    backlog.keep_only_user_signals()
+    assert deliver_all(backlog) == [first_b, first_c, second_a]
 
 
 @on_engines("postgres")

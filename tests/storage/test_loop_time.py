@@ -80,7 +80,34 @@ async def test_a_limit_that_was_left_cancels_nothing() -> None:
     countdown = Countdown(LIMIT)
     countdown.cancel()
     await asyncio.sleep(2 * LIMIT)
-    assert not countdown.has_ended
+    assert countdown.seconds_left() == LIMIT
+
+
+@on_fake_clock
+async def test_a_countdown_that_has_ended_stays_ended() -> None:
+    countdown = Countdown(LIMIT)
+    await asyncio.sleep(2 * LIMIT)
+    assert countdown.has_ended
+    countdown.cancel()
+
+
+@on_fake_clock
+async def test_the_time_that_is_left_counts_progress_since_the_last_tick() -> None:
+    answers: list[None] = []
+    countdown = Countdown(LIMIT, lambda: len(answers))
+    await asyncio.sleep(4)
+    assert countdown.seconds_left() == pytest.approx(LIMIT - 4, abs=1.5 * TICK)
+    answers.append(None)
+    assert countdown.seconds_left() == LIMIT
+
+
+@on_fake_clock
+async def test_limits_of_one_length_share_a_timer_which_stops_after_the_last() -> None:
+    loop: Any = asyncio.get_running_loop()  # only a private list has its timers
+    with LoopTimeout(LIMIT), LoopTimeout(LIMIT):
+        assert len(loop._scheduled) == 1
+    await asyncio.sleep(2 * TICK)
+    assert not loop._scheduled
 
 
 @on_fake_clock
@@ -94,6 +121,18 @@ async def test_a_cancellation_at_the_moment_of_the_timeout_is_not_lost() -> None
     waiting = asyncio.create_task(seconds_until_timeout(cancel_at_last_tick))
     await asyncio.wait([waiting])
     assert waiting.cancelled()
+
+
+@on_fake_clock
+async def test_an_error_that_the_timeout_causes_in_a_cleanup_is_not_replaced() -> None:
+    async def fail_in_cleanup() -> None:
+        try:
+            await asyncio.Event().wait()
+        finally:
+            raise KeyError
+
+    with pytest.raises(KeyError), LoopTimeout(LIMIT):
+        await fail_in_cleanup()
 
 
 @on_fake_clock

@@ -43,6 +43,8 @@ class Server:
 
     def __init__(self, limit: int = 100, delay: float = 0) -> None:
         self.made: list[Connection] = []
+        self.attempts = 0
+        self.error: Exception | None = None
         self._limit = limit
         self._delay = delay
 
@@ -51,7 +53,10 @@ class Server:
         return [connection for connection in self.made if connection.is_open]
 
     async def connect(self) -> Any:  # the pool needs only a part of `AsyncpgConnection`
+        self.attempts += 1
         await asyncio.sleep(self._delay)
+        if self.error is not None:
+            raise self.error
         if len(self.open) >= self._limit:
             raise ServerIsFull
         self.made.append(Connection())
@@ -210,6 +215,86 @@ async def test_a_refused_borrower_takes_a_connection_that_was_released_meanwhile
     pool = ConnectionPool(Server(limit=1, delay=2).connect, 2)
     await use(pool, 0)
     await asyncio.gather(use(pool, 1), use(pool, 1))
+
+
+@pytest.mark.parametrize(("error", "in_use"), [(OSError(), 1), (ServerIsFull(), 0)])
+@simulated
+async def test_a_borrower_gets_the_error_unless_a_connection_of_the_pool_can_help(
+    error: Exception, in_use: int
+) -> None:
+    server = Server()
+    pool = ConnectionPool(server.connect, 3)
+    await use(pool, 0)
+    pool.abort(await pool.acquire(TIMEOUT))
+    for _ in range(in_use):
+        await pool.acquire(TIMEOUT)
+    server.error = error
+    with pytest.raises(type(error)) as raised:
+        await pool.acquire(TIMEOUT)
+    assert raised.value is error
+
+
+@simulated
+async def test_a_full_server_is_asked_again_only_when_no_refused_borrower_waits() -> None:
+    server = Server(limit=1)
+    pool = ConnectionPool(server.connect, 3)
+    await pool.acquire(TIMEOUT)
+    for attempts in 2, 3:
+        refused: list[asyncio.Task[None]] = []
+        for _ in range(2):
+            refused.append(asyncio.create_task(use(pool, 0)))
+            await asyncio.sleep(1)
+        assert server.attempts == attempts
+        for task in refused:
+            task.cancel()
+        await asyncio.wait(refused)
+        assert all(task.cancelled() for task in refused)
+
+
+@pytest.mark.parametrize("size", [2, 1], ids=["full server", "full pool"])
+@pytest.mark.parametrize("end", ["aborted", "broken"])
+@simulated
+async def test_the_end_of_a_connection_makes_room_for_a_borrower(size: int, end: str) -> None:
+    server = Server(limit=1)
+    pool = ConnectionPool(server.connect, size)
+    connection = await pool.acquire(TIMEOUT)
+    waiting = asyncio.create_task(pool.acquire(TIMEOUT))
+    await asyncio.sleep(1)
+    if end == "aborted":
+        pool.abort(connection)
+    else:
+        connection.terminate()
+        pool.release(connection)
+    assert server.open == []
+    assert [await waiting] == server.open
+
+
+@simulated
+async def test_a_closed_pool_shares_connections_until_its_last_use_and_can_be_reopened() -> None:
+    server = Server()
+    pool = ConnectionPool(server.connect, 2)
+    pool.close()
+    connection = await pool.acquire(TIMEOUT)
+    await use(pool, 0)
+    assert len(server.open) == 2
+    pool.abort(connection)
+    assert not server.open
+    pool.open()
+    await use(pool, 0)
+    assert server.open
+
+
+@simulated
+async def test_a_forked_child_neither_uses_nor_closes_the_connections_of_its_parent() -> None:
+    server = Server()
+    pool = ConnectionPool(server.connect, 2)
+    connection = await pool.acquire(TIMEOUT)
+    await use(pool, 0)
+    pool.after_fork()
+    await use(pool, 0)
+    pool.release(connection)
+    pool.close()
+    assert [made.is_open for made in server.made] == [True, True, False]
 
 
 @pytest.mark.parametrize("limit", [1, 2], ids=["full server", "full pool"])
