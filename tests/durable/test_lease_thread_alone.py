@@ -180,6 +180,17 @@ async def test_a_second_line_of_one_block_gets_its_own_warning(
     assert "# the second line" in caplog.messages[1]
 
 
+async def test_a_loop_that_never_turns_after_the_start_is_reported(
+    worker: Worker, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    lost: list[object] = []
+    monkeypatch.setattr(worker.thread, "call_on_worker_loop", lost.append)
+    await worker.start()
+    worker.block(3)
+    [text] = caplog.messages
+    assert "blocked for 3 s" in text
+
+
 async def test_each_turn_of_the_loop_begins_the_count_anew(
     worker: Worker, caplog: pytest.LogCaptureFixture
 ) -> None:

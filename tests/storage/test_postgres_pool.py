@@ -3,6 +3,10 @@
 from __future__ import annotations
 
 import asyncio
+import os
+import warnings
+import weakref
+from contextvars import ContextVar
 from typing import TYPE_CHECKING, Any
 
 import pytest
@@ -35,6 +39,8 @@ class Connection:
         return self.has_transaction
 
     def terminate(self) -> None:
+        if not self.is_open:
+            raise RuntimeError("the connection has already ended")
         self.is_open = False
 
 
@@ -145,6 +151,18 @@ async def test_only_a_reserved_connection_outlasts_five_idle_minutes(is_reserved
         assert bool(server.open) is is_reserved
 
 
+async def test_all_releases_share_one_timer_which_keeps_no_variable_of_a_caller() -> None:
+    loop: Any = asyncio.get_running_loop()  # only a private list has its timers
+    ContextVar[str]("request").set("large")
+    pool = ConnectionPool(Server().connect, 1)
+    for _ in range(3):
+        await use(pool, 0)
+    [idle_timer] = [timer for timer in loop._scheduled if timer.when() > loop.time() + 200]
+    assert not any(timer._context for timer in loop._scheduled)
+    pool.close()
+    assert idle_timer.cancelled()
+
+
 @simulated
 async def test_idle_connections_that_are_known_to_be_closed_are_skipped() -> None:
     server = Server()
@@ -177,6 +195,8 @@ async def test_expiry_closes_idle_connections_at_once_and_the_others_when_releas
     assert not server.open
     await use(pool, 0)
     assert server.open
+    await asyncio.sleep(301)
+    assert not server.open
 
 
 @pytest.mark.parametrize("is_cancelled", [False, True])
@@ -224,8 +244,9 @@ async def test_a_borrower_gets_the_error_unless_a_connection_of_the_pool_can_hel
 ) -> None:
     server = Server()
     pool = ConnectionPool(server.connect, 3)
-    await use(pool, 0)
     pool.abort(await pool.acquire(TIMEOUT))
+    await use(pool, 0)
+    server.made[-1].terminate()  # while it is idle
     for _ in range(in_use):
         await pool.acquire(TIMEOUT)
     server.error = error
@@ -295,6 +316,18 @@ async def test_a_forked_child_neither_uses_nor_closes_the_connections_of_its_par
     pool.release(connection)
     pool.close()
     assert [made.is_open for made in server.made] == [True, True, False]
+
+
+async def test_a_forked_child_forgets_a_connection_but_does_not_finalize_it() -> None:
+    server = Server()
+    pool = ConnectionPool(server.connect, 1)
+    await pool.acquire(TIMEOUT)
+    connection = weakref.ref(server.made.pop())
+    with warnings.catch_warnings(action="ignore", category=DeprecationWarning):
+        child = os.fork()  # since Python 3.12, it warns in a process with threads
+    if not child:
+        os._exit(pool.is_in_use or connection() is None)
+    assert await asyncio.to_thread(os.waitpid, child, 0) == (child, 0)
 
 
 @pytest.mark.parametrize("limit", [1, 2], ids=["full server", "full pool"])

@@ -214,7 +214,7 @@ class ConnectionPool:
             while True:
                 if not self._refused and (connection := await self._open()):
                     return connection
-                if connection := await self._wait_for_release() or self._take_idle():
+                if connection := await self._wait_for_release():
                     return connection
 
     async def _open(self) -> AsyncpgConnection | None:
