@@ -227,7 +227,7 @@ def _load(name: str, message_ids: Sequence[str]) -> Transaction[Sequence[Row]]:
     Later rows may see a commit that the first has not seen. That is safe: their replies are valid,
     and the version in the first row makes our next `save` fail.
     """
-    ids = message_ids or [None]
+    ids: Sequence[str | None] = [*message_ids] or [None]
     lookups = [(name, message_id, index == 0) for index, message_id in enumerate(ids)]
     rows = yield from execute_many(_LOAD, lookups)
     # If the actor was created between two lookups, the row with its state is missing.
