@@ -26,8 +26,9 @@ from effactor.coordination import Limit
 from effactor.interpreters import Durable, ui
 from effactor.programs import free_start
 from effactor_interpreters.durable.interpreter import listed_status
-from effactor_interpreters.durable.sql import admission
+from effactor_interpreters.durable.sql import admission, admitter
 from effactor_interpreters.durable.sql.admitter import Admitter
+from effactor_interpreters.storage.errors import StoreFailed
 
 if TYPE_CHECKING:
     from collections.abc import AsyncGenerator, Awaitable, Callable
@@ -251,6 +252,30 @@ async def test_a_start_notices_an_earlier_commit_that_is_admitted_after_its_snap
     assert await service.errors() == []
 
 
+@each_level
+async def test_a_savepoint_that_is_rolled_back_takes_its_requests_along(
+    service: Service, level: str
+) -> None:
+    web = service.web
+    async with service.transaction(level) as connection:
+        await web.start(collect(2), id="r", connection=connection)
+        await web.signal("r", "go", 1, connection=connection)
+        await connection.execute("SAVEPOINT mine")
+        await web.signal("r", "go", "undone", key="k", connection=connection)
+        await web.start(echo("undone"), id="other", connection=connection)
+        await connection.execute("ROLLBACK TO mine")
+        with pytest.raises(LookupError, match="has no run"):
+            await web.signal("other", "go", connection=connection)
+        await web.signal("other", "go", 3, start=echo(), connection=connection)
+        await web.signal("r", "go", 2, key="k", connection=connection)
+        with pytest.raises(LookupError, match="has no run"):
+            await web.cancel("r")  # it takes no connection, and so comes before the commit
+    async with service.worker() as durable:
+        assert await durable.result("r") == [1, 2]
+        assert await durable.result("other") == ["", 3]
+    assert await service.errors() == []
+
+
 async def test_a_call_costs_the_transaction_few_statements(
     service: Service, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -351,6 +376,18 @@ async def test_a_worker_admits_by_itself_also_a_lower_number_that_commits_later(
                 await service.web.signal("b", "go", start=echo(), connection=quick)
             await eventually(ids, ["b"])
         await eventually(ids, ["a", "b"])
+
+
+async def test_a_worker_admits_also_for_a_workflow_that_it_lacks(service: Service) -> None:
+    async with service.transaction() as connection:
+        await service.web.start(echo(), id="r", connection=connection)
+        await service.web.signal("r", "go", 1, connection=connection)
+        await service.web.signal("round", "go", 2, start=echo(), connection=connection)
+    async with process(collect, path=service.url):
+        await eventually(service.errors, [])
+    async with service.worker() as durable:
+        assert await durable.result("r") == ["", 1]
+        assert await durable.result("round") == ["", 2]
 
 
 async def test_signals_keep_their_order_beyond_one_batch_with_several_admitters(
@@ -605,6 +642,66 @@ async def test_a_refused_request_does_not_hold_up_the_rest_of_its_batch(service:
         await web.signal("r", "go", 1, connection=connection)
         await web.start(echo("direct"), id="r")
     assert await service.result() == ["direct", 1]
+
+
+async def make_admission_fail(service: Service, runs: str) -> None:
+    """Let the server refuse the requests of *runs*, with an error that does not blame the data."""
+    await service.sql(
+        "CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS $$BEGIN RAISE 'no'; END$$"
+    )
+    await service.sql(
+        "CREATE TRIGGER refuse BEFORE DELETE ON effactor_requests FOR EACH ROW "
+        f"WHEN (OLD.run ~ '{runs}') EXECUTE FUNCTION refuse()"
+    )
+
+
+async def test_a_request_that_the_server_fails_waits_and_holds_up_no_other_run(
+    service: Service, caplog: pytest.LogCaptureFixture
+) -> None:
+    web = service.web
+    await make_admission_fail(service, "bad")
+    async with service.transaction() as connection:
+        for run in "bad round", "good round":
+            await web.signal(run, "go", 1, start=collect(2), connection=connection)
+            await web.signal(run, "go", 2, connection=connection)
+        for run in "bad start", "good start":
+            await web.start(collect(0), id=run, connection=connection)
+    ended = partial(service.sql, "SELECT id FROM effactor_runs WHERE state <> 'running' ORDER BY 1")
+    async with service.worker() as durable:
+        await eventually(ended, ["good round", "good start"])
+        with pytest.raises(StoreFailed):
+            await web.status("bad round")
+        assert await service.errors() == [None] * 3
+        await service.sql("DROP TRIGGER refuse ON effactor_requests")
+        await eventually(ended, ["bad round", "bad start", "good round", "good start"])
+        assert await durable.result("bad round") == [1, 2]
+    [line] = logged_errors(caplog)
+    assert "cannot admit some starts and signals" in line
+
+
+async def test_a_pass_ends_early_if_the_server_fails_all_requests(
+    service: Service, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    await make_admission_fail(service, ".")
+    async with service.transaction() as connection:
+        for number in range(admitter.MAX_FAILED_RUNS * 2):
+            await service.web.start(echo(), id=str(number), connection=connection)
+    statements = record_statements(monkeypatch)
+    with pytest.raises(StoreFailed):
+        await service.web.runs()
+    attempts = [sql for sql in statements if "DELETE FROM" in sql]
+    assert len(attempts) == 1 + admitter.MAX_FAILED_RUNS
+
+
+async def test_a_signal_goes_to_the_run_that_has_its_id_at_the_commit(service: Service) -> None:
+    web = service.web
+    await web.start(echo("pruned"), id="r")
+    async with service.transaction() as connection:
+        await web.signal("r", "go", 1, connection=connection)
+        await web.terminate("r")
+        await web.prune(older_than=0)
+        await web.start(echo("new"), id="r")
+    assert await service.result() == ["new", 1]
 
 
 async def test_a_request_that_will_be_refused_does_not_count_as_begun(service: Service) -> None:

@@ -229,7 +229,7 @@ def of_requests() -> dict[str, Transaction[Any]]:
     """Return the transactions that leave and admit requests, which only Postgres has."""
     transactions: dict[str, Transaction[Any]] = {
         "last request": execute(admitter._READ_LAST),
-        "oldest requests": execute(admitter._READ_OLDEST, LARGEST_COUNT),
+        "oldest requests": execute(admitter._READ_OLDEST, LARGEST_COUNT, []),
         "admit start": admission.admit(["import 3"], LARGEST_COUNT),
         "admit signal": admission.admit(["bulk"], 2),
     }

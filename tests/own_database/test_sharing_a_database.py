@@ -22,12 +22,14 @@ from waiting import until
 
 from effactor import Do, free_signal, program
 from effactor.cli._run_databases import run_on_database
+from effactor.sqlalchemy import transaction
 from effactor_interpreters.storage.urls import plain_address
 
 if TYPE_CHECKING:
     from pathlib import Path
 
     from postgres_node import PostgresNode
+    from sqlalchemy.ext.asyncio import AsyncSession
 
 
 @program
@@ -121,6 +123,32 @@ async def test_a_signal_that_is_not_committed_delays_no_other_run(bank: Bank) ->
             await durable.signal("other", "go", 2)
             assert await durable.result("other") == 2
         assert await durable.result("locked") == 1
+
+
+@pytest.mark.parametrize("url", POSTGRES[2:3], indirect=True)
+async def test_a_signal_in_the_transaction_of_a_step_counts_once_even_for_its_own_run(
+    bank: Bank,
+) -> None:
+    values = iter(["rolled back", "committed"])
+
+    @transaction(bank.sessions)
+    async def notify(session: AsyncSession) -> None:
+        value = next(values)
+        await durable.signal("r", "go", value, connection=session)
+        if value == "rolled back":
+            raise ConnectionError
+
+    @program
+    def notifying() -> Do[object]:
+        try:
+            yield from notify()
+        except ConnectionError:
+            yield from notify()
+        return (yield from free_signal("go"))
+
+    async with process(notifying, path=bank.url) as durable:
+        assert await durable.run(notifying(), id="r") == "committed"
+        assert (await durable.status("r")).unread_signals == ()
 
 
 @pytest.mark.parametrize("url", POSTGRES[:1], indirect=True)

@@ -7,7 +7,10 @@ Invariants:
   even if no worker is alive.
 * A process that may not write admits nothing, and sees what others have admitted.
 * A transaction admits either the requests of one run, or the starts of many. So it does not lock
-  several existing runs, which could deadlock with their owners.
+  several existing runs, which could deadlock with their owners. Only starts that were overtaken can
+  still do so, and then the database repeats the transaction that loses.
+* If the server fails a run's requests without blaming their data, as when somebody has locked the
+  run's row, they keep waiting in their order. The requests of other runs go past them.
 """
 
 from __future__ import annotations
@@ -35,6 +38,9 @@ if TYPE_CHECKING:
 # How many signals we admit between two batches of starts. Each may need its own transaction.
 _SIGNALS_PER_PASS: Final = 20
 
+MAX_FAILED_RUNS: Final = 10
+"""After failures for this many runs, we assume that the server fails all requests, and give up."""
+
 _WAITING: Final = "FROM effactor_requests WHERE error IS NULL"
 _MAY_WRITE: Final = """
     current_setting('transaction_read_only') = 'off' AND has_table_privilege(tableoid, 'DELETE')
@@ -48,13 +54,11 @@ _READ_NUMBERS: Final = f"""
 """
 # Reads the oldest signals and the oldest starts, so that an import of one kind does not hold up the
 # other. The first part names no kind, because it must also find a row whose kind is damaged.
+_CANDIDATES: Final = f"SELECT n, run, kind {_WAITING} AND n <= $1 AND NOT (run {{IN $2}})"
 _READ_OLDEST: Final = f"""
-    (SELECT n, run, kind {_WAITING} AND n <= $1 ORDER BY kind, n LIMIT {_SIGNALS_PER_PASS})
+    ({_CANDIDATES} ORDER BY kind, n LIMIT {_SIGNALS_PER_PASS})
     UNION
-    (
-        SELECT n, run, kind {_WAITING} AND n <= $1 AND kind = 'start'
-        ORDER BY kind, n LIMIT {admission.BATCH_SIZE}
-    )
+    ({_CANDIDATES} AND kind = 'start' ORDER BY kind, n LIMIT {admission.BATCH_SIZE})
     ORDER BY n
 """
 # A request turns into an inbox item at any moment, so one statement must look for both.
@@ -120,7 +124,7 @@ class Admitter:
         """Wake `serve`."""
         self._has_work.set()
 
-    async def serve(self) -> None:
+    async def serve(self, retry_pause: float) -> None:
         """Admit what the polls find. This needs its own task, so that an import delays no claim."""
         has_failed = False
         while True:
@@ -130,23 +134,45 @@ class Admitter:
                 await self._admit_all_through(LARGEST_COUNT)
             except StoreFailed as error:  # the next poll finds the requests again
                 if not has_failed:
-                    text = "this replica admits no starts and signals, and tries again: %s"
+                    text = "this replica cannot admit some starts and signals, and tries again: %s"
                     LOG.error(text, error)
                 has_failed = True
+                # A busy worker polls all the time, and each failure costs it a connection.
+                await asyncio.sleep(retry_pause)
             else:
                 has_failed = False
 
     # ------------------------------------------------------------ the transactions
 
     async def _admit_all_through(self, last: int) -> None:
-        while rows := await self._database.read(partial(execute, _READ_OLDEST, last)):
+        """Admit the requests up to the number *last*. Raise the first failure only at the end."""
+        failures: dict[str, StoreFailed] = {}
+        while rows := await self._database.read(
+            partial(execute, _READ_OLDEST, last, list(failures))
+        ):
             # The rows are sorted, so each run gets the highest of its numbers.
             signalled = {run: number for number, run, kind in rows if kind != "start"}
             started = {run: number for number, run, kind in rows if kind == "start"}
-            for run, number in signalled.items():
-                await self._admit_through([run], number)
+            await self._admit_each(signalled, failures)
             if started:
-                await self._admit_batch(list(started), max(started.values()))
+                try:
+                    await self._admit_batch(list(started), max(started.values()))
+                except StoreFailed:
+                    await self._admit_each(started, failures)
+        for failure in failures.values():
+            raise failure
+
+    async def _admit_each(
+        self, last_by_run: dict[str, int], failures: dict[str, StoreFailed]
+    ) -> None:
+        """Admit the requests of one run after another, and add the runs that fail to *failures*."""
+        for run, last in last_by_run.items():
+            try:
+                await self._admit_through([run], last)
+            except StoreFailed as error:
+                failures[run] = error
+                if len(failures) >= MAX_FAILED_RUNS:
+                    raise
 
     async def _admit_through(self, runs: Sequence[str], last: int) -> None:
         while await self._admit_batch(runs, last) == admission.BATCH_SIZE:
