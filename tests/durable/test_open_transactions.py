@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import logging
 import re
+from collections import deque
 from contextlib import asynccontextmanager
 from dataclasses import replace
 from functools import partial
@@ -28,6 +29,8 @@ from effactor.programs import free_start
 from effactor_interpreters.durable.interpreter import listed_status
 from effactor_interpreters.durable.sql import admission, admitter
 from effactor_interpreters.durable.sql.admitter import Admitter
+from effactor_interpreters.durable.sql.run_ownership import DUE
+from effactor_interpreters.storage import postgres
 from effactor_interpreters.storage.errors import StoreFailed
 
 if TYPE_CHECKING:
@@ -276,6 +279,42 @@ async def test_a_savepoint_that_is_rolled_back_takes_its_requests_along(
     assert await service.errors() == []
 
 
+@pytest.mark.parametrize("state", ["running", "stuck"])
+async def test_a_signal_finds_a_run_that_is_admitted_between_its_statements(
+    service: Service, state: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async with service.transaction() as connection:
+        await service.web.start(echo(), id="r", connection=connection)
+    fetch = asyncpg.Connection.fetch
+
+    async def admitting(connection: Any, sql: str, *values: Any) -> Any:
+        rows = await fetch(connection, sql, *values)
+        if "INSERT" in sql:
+            monkeypatch.setattr(asyncpg.Connection, "fetch", fetch)
+            await service.web.status("r")
+            await service.sql(f"UPDATE effactor_runs SET state = '{state}'")  # noqa: S608
+        return rows
+
+    monkeypatch.setattr(asyncpg.Connection, "fetch", admitting)
+    async with service.transaction() as connection:
+        await service.web.signal("r", "go", connection=connection)
+    assert await service.errors() == [None]
+
+
+async def test_a_key_counts_while_its_request_waits_even_if_the_run_has_ended(
+    service: Service,
+) -> None:
+    web = service.web
+    await web.start(echo(), id="r")
+    async with service.transaction() as connection:
+        await web.signal("r", "first", key="k", connection=connection)
+        await web.terminate("r")
+        await web.signal("r", "repeated", key="k", connection=connection)
+        with pytest.raises(LookupError, match="has ended"):
+            await web.signal("r", "without a key", connection=connection)
+    assert (await web.status("r")).unread_signals == ("first",)
+
+
 async def test_a_call_costs_the_transaction_few_statements(
     service: Service, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -378,6 +417,39 @@ async def test_a_worker_admits_by_itself_also_a_lower_number_that_commits_later(
         await eventually(ids, ["a", "b"])
 
 
+async def test_a_caller_that_has_admitted_a_request_wakes_the_workers(
+    service: Service, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    send = Mock()
+    monkeypatch.setattr(engine_of(service.web).database.hints, "send", send)
+    async with service.transaction() as connection:
+        await service.web.start(echo(), id="r", connection=connection)
+    await service.web.status("r")
+    send.assert_called_once_with(DUE)
+
+
+async def test_a_worker_looks_once_for_each_poll_and_pauses_after_a_failure() -> None:
+    answers: deque[object] = deque([[], [], StoreFailed("shop", "it is full"), []])
+
+    async def read(_make: object) -> object:
+        answer = answers.popleft()
+        if isinstance(answer, StoreFailed):
+            raise answer
+        return answer
+
+    worker = Admitter(Mock(read=read))
+    serving = asyncio.create_task(worker.serve(retry_pause=3600))
+    answers_left: list[int] = []
+    for _ in range(5):
+        for _ in range(10):
+            await asyncio.sleep(0)
+        answers_left.append(len(answers))
+        worker.on_requests_found()
+    assert serving.cancel()
+    await asyncio.wait([serving])
+    assert answers_left == [4, 3, 2, 1, 1]
+
+
 async def test_a_worker_admits_also_for_a_workflow_that_it_lacks(service: Service) -> None:
     async with service.transaction() as connection:
         await service.web.start(echo(), id="r", connection=connection)
@@ -477,6 +549,20 @@ async def test_a_signal_that_was_committed_in_time_beats_the_timeout(service: Se
     assert await service.web.result("r") == "in time"
 
 
+async def test_a_timer_learns_of_a_signal_that_another_process_has_admitted(
+    service: Service,
+) -> None:
+    has_news = partial(engine_of(service.web).admitter.admit_before_timer, "r")
+    await service.web.start(echo(), id="r")
+    assert not await has_news(inbox_read=0)
+    async with service.transaction() as connection:
+        await service.web.signal("r", "go", connection=connection)
+    assert await has_news(inbox_read=0)  # this call admits it
+    assert await service.errors() == []
+    assert await has_news(inbox_read=0)
+    assert not await has_news(inbox_read=1)
+
+
 async def test_a_timeout_that_falls_before_the_commit_wins(service: Service) -> None:
     await service.web.start(impatient(0.01), id="r")
     async with service.transaction() as connection:
@@ -541,6 +627,21 @@ async def test_the_signal_of_a_round_that_has_ended_goes_to_the_next_round(
     async with service.worker():
         await until(partial(service.sql, "SELECT 1 FROM effactor_rounds WHERE ended = 2"))
     assert (await web.status("r")).waiting_signals == 1
+
+
+async def test_a_cancellation_that_came_too_late_for_its_round_still_prevents_the_next(
+    service: Service,
+) -> None:
+    web = service.web
+    await web.signal("r", "other", start=echo())
+    async with service.transaction() as connection:
+        await web.signal("r", "go", connection=connection)
+        await web.cancel("r")
+        # As if the round's last commit had overtaken the cancellation.
+        await service.sql("UPDATE effactor_runs SET state = 'succeeded'")
+    status = await web.status("r")
+    assert status.state == "succeeded"
+    assert status.waiting_signals == 2
 
 
 # ---------------------------------------------------------------- requests that are set aside
@@ -635,6 +736,13 @@ async def test_a_request_that_cannot_be_admitted_is_kept_and_blocks_nothing(
     assert SECRET not in line
 
 
+async def test_a_request_is_set_aside_only_once(service: Service) -> None:
+    await overtake_a_start(service)
+    await service.web.runs()
+    again = partial(admission.set_aside, 1, "another reason")
+    assert await engine_of(service.web).database.write(again) == []
+
+
 async def test_a_refused_request_does_not_hold_up_the_rest_of_its_batch(service: Service) -> None:
     web = service.web
     async with service.transaction() as connection:
@@ -677,6 +785,21 @@ async def test_a_request_that_the_server_fails_waits_and_holds_up_no_other_run(
         assert await durable.result("bad round") == [1, 2]
     [line] = logged_errors(caplog)
     assert "cannot admit some starts and signals" in line
+
+
+async def test_the_server_itself_ends_a_wait_for_a_run_that_is_locked_by_hand(
+    service: Service, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    await service.web.start(echo(), id="r")
+    async with service.transaction() as connection:
+        await service.web.signal("r", "go", 1, connection=connection)
+    async with service.transaction() as operator:
+        await operator.execute("SELECT FROM effactor_runs FOR UPDATE")
+        with monkeypatch.context() as patch:
+            patch.setattr(postgres, "_LOCK_TIMEOUT", 0.01)
+            with pytest.raises(StoreFailed, match="lock timeout"):
+                await service.web.status("r")
+    assert await service.result() == ["", 1]
 
 
 async def test_a_pass_ends_early_if_the_server_fails_all_requests(

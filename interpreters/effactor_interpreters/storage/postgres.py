@@ -58,6 +58,10 @@ A = TypeVar("A")
 
 STATEMENT_TIMEOUT: Final = 10.0
 """The time limit in seconds for one statement, and also for retrying a transaction."""
+# The seconds after which the server ends a transaction's wait for a lock. By then we have closed
+# the connection, but a waiting session does not notice that, so each retry would use up another:
+# https://www.postgresql.org/docs/current/runtime-config-connection.html#GUC-CLIENT-CONNECTION-CHECK-INTERVAL
+_LOCK_TIMEOUT: Final = 2 * STATEMENT_TIMEOUT
 # The time limit for an SQL script, in seconds. It exceeds the time that a migration may spend
 # waiting for a table lock.
 _SCRIPT_TIMEOUT: Final = 120.0
@@ -496,10 +500,12 @@ class PostgresDatabase:
                 alive_at = time.monotonic()
                 milliseconds = self.idle_timeout * 1000
                 mark = _MARK.format(milliseconds=milliseconds)
-                timeout = f"idle_in_transaction_session_timeout = {milliseconds:.0f}"
-                await _command(
-                    connection, f"BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL {timeout}"
+                begin = (
+                    "BEGIN ISOLATION LEVEL READ COMMITTED; "
+                    f"SET LOCAL idle_in_transaction_session_timeout = {milliseconds:.0f}; "
+                    f"SET LOCAL lock_timeout = '{_LOCK_TIMEOUT:g}s'"
                 )
+                await _command(connection, begin)
             elif not is_repeatable:
                 # If the statement itself found the connection closed, we could not tell whether it
                 # was stored. Only a round trip finds out: a proxy may tell us of the close only
