@@ -285,20 +285,41 @@ async def test_a_signal_finds_a_run_that_is_admitted_between_its_statements(
 ) -> None:
     async with service.transaction() as connection:
         await service.web.start(echo(), id="r", connection=connection)
-    fetch = asyncpg.Connection.fetch
 
-    async def admitting(connection: Any, sql: str, *values: Any) -> Any:
-        rows = await fetch(connection, sql, *values)
-        if "INSERT" in sql:
-            monkeypatch.setattr(asyncpg.Connection, "fetch", fetch)
-            await service.web.status("r")
-            await service.sql(f"UPDATE effactor_runs SET state = '{state}'")  # noqa: S608
-        return rows
+    async def admit() -> None:
+        await service.web.status("r")
+        await service.sql(f"UPDATE effactor_runs SET state = '{state}'")  # noqa: S608
 
-    monkeypatch.setattr(asyncpg.Connection, "fetch", admitting)
+    after_next_insert(monkeypatch, admit)
     async with service.transaction() as connection:
         await service.web.signal("r", "go", connection=connection)
     assert await service.errors() == [None]
+
+
+async def test_a_start_stays_ahead_of_a_round_that_is_requested_between_its_statements(
+    service: Service, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async def request_round() -> None:
+        async with service.transaction() as other:
+            await service.web.signal("r", "go", start=echo("round"), connection=other)
+
+    after_next_insert(monkeypatch, request_round)
+    async with service.transaction() as connection:
+        await service.web.start(echo("start"), id="r", connection=connection)
+    assert (await service.web.status("r")).program == "echo('start')"
+
+
+def after_next_insert(monkeypatch: pytest.MonkeyPatch, act: Callable[[], Awaitable[None]]) -> None:
+    fetch = asyncpg.Connection.fetch
+
+    async def fetch_and_act(connection: Any, sql: str, *values: Any) -> Any:
+        rows = await fetch(connection, sql, *values)
+        if "INSERT" in sql:
+            monkeypatch.setattr(asyncpg.Connection, "fetch", fetch)
+            await act()
+        return rows
+
+    monkeypatch.setattr(asyncpg.Connection, "fetch", fetch_and_act)
 
 
 async def test_a_key_counts_while_its_request_waits_even_if_the_run_has_ended(
@@ -734,6 +755,15 @@ async def test_a_request_that_cannot_be_admitted_is_kept_and_blocks_nothing(
     [line] = logged_errors(caplog)
     assert f"has no effect: {error}; it is kept" in line
     assert SECRET not in line
+
+
+async def test_a_start_loses_to_an_earlier_round_in_the_same_batch(service: Service) -> None:
+    web = service.web
+    async with service.transaction() as one, service.transaction() as two:
+        await web.signal("r", "go", 1, start=echo("round"), connection=one)
+        await web.start(echo("start"), id="r", connection=two)
+    assert (await web.status("r")).program == "echo('round')"
+    assert await service.errors() == ["the id was started with a different call in the meantime"]
 
 
 async def test_a_request_is_set_aside_only_once(service: Service) -> None:

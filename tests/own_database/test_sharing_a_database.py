@@ -29,7 +29,7 @@ if TYPE_CHECKING:
     from pathlib import Path
 
     from postgres_node import PostgresNode
-    from sqlalchemy.ext.asyncio import AsyncSession
+    from sqlalchemy.ext.asyncio import AsyncSession, async_sessionmaker
 
 
 @program
@@ -130,8 +130,9 @@ async def test_a_signal_in_the_transaction_of_a_step_counts_once_even_for_its_ow
     bank: Bank,
 ) -> None:
     values = iter(["rolled back", "committed"])
+    sessions: async_sessionmaker[AsyncSession] = bank.sessions
 
-    @transaction(bank.sessions)
+    @transaction(sessions)
     async def notify(session: AsyncSession) -> None:
         value = next(values)
         await durable.signal("r", "go", value, connection=session)
