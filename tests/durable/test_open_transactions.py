@@ -208,7 +208,7 @@ async def test_a_call_gets_the_usual_answers(service: Service, level: str) -> No
     async with service.transaction(level) as connection:
         start = partial(web.start, connection=connection)
         signal = partial(web.signal, name="go", connection=connection)
-        with pytest.raises(LookupError, match="has no run"):
+        with pytest.raises(LookupError, match="has no run with the id 'unknown'"):
             await signal("unknown")
         await signal("ended", key="old")
         await signal("paused", key="old", start=echo("repeated"))
@@ -219,7 +219,7 @@ async def test_a_call_gets_the_usual_answers(service: Service, level: str) -> No
         await start(echo(), id="new")
         await signal("new", value=1)
         for run in "ended", "new":
-            with pytest.raises(ValueError, match="runs only once"):
+            with pytest.raises(ValueError, match=f"'{run}' belongs to echo.*runs only once"):
                 await signal(run, start=echo())
         for run in "paused", "round":
             await signal(run, value=1, start=collect(2))
@@ -334,6 +334,27 @@ async def test_a_key_counts_while_its_request_waits_even_if_the_run_has_ended(
         with pytest.raises(LookupError, match="has ended"):
             await web.signal("r", "without a key", connection=connection)
     assert (await web.status("r")).unread_signals == ("first",)
+
+
+async def test_a_start_of_a_failed_run_is_logged(
+    service: Service, caplog: pytest.LogCaptureFixture
+) -> None:
+    for run in "failed", "running":
+        await service.web.start(echo(), id=run)
+    await service.sql("UPDATE effactor_runs SET state = id")
+    async with service.transaction() as connection:
+        for run in "failed", "running":
+            await service.web.start(echo(), id=run, connection=connection)
+    [line] = caplog.messages
+    assert "'failed' has failed before" in line
+
+
+async def test_each_requested_round_has_its_own_seed_and_keeps_its_key(service: Service) -> None:
+    async with service.transaction() as connection:
+        for run in "aab":
+            await service.web.signal(run, "go", key="k", start=echo(), connection=connection)
+    assert [status.waiting_signals for status in await service.web.runs()] == [1, 1]
+    assert len(await service.sql("SELECT DISTINCT body FROM effactor_events")) == 2
 
 
 async def test_a_call_costs_the_transaction_few_statements(
@@ -764,6 +785,17 @@ async def test_a_start_loses_to_an_earlier_round_in_the_same_batch(service: Serv
         await web.start(echo("start"), id="r", connection=two)
     assert (await web.status("r")).program == "echo('round')"
     assert await service.errors() == ["the id was started with a different call in the meantime"]
+
+
+async def test_each_damaged_request_of_a_batch_is_logged(
+    service: Service, caplog: pytest.LogCaptureFixture
+) -> None:
+    async with service.transaction() as connection:
+        for run in "ab":
+            await service.web.start(echo(), id=run, connection=connection)
+    await service.sql("UPDATE effactor_requests SET digest = NULL")
+    await service.web.runs()
+    assert len(logged_errors(caplog)) == 2
 
 
 async def test_a_request_is_set_aside_only_once(service: Service) -> None:
