@@ -11,7 +11,7 @@ from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple
-from unittest.mock import Mock
+from unittest.mock import AsyncMock, Mock
 
 import httpx
 import pytest
@@ -224,8 +224,10 @@ async def test_a_call_gets_the_usual_answers(service: Service, level: str) -> No
         for run in "paused", "round":
             await signal(run, value=1, start=collect(2))
             await signal(run, value=2)
+            with pytest.raises(ValueError, match="use another id"):
+                await start(echo("different"), id=run)
             await start(collect(2), id=run)
-        for run in "ended", "new", "paused", "round":
+        for run in "ended", "new":
             with pytest.raises(ValueError, match="use another id"):
                 await start(echo("different"), id=run)
     async with service.worker() as durable:
@@ -492,6 +494,24 @@ async def test_a_worker_looks_once_for_each_poll_and_pauses_after_a_failure() ->
     assert answers_left == [4, 3, 2, 1, 1]
 
 
+async def test_a_worker_logs_each_series_of_failures_once(caplog: pytest.LogCaptureFixture) -> None:
+    answers: list[object] = [
+        StoreFailed("shop", "one"),
+        StoreFailed("shop", "two"),
+        [],
+        StoreFailed("shop", "3"),
+    ]
+    read = AsyncMock(side_effect=answers)
+    worker = Admitter(Mock(read=read))
+    serving = asyncio.create_task(worker.serve(retry_pause=0))
+    for count in range(1, len(answers) + 1):
+        worker.on_requests_found()
+        await eventually(lambda: read.await_count, count)
+    assert serving.cancel()
+    await asyncio.wait([serving])
+    assert [line.rpartition(": ")[2] for line in logged_errors(caplog)] == ["one", "3"]
+
+
 async def test_a_worker_admits_also_for_a_workflow_that_it_lacks(service: Service) -> None:
     async with service.transaction() as connection:
         await service.web.start(echo(), id="r", connection=connection)
@@ -628,12 +648,14 @@ async def test_the_signal_of_a_run_that_has_ended_is_unread_and_its_key_counts(
             await service.until_waiting("r", "signal")
             await end(service, verb)
         before = await web.status("r")
+    await service.sql("UPDATE effactor_requests SET link = 'span of ' || name")
     unread = (*before.unread_signals, "first", "second")
     assert await web.status("r") == replace(before, unread_signals=unread)
     await web.signal("r", "repeated", key="second\0")
     events = (await engine_of(web).events("r")).events
     assert [event.key for event in events[-3:-1]] == ["first", "second"]
     assert [event.number for event in events] == list(range(len(events)))
+    assert events[-2].detail == "span of second"
     assert events[-1].kind == "end"
 
 
@@ -661,10 +683,14 @@ async def test_the_signal_of_a_round_that_has_ended_goes_to_the_next_round(
         async with service.worker():
             await service.until_waiting("r", "signal")
             await end(service, verb)
+    seed, _ = await service.sql("SELECT seed FROM effactor_requests ORDER BY n")
     status = await web.status("r")
+    [body] = await service.sql("SELECT body FROM effactor_events WHERE n = 0")
+    assert (seed in body) == (status.state == "running")
     assert status.state == ("running" if has_start or verb == "succeed" else "cancelled")
     assert status.waiting_signals == 2
-    await web.signal("r", "go", "repeated", key="2", start=collect(2))
+    for key in "12":
+        await web.signal("r", "go", "repeated", key=key, start=collect(2))
     await web.signal("r", "other", start=collect(2))
     async with service.worker():
         await until(partial(service.sql, "SELECT 1 FROM effactor_rounds WHERE ended = 2"))
@@ -897,6 +923,8 @@ async def test_a_request_that_will_be_refused_does_not_count_as_begun(service: S
         await service.result()
     async with service.transaction() as connection:
         await web.start(echo(), id="r", connection=connection)
+        with pytest.raises(ValueError, match="use another id"):
+            await web.start(echo("overtaken"), id="r", connection=connection)
         with pytest.raises(LookupError, match="has ended"):
             await web.signal("r", "go", connection=connection)
         await web.signal("r", "go", start=echo(), connection=connection)
