@@ -355,8 +355,9 @@ async def test_each_requested_round_has_its_own_seed_and_keeps_its_key(service: 
     async with service.transaction() as connection:
         for run in "aab":
             await service.web.signal(run, "go", key="k", start=echo(), connection=connection)
+        await service.web.signal("b", "go", key="k", connection=connection)
     assert [status.waiting_signals for status in await service.web.runs()] == [1, 1]
-    assert len(await service.sql("SELECT DISTINCT body FROM effactor_events")) == 2
+    assert len(await service.sql("SELECT DISTINCT body FROM effactor_events WHERE at > 0")) == 2
 
 
 async def test_a_call_costs_the_transaction_few_statements(
@@ -655,6 +656,9 @@ async def test_the_signal_of_a_run_that_has_ended_is_unread_and_its_key_counts(
     events = (await engine_of(web).events("r")).events
     assert [event.key for event in events[-3:-1]] == ["first", "second"]
     assert [event.number for event in events] == list(range(len(events)))
+    assert events[-2].kind == "signal"
+    assert events[-2].at == events[-1].at
+    assert events[-2].body == "null"
     assert events[-2].detail == "span of second"
     assert events[-1].kind == "end"
 
@@ -800,7 +804,7 @@ async def test_a_request_that_cannot_be_admitted_is_kept_and_blocks_nothing(
     assert await service.result() == ["new", 1]
     assert await service.errors() == [error]
     [line] = logged_errors(caplog)
-    assert f"has no effect: {error}; it is kept" in line
+    assert f"'r' was committed, but has no effect: {error}; it is kept" in line
     assert SECRET not in line
 
 
@@ -817,11 +821,12 @@ async def test_each_damaged_request_of_a_batch_is_logged(
     service: Service, caplog: pytest.LogCaptureFixture
 ) -> None:
     async with service.transaction() as connection:
-        for run in "ab":
+        for run in "abc":
             await service.web.start(echo(), id=run, connection=connection)
-    await service.sql("UPDATE effactor_requests SET digest = NULL")
+        await service.web.start(echo("overtakes"), id="c")
+    await service.sql("UPDATE effactor_requests SET digest = NULL WHERE run <> 'c'")
     await service.web.runs()
-    assert len(logged_errors(caplog)) == 2
+    assert len(logged_errors(caplog)) == 3
 
 
 async def test_a_request_is_set_aside_only_once(service: Service) -> None:
