@@ -35,6 +35,11 @@ from typing import Final, NamedTuple
 from effactor_interpreters.storage.errors import StoreFailed
 from effactor_interpreters.storage.transactions import Transaction, execute
 
+REQUEST_COLUMNS: Final = (
+    "run, at, kind, name, body, link, key, seed, program, call, digest, call_body"
+)
+"""The columns of `effactor_requests` that describe a start or a signal."""
+
 FIRST_STORE_FORMAT: Final = 6
 """The table format version of effactor 0.1. Runs are versioned separately: see durable/formats.py.
 """

@@ -24,6 +24,7 @@ from effactor_interpreters.durable.run_steps import signal_text
 from effactor_interpreters.durable.sql import commands, inbox, journal, rounds
 from effactor_interpreters.durable.sql.inbox import NewItem
 from effactor_interpreters.durable.sql.run_formats import IS_READABLE
+from effactor_interpreters.storage.schema import REQUEST_COLUMNS
 from effactor_interpreters.storage.transactions import execute
 
 if TYPE_CHECKING:
@@ -34,7 +35,7 @@ if TYPE_CHECKING:
 BATCH_SIZE: Final = 100
 """How many requests one transaction admits at most."""
 
-_COLUMNS: Final = "n, run, at, kind, name, body, link, key, seed, program, call, digest, call_body"
+_COLUMNS: Final = f"n, {REQUEST_COLUMNS}"
 _LOCK_OLDEST: Final = f"""
     SELECT {_COLUMNS} FROM effactor_requests WHERE run {{IN $1}} AND n <= $2 AND error IS NULL
     ORDER BY n LIMIT {BATCH_SIZE} {{FOR_UPDATE}}

@@ -30,6 +30,7 @@ from effactor_interpreters.simulation.servers.connections import current_connect
 from effactor_interpreters.simulation.servers.postgres import CHANNEL, PostgresWatchers
 from effactor_interpreters.simulation.stepping.outside import SimulatedDatabase
 from effactor_interpreters.storage.postgres_schema import DEFAULT_SCHEMA
+from effactor_interpreters.storage.schema import REQUEST_COLUMNS
 from effactor_interpreters.storage.sqlite import run_transaction
 from effactor_interpreters.storage.transactions import execute, lock
 
@@ -58,7 +59,7 @@ _FAIL_TO_SERIALIZE: Final = """
 
 
 class _Request(NamedTuple):
-    """A row of `effactor_requests`. *columns* has all its values, except for its number."""
+    """A row of `effactor_requests`. *columns* has the values of `REQUEST_COLUMNS`."""
 
     run: str
     kind: str
@@ -150,7 +151,7 @@ class SimulatedPostgres(SimulatedDatabase):
 def _insert(requests: Sequence[_Request]) -> Transaction[None]:
     for request in requests:
         parameters = ", ".join(f"${n}" for n in range(1, len(request.columns) + 1))
-        sql = f"INSERT INTO effactor_requests VALUES (NULL, {parameters})"  # noqa: S608 - of numbers
+        sql = f"INSERT INTO effactor_requests ({REQUEST_COLUMNS}) VALUES ({parameters})"  # noqa: S608 - of constants
         yield from execute(sql, *request.columns)
 
 
@@ -161,5 +162,6 @@ def _with_new_requests(
     yield from _insert(earlier)
     [[last]] = yield from execute("SELECT coalesce(max(n), 0) FROM effactor_requests")
     result = yield from make()
-    rows = yield from execute("SELECT run, kind, * FROM effactor_requests WHERE n > $1", last)
-    return result, [_Request(run, kind, columns) for run, kind, _, *columns in rows]
+    sql = f"SELECT run, kind, {REQUEST_COLUMNS} FROM effactor_requests WHERE n > $1"  # noqa: S608 - of constants
+    rows = yield from execute(sql, last)
+    return result, [_Request(run, kind, columns) for run, kind, *columns in rows]
