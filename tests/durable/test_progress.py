@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import asyncio
 import threading
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from functools import partial
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -30,11 +32,12 @@ from effactor import (
     free_thread,
     handler,
     program,
+    run_free,
     virtual,
 )
 from effactor.errors import Failed, RunCancelled, RunStuck, RunSuspended, StoreFailed, Unencodable
 from effactor.interpreters import Durable, DurableClient, ProgressEntry, Simulation, simulate
-from effactor.programs import Again, checkpoint, free_progress, step_attempt, step_progress
+from effactor.programs import Again, Call, checkpoint, free_progress, step_attempt, step_progress
 from effactor.programs._step_keys import new_attempt
 from effactor.sqlalchemy import transaction
 from effactor_interpreters.durable.sql import statuses
@@ -472,7 +475,7 @@ async def test_nor_has_a_simulated_temporal() -> None:
 
 
 @simulated
-async def test_step_progress_does_nothing_under_run_free_and_raises_outside_of_steps() -> None:
+async def test_step_progress_does_nothing_under_run_free_and_raises_in_a_durable_body() -> None:
     @program
     def wrong() -> Do[None]:
         write(1)
@@ -482,8 +485,51 @@ async def test_step_progress_does_nothing_under_run_free_and_raises_outside_of_s
         await system.run_free(free_call(write, object()).then(free_thread(write, 1)))
         with pytest.raises(RunStuck, match="yield from free_progress"):
             await durable.run(wrong(), id="r")
-    with pytest.raises(RuntimeError, match="not in a step or a handler"):
+
+
+def test_step_progress_does_nothing_if_a_test_calls_the_function_of_a_step() -> None:
+    write(1, object())
+    inline = {Call: lambda call: call.function(*call.args, **call.kwargs)}
+    run_free(free_thread(write, 1).then(free_call(write, 2)), inline)
+
+
+def test_step_progress_raises_outside_of_steps_in_another_thread() -> None:
+    with ThreadPoolExecutor(1) as thread, pytest.raises(RuntimeError, match="is not in a step"):
+        thread.submit(write, 1).result()
+
+
+async def write_in_a_thread_without_context() -> None:
+    await asyncio.get_running_loop().run_in_executor(None, write, 1)
+
+
+@program
+def writes_in_its_body(place: str) -> Do[None]:
+    if place == "first":
         write(1)
+    yield from free_call(write, "step")
+    if place == "after a step":
+        write(1)
+    if place == "in a callback":
+        yield from free_thread(write, "step").map(write)
+    if place == "in a thread":
+        yield from free_call(write_in_a_thread_without_context)
+
+
+@pytest.mark.parametrize("is_simulated", [False, True])
+@pytest.mark.parametrize("place", ["first", "after a step", "in a callback", "in a thread"])
+def test_a_worker_on_the_main_thread_refuses_progress_that_it_would_lose(
+    tmp_path: Path, place: str, *, is_simulated: bool
+) -> None:
+    async def scenario() -> None:
+        file = str(tmp_path / "runs.db")
+        async with ActorSystem() as system, Durable(system, file, [writes_in_its_body]) as durable:
+            with pytest.raises(RunStuck, match=r"step_progress: .* is not (in )?a step"):
+                await durable.run(writes_in_its_body(place), id="r")
+
+    if is_simulated:
+        assert simulate(scenario).error is None
+    else:
+        asyncio.run(scenario())
 
 
 # ---------------------------------------------------------------- the end of a log
