@@ -11,7 +11,7 @@ from django.db import DEFAULT_DB_ALIAS
 from django.db.models.signals import post_migrate, pre_migrate
 from typing_extensions import override
 
-from effactor.django import _project
+from effactor.django import _eager, _project
 from effactor.django._internals import check_django, default_connection
 from effactor_interpreters.durable.interpreter import Durable, sql_engine_of
 from effactor_interpreters.durable.programs import Programs
@@ -70,6 +70,7 @@ def _after_migrate_or_flush(using: str, plan: object = None, **_details: object)
     if plan is not None:
         _set_up_tables(are_emptied=False)
     elif is_in_django_tests():
+        _eager.on_flush()
         _set_up_tables(are_emptied=True)
 
 

@@ -36,6 +36,10 @@ _SHARED_OPTIONS: Final = (
     *("sslcert", "sslcrl", "sslkey", "sslmode", "sslpassword", "sslrootcert"),
 )
 
+NO_OPEN_TRANSACTION: Final = (
+    'connection has no open transaction; use it inside of "with transaction.atomic()"'
+)
+
 
 def django_connections() -> Any:  # Django has no type annotations
     """Return `django.db.connections`, or None if Django is not imported and configured."""
@@ -95,9 +99,7 @@ def driver_connection_of(wrapper: Any) -> DriverConnection:
     # Django ties each connection to one thread:
     # https://github.com/django/django/blob/5.2.20/django/db/backends/base/base.py
     if wrapper.connection is None or wrapper.autocommit:
-        raise ValueError(
-            'connection has no open transaction; use it inside of "with transaction.atomic()"'
-        )
+        raise ValueError(NO_OPEN_TRANSACTION)
     wrapper.validate_no_broken_transaction()
     return DriverConnection(wrapper.connection, wrapper.wrap_database_errors)
 
