@@ -63,6 +63,9 @@ class DeclaredField(NamedTuple):
 @lru_cache(maxsize=1024)
 def declared_fields(cls: Any) -> tuple[DeclaredField, ...] | None:
     """Return the fields of a class in order, or None if no supported library created it."""
+    # The substitute for a stored exception's class has this attribute: see `exception_classes`.
+    if hasattr(cls, "__effactor_fields__"):
+        return tuple(cls.__effactor_fields__)
     if hasattr(cls, "__attrs_attrs__"):
         return tuple(map(_of_attrs, cls.__attrs_attrs__))
     if hasattr(cls, "__dataclass_fields__"):

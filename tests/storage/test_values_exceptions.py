@@ -140,11 +140,11 @@ def test_an_exception_keeps_its_cause_once() -> None:
     assert VALUES.dumps(error).count("Declined") == 1
 
 
-def test_a_cause_is_only_text_where_its_class_is_not_loaded() -> None:
+def test_a_cause_is_only_text_where_its_module_lacks_its_class() -> None:
     error = Declined("x")
     error.__cause__ = httpx.ConnectError("refused")
     assert type(round_trip(error).__cause__) is httpx.ConnectError
-    elsewhere = VALUES.loads(VALUES.dumps(error).replace("httpx", "not_loaded"))
+    elsewhere = VALUES.loads(VALUES.dumps(error).replace("httpx:", "json:"))
     assert str(elsewhere.__cause__) == "ConnectError('refused')"
 
 

@@ -145,6 +145,17 @@ FORGED: dict[str, object] = {
     "an argument as a method": {"$ValueError": {"!args": [CLOSE], "=add_note": 0}},
     "a finalizer": {f"${HERE}:Temporary": {"path": "/"}},
     "a defect that is no exception": {"$died": CLOSE},
+    "a mixin": {"$a:B": {"!args": [], "!class": {"bases": ["OSError", f"{HERE}:Name"]}}},
+    "a function as a base": {"$a:B": {"!args": [], "!class": {"bases": ["os:system"]}}},
+    "a base that is not loaded": {"$a:B": {"!args": [], "!class": {"bases": ["this:s"]}}},
+    "a shared base": {"$a:B": {"!args": [], "!class": {"bases": [CLOSE]}}},
+    "a method as a field": {
+        "$a:B": {
+            "!args": [],
+            "add_note": CLOSE,
+            "!class": {"bases": ["OSError"], "fields": [["add_note", False, True]]},
+        }
+    },
     "a base that is no exception": {"$a:B": {"!args": [], "!unnamed": [["dict"], ""]}},
 }
 

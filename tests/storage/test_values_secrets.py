@@ -75,7 +75,7 @@ def test_a_hidden_field_is_stored_but_in_no_text(value: object) -> None:
     text = Values().dumps([value])
     assert Values().loads(text) == [value]
     assert SECRET not in shown(text)
-    for damaged in (text[:-2], text.replace('{"$', '{"$gone', 1)):
+    for damaged in (text[:-2], text.replace(":", ":Gone", 1)):
         with pytest.raises(Undecodable) as caught:
             Values().loads(damaged)
         assert SECRET not in f"{caught.value} {caught.value!r} {caught.value.__context__}"

@@ -27,7 +27,7 @@ The modules:
 * `models`: supports pydantic's secrets, URLs, private state and serializers
 * `class_names`: the stored name of a class, and how it is found again, also after a rename
 * `exceptions`: the arguments, cause, notes and frames of an exception
-* `exception_classes`: exceptions whose class cannot be found by name, such as a local class
+* `exception_classes`: substitutes for an exception's class that is local, or not imported
 * `omitted`: the placeholder for a part of an exception that could not be stored
 * `digests`: what a value's hash covers, which decides when two arguments count as the same
 * `display`: a stored value as text for readers, without its class and its hidden fields

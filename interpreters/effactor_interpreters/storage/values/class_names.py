@@ -97,6 +97,16 @@ class ClassNames:
             raise MissingClass(f"no class {name} is loaded; {way_out}")
         return cls
 
+    def find_if_loaded(self, name: str) -> type[Any] | None:
+        """Like `find`, but return None if the class is missing because its module is not loaded."""
+        if name in self._classes_by_name:
+            return self._classes_by_name[name]
+        # Ask about the module first, because another thread may finish its import at any time.
+        if is_always_found(name) or _is_loaded(name.partition(":")[0]):
+            cls: type[Any] = self.find(name)
+            return cls
+        return self._look_up(name)
+
     def _look_up(self, name: str) -> type[Any] | None:
         variable, _, own_name = name.partition("=")
         cls = self.renames.get(variable.replace(":", "."))
@@ -122,6 +132,25 @@ def origin_of(cls: Any) -> Any:
 def declared_name(cls: type[Any]) -> str:
     """Return `module:qualname` for *cls*, without checking that this name resolves to it."""
     return f"{module_of(cls)}:{cls.__qualname__}".removeprefix("builtins:")
+
+
+def is_always_found(name: str) -> bool:
+    """Return whether a stored name is that of a builtin or of effactor, and so needs no import."""
+    return ":" not in name or is_effactor_module(name.partition(":")[0])
+
+
+def _is_loaded(module: str) -> bool:
+    """Return whether a module has been imported to its end."""
+    if module == importable_module("__main__"):
+        return True
+    found = sys.modules.get(module)
+    if found is None:
+        return False
+    # A module is in `sys.modules` while it is still being executed, and only the private attribute
+    # `_initializing` tells. Should Python rename it, such a module counts as loaded, so a run gets
+    # stuck and never takes a wrong turn. This can go when importlib has a public test. See
+    # `_load_unlocked` in: https://github.com/python/cpython/blob/v3.11.17/Lib/importlib/_bootstrap.py
+    return not getattr(_variables(found).get("__spec__"), "_initializing", False)
 
 
 def _possible_names(cls: type[Any]) -> Iterator[str]:

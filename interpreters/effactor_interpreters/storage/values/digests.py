@@ -33,6 +33,7 @@ from effactor._internal.quoting import class_of
 from effactor._internal.subclasses import as_builtin_value
 from effactor.topics._topic import Topic
 from effactor_interpreters.storage.values import models
+from effactor_interpreters.storage.values.exception_classes import original_of
 from effactor_interpreters.storage.values.forms import form_of
 from effactor_interpreters.storage.values.layouts import (
     Layout,
@@ -156,10 +157,18 @@ class Digester:
         }
         class_name = self._name(cls)
         if not self._keeps_defaults:
-            for default in field_texts & _default_texts(self._vocabulary, cls):
+            for default in self._defaults_among(field_texts, cls):
                 field_texts.remove(default)
                 self.defaulted.add(f"{class_name}.{default.partition('=')[0]}")
         return f"{class_name}({','.join(sorted(field_texts))})"
+
+    def _defaults_among(self, field_texts: set[str], cls: type[Any]) -> set[str]:
+        """Return those `name=value` strings whose value is the field's default."""
+        original = original_of(cls)
+        if original is None:
+            return field_texts & _default_texts(self._vocabulary, cls)
+        # A substitute does not know the defaults, but only which fields were stored as defaults.
+        return {text for text in field_texts if text.partition("=")[0] in original.defaulted}
 
     def _field(self, owner: object, name: str, content: object) -> str:
         uncovered_before = len(self.uncovered)

@@ -7,6 +7,9 @@ Besides the keys that `objects` describes, an exception's JSON object has these:
   each `HandlerFailed` around an error would triple its size.
 - `"!cause"`: the cause, or the index of the argument that is the cause. `"!notes"`: the notes.
 - `"!text"`: the text, if `__str__` needs a part that was omitted.
+- `"!class"`: what a substitute needs if the class's module is not loaded: the `"bases"`; the
+  `"fields"`, each as `[name, is hidden, is compared]`; and the `"str"` and the `"repr"`, unless a
+  builtin class makes them. A builtin exception, or one of effactor, has no such key.
 - `"!unnamed"`: the bases and the text, if no module has the class: see `exception_classes`.
 - `"!validation"`: the settings, the errors and a summary of pydantic's `ValidationError`.
 """
@@ -15,9 +18,11 @@ from __future__ import annotations
 
 import re
 import traceback
+from types import WrapperDescriptorType
 from typing import TYPE_CHECKING, Any, Final, cast, final
 
-from effactor._internal.declared import NO_DEFAULT
+from effactor._internal.attributes import members_of
+from effactor._internal.declared import NO_DEFAULT, DeclaredField, declared_fields
 from effactor._internal.exception_parts import (
     ExceptionParts,
     StoredText,
@@ -27,8 +32,9 @@ from effactor._internal.exception_parts import (
 )
 from effactor._internal.quoting import class_of, error_text, quoted, text_of, without_addresses
 from effactor_interpreters.storage.values import exception_classes, models
-from effactor_interpreters.storage.values.class_names import declared_name
+from effactor_interpreters.storage.values.class_names import declared_name, is_always_found
 from effactor_interpreters.storage.values.display import text_of_data
+from effactor_interpreters.storage.values.exception_classes import STORED_REPR, StoredClass
 from effactor_interpreters.storage.values.layouts import Layout, layout_of
 from effactor_interpreters.storage.values.objects import (
     checked_attribute,
@@ -40,6 +46,7 @@ from effactor_interpreters.storage.values.refusal import (
     MissingClass,
     RefusedPart,
     expect,
+    expect_dict,
     expect_list,
 )
 
@@ -53,6 +60,9 @@ _LIBRARY_MODULE: Final = re.compile(r"(effactor(_interpreters)?|asyncio|concurre
 _RAISED_AT: Final = "Raised at (most recent call last):"
 _NOTED_FRAMES: Final = 5
 _LONGEST_TEXT: Final = 10_000  # the maximum length of a stored exception message or note
+# `read_substitute` keeps the data of `"!validation"` in this attribute, because a substitute for
+# pydantic's `ValidationError` cannot use it. `ExceptionWriter` stores it again.
+_STORED_VALIDATION: Final = "__effactor_validation__"
 
 
 @final
@@ -62,6 +72,7 @@ class ExceptionWriter:
     def __init__(self, error: BaseException, layout: Layout, writer: ValueWriter) -> None:
         self._error = error
         self._parts = take_apart(error)
+        self._original = exception_classes.original_of(self._parts.cls)
         self._layout = layout
         self._writer = writer
         self._state: dict[str, object] = {}
@@ -70,26 +81,58 @@ class ExceptionWriter:
     def write(self) -> dict[str, object]:
         """Return the exception as JSON data."""
         cls = self._parts.cls
-        classes = self._writer.vocabulary.classes
-        name = classes.stored_name(cls)
+        name = self._stored_name()
         omitted_before = self._writer.omitted_count
         self._write_arguments()
         self._write_attributes(is_named=name is not None)
         self._write_cause_and_notes()
         if name is None:
             name = declared_name(cls)
-            bases = exception_classes.named_bases(cls, classes)
+            exception_classes.remember_unnamed(cls)
+            bases = self._bases(with_mixins=False)
             self._state["!unnamed"] = self._writer.write([bases, _text(self._error)])
+        elif not is_always_found(name):
+            self._write_class()
         data: dict[str, object] = {f"${name}": self._state}
         has_omissions = self._writer.omitted_count > omitted_before
         if models.is_validation_error(cls):
             self._write_validation(self._error)
+        elif _STORED_VALIDATION in vars(self._error):
+            self._state["!validation"] = vars(self._error)[_STORED_VALIDATION]
         elif has_omissions or isinstance(self._error, StoredText):
             # Read the data back, to see whether the exception's message survives.
             restored = cast("BaseException", self._writer.reader.read(data))
             if _text(restored) != _text(self._error):
                 self._state["!text"] = self._writer.write(_text(self._error))
         return data
+
+    def _stored_name(self) -> str | None:
+        if self._original is None:
+            return self._writer.vocabulary.classes.stored_name(self._parts.cls)
+        return self._original.name if self._original.is_named else None
+
+    def _bases(self, *, with_mixins: bool) -> list[object]:
+        classes = self._writer.vocabulary.classes
+        bases = exception_classes.bases_of(self._parts.cls, classes, with_mixins=with_mixins)
+        return exception_classes.write_bases(bases)
+
+    def _write_class(self) -> None:
+        description: dict[str, object] = {"bases": self._bases(with_mixins=True)}
+        fields = declared_fields(class_of(self._error))
+        if fields is not None:
+            description["fields"] = [
+                [field.name, field.is_hidden, field.is_compared] for field in fields
+            ]
+        if not _has_builtin_method(self._error, "__str__"):
+            description["str"] = _text(self._error)
+        if not _has_builtin_method(self._error, "__repr__"):
+            description["repr"] = quoted(self._error, _LONGEST_TEXT)
+        self._state["!class"] = self._writer.write(description)
+
+    def _is_default(self, name: str, data: object) -> bool:
+        if self._original is None:
+            return self._writer.is_default(self._layout, name, data)
+        return name in self._original.defaulted
 
     def _write_arguments(self) -> None:
         if issubclass(self._parts.cls, BaseExceptionGroup):
@@ -115,7 +158,7 @@ class ExceptionWriter:
             # that declares no fields. So store the field as a plain attribute.
             if not is_named:
                 self._state[f".{name}"] = data
-            elif self._writer.is_default(self._layout, name, data):
+            elif self._is_default(name, data):
                 self._state[f"?{name}"] = data
             else:
                 self._state[name] = data
@@ -209,6 +252,11 @@ def _text(error: BaseException) -> str:
     return without_addresses(text_of(error)[:_LONGEST_TEXT])
 
 
+def _has_builtin_method(error: BaseException, name: str) -> bool:
+    method = members_of(class_of(error))[name]
+    return type(method) is WrapperDescriptorType and method.__objclass__.__module__ == "builtins"
+
+
 def _summary_of(validation_line: dict[str, Any]) -> str:
     location = ".".join(map(str, validation_line["loc"]))
     return f"{location}: {validation_line['msg']}"
@@ -245,16 +293,44 @@ def repeats_frames(note: object, stack: traceback.StackSummary) -> bool:
 
 def read_unnamed_exception(name: str, state: dict[str, object], reader: ValueReader) -> object:
     """Decode an exception whose class cannot be found by name, such as a local class."""
-    base_names, text = expect_list(reader.for_user_code.read(state["!unnamed"]), 2)
-    find = reader.vocabulary.classes.find
-    bases = tuple(find(expect(base_name, str)) for base_name in expect_list(base_names))
-    if not bases or not all(issubclass(base, BaseException) for base in bases):
-        raise RefusedPart("expected exceptions as the bases of an exception")
-    cls = exception_classes.unnamed_class(name, bases)
-    # This is a substitute class without the original `__str__`, so use the stored message.
-    if issubclass(cls, StoredText):
+    bases, text = expect_list(reader.for_user_code.read(state["!unnamed"]), 2)
+    stored = StoredClass(name, exception_classes.read_bases(bases), is_named=False)
+    cls = exception_classes.unnamed_class(stored, reader.vocabulary.classes)
+    # A substitute class lacks the original `__str__`, so use the stored message.
+    if exception_classes.original_of(cls) is not None:
         return read_exception(cls, state, reader, text=expect(text, str))
     return read_exception(cls, state, reader)
+
+
+def read_substitute(name: str, state: dict[str, object], reader: ValueReader) -> BaseException:
+    """Decode an exception whose class is in a module that is not loaded."""
+    description = expect_dict(reader.for_user_code.read(state["!class"]))
+    fields = None
+    if "fields" in description:
+        fields = tuple(map(_read_field, expect_list(description["fields"])))
+    stored = StoredClass(
+        name,
+        exception_classes.read_bases(description["bases"]),
+        is_named=True,
+        fields=fields,
+        defaulted=frozenset(key[1:] for key in state if key.startswith("?")),
+        has_own_repr="repr" in description,
+    )
+    cls = exception_classes.substitute_for(stored, reader.vocabulary.classes)
+    text = expect(description["str"], str) if "str" in description else None
+    error = read_exception(cls, state, reader, text=text)
+    if stored.has_own_repr:
+        vars(error)[STORED_REPR] = expect(description["repr"], str)
+    if "!validation" in state:
+        vars(error)[_STORED_VALIDATION] = state["!validation"]
+    return error
+
+
+def _read_field(data: object) -> DeclaredField:
+    name, is_hidden, is_compared = expect_list(data, 3)
+    return DeclaredField(
+        expect(name, str), is_hidden=expect(is_hidden, bool), is_compared=expect(is_compared, bool)
+    )
 
 
 def read_exception(
@@ -316,8 +392,8 @@ def _read_cause(data: object, arguments: Sequence[object], reader: ValueReader) 
     try:
         return reader.read(data)
     except MissingClass:
-        # The cause's class might not be imported yet: for example, httpx imports httpcore lazily.
-        # Use a placeholder, so that the durable run can still continue.
+        # The cause's class may have been removed, or the class of one of its parts may not be
+        # imported yet. Use a placeholder, so that the durable run can still continue.
         return OmittedError(text_of_data(data))
 
 

@@ -9,7 +9,11 @@ from typing import TYPE_CHECKING, Any, Final, final
 
 from effactor._internal.quoting import class_of, quoted
 from effactor_interpreters.storage.values import models
-from effactor_interpreters.storage.values.exceptions import read_exception, read_unnamed_exception
+from effactor_interpreters.storage.values.exceptions import (
+    read_exception,
+    read_substitute,
+    read_unnamed_exception,
+)
 from effactor_interpreters.storage.values.forms import FORMS_BY_KEY
 from effactor_interpreters.storage.values.layouts import layout_of
 from effactor_interpreters.storage.values.objects import member_of, read_object
@@ -181,7 +185,11 @@ class ValueReader:
     def _read_instance(self, name: str, content: Any) -> object:
         if class_of(content) is dict and "!unnamed" in content:
             return read_unnamed_exception(name, content, self)
-        cls = self.vocabulary.classes.find(name)
+        classes = self.vocabulary.classes
+        has_bases = class_of(content) is dict and "!class" in content
+        if has_bases and classes.find_if_loaded(name) is None:
+            return read_substitute(name, content, self)
+        cls = classes.find(name)
         if Enum in cls.__mro__:
             return member_of(cls, expect(self.for_user_code.read(content), str))
         expect(content, dict)
