@@ -14,7 +14,7 @@ from typing import Any
 import pytest
 
 from effactor._internal.quoting import error_text, quoted
-from effactor.errors import Undecodable
+from effactor.errors import NotStored, Undecodable
 from effactor_interpreters.storage.values import Values, shown
 
 BASES = """
@@ -23,6 +23,7 @@ class Temporary: ...
 """
 COURIER = """
 from dataclasses import dataclass, field
+from enum import IntEnum
 from courier_bases import CourierError, Temporary
 
 class Late(CourierError): ...
@@ -44,6 +45,13 @@ class Refused(Exception):
     attempts: int = 1
     trace: str = field(default="", compare=False)
 
+class Code(IntEnum):
+    CLOSED = 4
+
+class Coded(Late):
+    def __init__(self):
+        self.code = Code.CLOSED
+
 Aliased = type("Generated", (Late,), {"__module__": __name__})
 
 def local():
@@ -61,6 +69,7 @@ ERRORS = [
     "Full(free=2)",
     "Refused('ada', 'hunter2', trace='t')",
     "Aliased('x')",
+    "Coded()",
     "Several('two', [Late(1), Full(free=0)])",
     "local()",
     "caused()",
@@ -177,6 +186,13 @@ def test_a_substitute_keeps_a_hidden_field_and_does_not_show_it(library: Library
     assert error.token == "hunter2"  # noqa: S105 - of a test
     texts = [repr(error), quoted(error), error_text(error), shown(Values().dumps(error))]
     assert "hunter2" not in str(texts)
+
+
+def test_a_member_of_an_enum_that_is_not_loaded_cannot_be_used(library: Library) -> None:
+    text = stored(library, "Coded()")
+    library.unload()
+    with pytest.raises(NotStored, match=r"Coded\.code, a Code"):
+        int(Values().loads(text).code)
 
 
 hooks: list[str] = []

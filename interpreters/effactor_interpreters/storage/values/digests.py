@@ -110,6 +110,8 @@ class Digester:
         if cls in {set, frozenset}:
             return f"{cls.__name__}({','.join(sorted(map(self.text, value)))})"
         if cls is Omitted:
+            if value.__member__ is not None:
+                return f"{value.__omission__.type_name}.{value.__member__.name}"
             return f"<{value.__omission__.type_name}>"
         form = form_of(cls)
         if form is not None:

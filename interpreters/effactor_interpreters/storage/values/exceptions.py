@@ -41,7 +41,12 @@ from effactor_interpreters.storage.values.objects import (
     fill_in_defaults,
     read_attributes,
 )
-from effactor_interpreters.storage.values.omitted import Omission, Omitted, OmittedError
+from effactor_interpreters.storage.values.omitted import (
+    Omission,
+    Omitted,
+    OmittedError,
+    StoredMember,
+)
 from effactor_interpreters.storage.values.refusal import (
     MissingClass,
     RefusedPart,
@@ -165,6 +170,9 @@ class ExceptionWriter:
         for name, content in attributes.items():
             if id(content) in self._argument_indices:
                 self._state[f"={name}"] = self._argument_indices[id(content)]
+            elif self._original is not None and is_named and _is_member_placeholder(content):
+                # `_part` would omit the member, which cannot be read outside of its exception.
+                self._state[f".{name}"] = self._writer.write(content)
             else:
                 self._state[f".{name}"] = self._part(content, name)
 
@@ -252,6 +260,10 @@ def _text(error: BaseException) -> str:
     return without_addresses(text_of(error)[:_LONGEST_TEXT])
 
 
+def _is_member_placeholder(part: object) -> bool:
+    return type(part) is Omitted and part.__member__ is not None
+
+
 def _has_builtin_method(error: BaseException, name: str) -> bool:
     method = members_of(class_of(error))[name]
     return type(method) is WrapperDescriptorType and method.__objclass__.__module__ == "builtins"
@@ -318,12 +330,34 @@ def read_substitute(name: str, state: dict[str, object], reader: ValueReader) ->
     )
     cls = exception_classes.substitute_for(stored, reader.vocabulary.classes)
     text = expect(description["str"], str) if "str" in description else None
-    error = read_exception(cls, state, reader, text=text)
+    placeholders = {
+        key: _placeholder_for_member(data, f"{cls.__name__}{key}", reader)
+        for key, data in state.items()
+        if key.startswith(".")
+    }
+    error = read_exception(cls, state | placeholders, reader, text=text)
     if stored.has_own_repr:
         vars(error)[STORED_REPR] = expect(description["repr"], str)
     if "!validation" in state:
         vars(error)[_STORED_VALIDATION] = state["!validation"]
     return error
+
+
+def _placeholder_for_member(data: Any, path: str, reader: ValueReader) -> object:
+    """Return a placeholder if *data* is a member of an enum that is not loaded, or else *data*.
+
+    Libraries often give their exceptions a code from an enum of their own. The workflow cannot use
+    that member, because its value is not stored, but it can still retry or pass on the exception.
+    """
+    if class_of(data) is not dict or len(data) != 1:
+        return data
+    [(tag, name)] = data.items()
+    is_member = tag.startswith("$") and ":" in tag and type(name) is str
+    if not is_member or reader.vocabulary.classes.find_if_loaded(tag[1:]) is not None:
+        return data
+    type_name = re.split("[:.=]", tag)[-1]
+    omission = Omission(path, type_name, f"{type_name}.{name}")
+    return Omitted(omission, member=StoredMember(tag[1:], name))
 
 
 def _read_field(data: object) -> DeclaredField:

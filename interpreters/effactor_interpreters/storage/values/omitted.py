@@ -19,6 +19,13 @@ class Omission(NamedTuple):
     class_name: str | None = None  # the stored name of the part's class, if it has one
 
 
+class StoredMember(NamedTuple):
+    """A member of an enum whose module is not loaded, by the stored names of both."""
+
+    enum: str
+    name: str
+
+
 @final
 class Omitted:
     """A placeholder that imitates only the repr and the class of the original value.
@@ -26,12 +33,20 @@ class Omitted:
     Any other use raises `NotStored`, rather than giving a wrong result.
     """
 
-    __slots__ = ("__class_of_part__", "__omission__")
+    __slots__ = ("__class_of_part__", "__member__", "__omission__")
 
-    def __init__(self, omission: Omission, cls: type[object] | None = None) -> None:
+    def __init__(
+        self,
+        omission: Omission,
+        cls: type[object] | None = None,
+        *,
+        member: StoredMember | None = None,
+    ) -> None:
         # Use dunder names, so that these cannot be mistaken for attributes of the original value.
         self.__omission__: Omission = omission
         self.__class_of_part__: type[object] = cls or Omitted
+        # If this is set, the placeholder is stored and hashed as that member.
+        self.__member__: StoredMember | None = member
 
     if not TYPE_CHECKING:
 
