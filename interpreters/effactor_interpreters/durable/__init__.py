@@ -27,6 +27,7 @@ One run, without I/O:
 * `stuck_reasons`: the cause and the advice in a stuck run's status; what `resume` repeats
 * `held_exceptions`: how an uncaught exception is stored; when `resume`, `fail` and `cancel` work
 * `python_cleanup`: finds steps in `finally` and similar clauses, which a run refuses
+* `late_imports`: checks a run that has read an exception before its module was imported
 * `past_events`: keeps a run's events in memory, compressed, so that we can replay them again
 
 Steps (see `fibers/attempts.py` for how the attempts of a `retry` share a key):

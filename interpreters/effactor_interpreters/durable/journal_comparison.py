@@ -227,7 +227,9 @@ class ReactionRecorder:
         if name not in self._patches:
             # Return True, so that the run uses the new code. The exception is a replayed event that
             # was first processed by older code, without this `free_patched(name)` call.
-            is_patched = not self._event.is_settled or name in self._stored_patches
+            # An event that comes after the journal has its patches only in its own reaction.
+            is_stored = name in self._stored_patches or name in self.stored.patches
+            is_patched = not self._event.is_settled or is_stored
             self._patches[name] = is_patched
             if is_patched:
                 self.found.patches.append(name)

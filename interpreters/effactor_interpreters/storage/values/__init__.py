@@ -49,6 +49,7 @@ or that it belongs to a field which this release ignores).
 
 from __future__ import annotations
 
+from effactor_interpreters.storage.values.class_names import is_loaded, unloaded_modules
 from effactor_interpreters.storage.values.digests import is_same_digest
 from effactor_interpreters.storage.values.display import shown
 from effactor_interpreters.storage.values.values import STORED_VALUE, Values, from_json, is_too_new
@@ -59,7 +60,9 @@ __all__ = [
     "ValueExtension",
     "Values",
     "from_json",
+    "is_loaded",
     "is_same_digest",
     "is_too_new",
     "shown",
+    "unloaded_modules",
 ]

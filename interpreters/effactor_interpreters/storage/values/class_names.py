@@ -34,6 +34,7 @@ from effactor._internal.quoting import class_of, quoted
 from effactor_interpreters.storage.values.refusal import MissingClass
 
 _FORMER_NAME: Final = re.compile(r"[\w.-]+[.:][\w.]+")
+_MODULE_OF_NAME: Final = re.compile(r'"\$?([^\W\d][\w.-]*):[\w.=]+"')
 _PUBLIC_MODULE: Final = re.compile(r"effactor(\.(?!cli|testing)[a-z]\w*)*")
 
 
@@ -102,7 +103,7 @@ class ClassNames:
         if name in self._classes_by_name:
             return self._classes_by_name[name]
         # Ask about the module first, because another thread may finish its import at any time.
-        if is_always_found(name) or _is_loaded(name.partition(":")[0]):
+        if is_always_found(name) or is_loaded(name.partition(":")[0]):
             cls: type[Any] = self.find(name)
             return cls
         return self._look_up(name)
@@ -139,7 +140,7 @@ def is_always_found(name: str) -> bool:
     return ":" not in name or is_effactor_module(name.partition(":")[0])
 
 
-def _is_loaded(module: str) -> bool:
+def is_loaded(module: str) -> bool:
     """Return whether a module has been imported to its end."""
     if module == importable_module("__main__"):
         return True
@@ -151,6 +152,17 @@ def _is_loaded(module: str) -> bool:
     # stuck and never takes a wrong turn. This can go when importlib has a public test. See
     # `_load_unlocked` in: https://github.com/python/cpython/blob/v3.11.17/Lib/importlib/_bootstrap.py
     return not getattr(_variables(found).get("__spec__"), "_initializing", False)
+
+
+def unloaded_modules(text: str) -> list[str]:
+    """List the modules for whose exceptions a reader of the stored *text* would use substitutes.
+
+    The list may have more names, such as those of strings that look like the name of a class.
+    """
+    if '"!class"' not in text and '"!unnamed"' not in text:
+        return []
+    modules: list[str] = _MODULE_OF_NAME.findall(text)
+    return [name for name in modules if not is_effactor_module(name) and not is_loaded(name)]
 
 
 def _possible_names(cls: type[Any]) -> Iterator[str]:
