@@ -7,12 +7,14 @@ forgets the run after each task, and the history of the run goes through the `Re
 from __future__ import annotations
 
 import asyncio
+import sys
 import time
 from contextlib import suppress
 from dataclasses import dataclass
 from datetime import date
 from functools import partial
 from operator import attrgetter
+from types import ModuleType
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 import pytest
@@ -575,3 +577,44 @@ async def test_prune_keeps_the_replies_that_a_young_stuck_run_may_need(engine: E
         age = time.time() - (await durable.status(engine.id)).changed.timestamp()
         assert await durable.prune(age + 0.9) == 0  # the reply is older than that, and the end not
         assert await durable.run(noted("a"), id=f"{engine.id} again") == 1
+
+
+def import_jammed() -> Any:
+    """Act like `from conveyor import Jammed`."""
+    if "conveyor" not in sys.modules:
+        module = ModuleType("conveyor")
+        vars(module)["Jammed"] = type("Jammed", (OSError,), {"__module__": "conveyor"})
+        sys.modules["conveyor"] = module
+    return sys.modules["conveyor"].Jammed
+
+
+def jam() -> None:
+    raise import_jammed()("belt 2")
+
+
+@once_on_temporal
+@pytest.mark.parametrize("names_class", [False, True])
+async def test_a_new_worker_decides_the_same_on_an_exception_that_it_has_not_imported(
+    engine: Engine, names_class: bool
+) -> None:
+    @program
+    def main() -> Do[Any, Any]:
+        try:
+            yield from free_call(jam).refine(OSError)
+        except OSError as error:
+            yield from free_signal("go")
+            return isinstance(error, import_jammed() if names_class else OSError)
+        return None
+
+    await engine.suspend(main)
+    del sys.modules["conveyor"]
+    async with engine.process(main) as durable:
+        await durable.signal(engine.id, "go")
+        try:
+            is_caught = await ticking(durable.result(engine.id))
+        except RunStuck:
+            assert names_class
+            await durable.resume(engine.id)
+            is_caught = await ticking(durable.result(engine.id))
+    assert is_caught
+    assert (sys.modules.pop("conveyor", None) is not None) == names_class
