@@ -164,7 +164,7 @@ class Digester:
                 self.defaulted.add(f"{class_name}.{default.partition('=')[0]}")
         return f"{class_name}({','.join(sorted(field_texts))})"
 
-    def _defaults_among(self, field_texts: set[str], cls: type[Any]) -> set[str]:
+    def _defaults_among(self, field_texts: set[str], cls: Any) -> set[str]:
         """Return those `name=value` strings whose value is the field's default."""
         original = original_of(cls)
         if original is None:
