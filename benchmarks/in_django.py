@@ -8,6 +8,9 @@ An import starts many runs in one transaction. Its time lasts until all of them 
 runs, so it includes the work that is left for after the commit. The delay of a first step is by the
 clock, from just before the commit, with an idle worker in another process.
 
+The cost of `worker(eager=True)` is by the clock, for a test that starts a workflow of two steps and
+for a test that starts nothing. The first test of a process also pays for imports, and is left out.
+
 Each sample has a process of its own, because Django can be configured only once.
 """
 
@@ -23,12 +26,15 @@ from multiprocessing.connection import Connection
 from random import Random
 from statistics import median
 from typing import Any, Final
+from unittest import TestResult
 from urllib.parse import urlsplit
 
 import django
 from django.conf import settings
 from django.core.management import call_command
 from django.db import connection, transaction
+from django.test import TestCase
+from django.test.utils import setup_test_environment
 
 from benchmarks import transactions
 from benchmarks.durable import MILLI, OURS, in_a_loop, in_a_process
@@ -46,6 +52,8 @@ FIRST_STEPS: Final = 100
 BACKLOG: Final = 300
 STEP_SECONDS: Final = 10
 STEP_TARGET: Final = 1.2
+EAGER_TESTS: Final = 30
+EAGER_TARGET: Final = 50  # milliseconds
 POOLED: Final = "with Django's pool"
 UNPOOLED: Final = "without a pool"
 
@@ -202,6 +210,34 @@ def _cost_of_step(side: str, server: Server) -> float:
     return cost / STEPS
 
 
+def _cost_of_eager_test(server: Server, starts: int) -> float:
+    """Return how many seconds an eager worker and *starts* short runs add to an empty test."""
+    _set_up(server)
+    setup_test_environment()
+
+    class Tests(TestCase):
+        def test_empty(self) -> None:
+            pass
+
+        def test_eager(self) -> None:
+            with worker(eager=True):
+                for run in range(starts):
+                    durable.start(save_up(2), id=str(run))
+
+    def seconds_of(name: str) -> float:
+        result = TestResult()
+        began = time.perf_counter()
+        Tests(name)(result)
+        if not result.wasSuccessful():
+            raise AssertionError(result.errors + result.failures)
+        return time.perf_counter() - began
+
+    Tests.setUpClass()
+    costs = [seconds_of("test_eager") - seconds_of("test_empty") for _ in range(1 + EAGER_TESTS)]
+    Tests.tearDownClass()
+    return median(costs[1:])
+
+
 def _backlog(server: Server, runs: int) -> Row:
     _set_up(server)
     for number in range(runs):
@@ -238,6 +274,8 @@ async def rows(effort: Effort) -> list[Row]:
                 steps.samples[side].append(in_a_process(_cost_of_step, side, new_server()))
         delay = in_a_process(_delay_of_first_step, new_server(), effort.times(FIRST_STEPS))
         backlog = in_a_process(_backlog, new_server(), effort.times(BACKLOG))
+        with_start = in_a_process(_cost_of_eager_test, new_server(), 1) * MILLI
+        without_start = in_a_process(_cost_of_eager_test, new_server(), 0) * MILLI
     what = "a view that inserts a row and starts a run"
     made = [Row(TOPIC, what, views.seconds(OURS) * MILLI, "ms", "of CPU")]
     if DBOS in sides:
@@ -253,4 +291,7 @@ async def rows(effort: Effort) -> list[Row]:
         ratio = steps.ratio(side, OURS)
         detail += steps.spread(side, OURS)
         made.append(Row(TOPIC, what, ratio, "x", detail, STEP_TARGET, at_least=False))
+    what = "an eager worker in a test that starts a workflow of two steps"
+    detail = f"more; {without_start:.2f} ms if it starts nothing"
+    made.append(Row(TOPIC, what, with_start, "ms", detail, EAGER_TARGET, at_least=False))
     return [*made, backlog]

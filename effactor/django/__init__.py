@@ -16,8 +16,8 @@ Add `"effactor.django"` to `INSTALLED_APPS`, and list the modules of your workfl
 # * `_project`: reads the settings to learn which workflows there are, and where their runs are
 #   stored, also on SQLite and in tests; refuses a test that would reach the real database
 # * `_worker`: runs the workflows, also in a test; matches its threads to Django's connection pool
-# * `_eager`: `worker(eager=True)` in the test's thread; `_eager_engine` is its engine, on the loop
-#   of `_eager_loop`; `_eager_transactions` makes the test's transaction look like autocommit
+# * `_eager`: `worker(eager=True)` in the test's thread; `_eager_engine` is its engine;
+#   `_eager_transactions` makes the test's transaction look like autocommit
 # * `_command`: the subcommands of `manage.py effactor`; `management` only delegates to them
 # * `apps`: the system check; creates the run tables at `migrate`, and empties them between tests
 # * `models`, `migrations`: the table in which `atomic` records committed steps

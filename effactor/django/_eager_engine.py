@@ -23,14 +23,11 @@ from __future__ import annotations
 import asyncio
 import math
 from collections import deque
-from collections.abc import Awaitable, Callable, Generator
+from collections.abc import Awaitable, Callable
 from concurrent.futures import Executor, Future
-from contextlib import AsyncExitStack, contextmanager
-from contextvars import ContextVar
+from contextlib import AsyncExitStack
 from dataclasses import dataclass
-from datetime import UTC, datetime
 from functools import partial
-from sqlite3 import Connection
 from typing import Any, Final, NamedTuple, ParamSpec, TypeVar, final
 
 from asgiref.sync import AsyncToSync
@@ -38,14 +35,12 @@ from typing_extensions import override
 
 from effactor._internal.private_names import Defined, PrivateNames, Used
 from effactor._internal.quoting import quoted
-from effactor.django._eager_loop import VirtualLoop
 from effactor_interpreters.durable.engine import RunStatus
 from effactor_interpreters.durable.interpreter import Durable, listed_status, sql_engine_of
 from effactor_interpreters.durable.sql.driver import CLOCK_ERROR
-from effactor_interpreters.live.world import LiveWorld
-from effactor_interpreters.runtime.state.step_hooks import StepHooks
+from effactor_interpreters.live.virtual_loop import VirtualLoop
+from effactor_interpreters.live.virtual_world import VirtualWorld
 from effactor_interpreters.runtime.system.actor_system import ActorSystem
-from effactor_interpreters.storage.sqlite import SqliteDatabase
 
 A = TypeVar("A")
 P = ParamSpec("P")
@@ -66,9 +61,6 @@ MOST_TIMERS: Final = 2_000
 MOST_STEPS: Final = 10_000
 
 _NAMED_RUNS: Final = 5  # in an error
-
-_async_steps_around: ContextVar[tuple[object, ...]] = ContextVar("effactor_eager", default=())
-"""The `async def` steps from which this code was called. `_World` sets and reads it."""
 
 
 class Job(NamedTuple):
@@ -131,68 +123,6 @@ class _Jobs(Executor):
 
 
 @final
-class _InMemory(SqliteDatabase):
-    is_file = False
-    poll_interval = math.inf  # no other process can change it
-
-    @override
-    async def transact(self, function: Callable[[Connection], A], *, writes: bool = True) -> A:
-        # The base class commits in a thread, during which the loop would seem to be idle.
-        await asyncio.sleep(0)
-        return self.apply(function)
-
-
-@final
-class _World(LiveWorld, StepHooks):
-    """The live world with another clock and store. Unlike Django's hooks, it closes nothing."""
-
-    def __init__(self, loop: VirtualLoop, time: float) -> None:
-        super().__init__()
-        self.clock = loop.time
-        self.now = lambda: datetime.fromtimestamp(self._epoch + loop.time(), UTC)
-        self.begun_async_steps = 0
-        self._virtual_loop = loop
-        self._epoch = time  # the time of day at which the loop's clock was 0
-        self._time_of_test = time
-        self._async_steps: set[object] = set()
-
-    def follow(self, time: float) -> None:
-        """Move the time of day as far as the test's clock has moved, also backwards."""
-        passed = time - self._time_of_test
-        self._time_of_test = time
-        if passed > 0:
-            self._virtual_loop.skip(passed)
-        else:
-            self._epoch += passed
-
-    def has_async_steps(self) -> bool:
-        """Return whether an `async def` step runs, apart from those that wait for this call."""
-        return bool(self._async_steps.difference(_async_steps_around.get()))
-
-    @override
-    def database(self, path: str) -> SqliteDatabase:
-        return _InMemory(path)
-
-    @override
-    def step_hooks(self) -> StepHooks:
-        return self
-
-    @override
-    @contextmanager
-    def around_call_on_loop(self) -> Generator[None]:
-        step = object()
-        self._async_steps.add(step)
-        self.begun_async_steps += 1
-        self._virtual_loop.wake()  # an endless series of such steps never leaves the loop idle
-        token = _async_steps_around.set((*_async_steps_around.get(), step))
-        try:
-            yield
-        finally:
-            _async_steps_around.reset(token)
-            self._async_steps.remove(step)
-
-
-@final
 class EagerEngine:
     """A `Durable` that works only during `serve`. Create and use it on a `VirtualLoop`."""
 
@@ -202,7 +132,7 @@ class EagerEngine:
         assert isinstance(loop, VirtualLoop)
         self._loop = loop
         self._jobs = _Jobs()
-        self._world = _World(loop, time)
+        self._world = VirtualWorld(loop, time)
         self._system = ActorSystem(dispatchers={"free_thread": self._jobs}, world=self._world)
         self._durable = Durable(self._system, "the test", workflows, grace_period=0)
         self._exits = AsyncExitStack()

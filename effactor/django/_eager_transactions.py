@@ -26,7 +26,7 @@ _ABOUT_SAVEPOINTS: Final = ("SAVEPOINT", "RELEASE", "ROLLBACK")
 
 def alias_with_open_block() -> str | None:
     """Return the name of a database on which this thread is inside of a block, or None."""
-    wrappers: list[Wrapper] = connections.all(initialized_only=True)
+    wrappers: list[Wrapper] = list(connections.all(initialized_only=True))
     return next((connection.alias for connection in wrappers if own_blocks(connection)), None)
 
 
@@ -58,7 +58,7 @@ def around_ends_of_blocks(around: Callable[[], AbstractContextManager[None]]) ->
 @contextmanager
 def like_autocommit() -> Generator[None]:
     """Keep a step's database errors from breaking the test's transactions; run its callbacks."""
-    wrappers: list[Wrapper] = connections.all(initialized_only=True)
+    wrappers: list[Wrapper] = list(connections.all(initialized_only=True))
     with ExitStack() as stack:
         for connection in wrappers:
             if is_in_test_transaction(connection) and not connection.needs_rollback:

@@ -31,6 +31,7 @@ if TYPE_CHECKING:
     from postgres_node import PostgresNode
 
 FOLDER: Final = Path(__file__).parent
+EAGER_TESTS: Final = str(FOLDER / "with_eager_worker.py")
 SQLITE: Final = {"ENGINE": "django.db.backends.sqlite3", "NAME": "shop.db"}
 POOL: Final = {"OPTIONS": {"pool": {"min_size": 1, "max_size": 5}}}
 PRELUDE: Final = "from effactor.django import durable; from shop.workflows import *; "
@@ -128,8 +129,8 @@ def run_tests(project: Project, file: str, *arguments: str, status: int = 0) -> 
     )
 
 
-def pass_tests(project: Project, file: str = "in_project.py") -> None:
-    output = run_tests(project, file)
+def pass_tests(project: Project, file: str = "in_project.py", *arguments: str) -> None:
+    output = run_tests(project, file, *arguments)
     assert re.search(r"\n\d+ passed in", output), output  # and no warning
 
 
@@ -139,7 +140,7 @@ def pass_tests(project: Project, file: str = "in_project.py") -> None:
 )
 def test_its_tests_pass_on_sqlite(project: Project, test_database: str | None) -> None:
     project.use(SQLITE | {"TEST": {"NAME": test_database}})
-    pass_tests(project)
+    pass_tests(project, "in_project.py", EAGER_TESTS)
     assert not list(project.folder.glob("shop.db*"))
 
 
@@ -156,7 +157,7 @@ def test_its_tests_pass_on_postgres(
 ) -> None:
     project.use(postgres(postgres_url) | options)
     project.variables["SHOP_DRIVER"] = driver
-    pass_tests(project)
+    pass_tests(project, "in_project.py", EAGER_TESTS)
     assert postgres_server.sql("SELECT to_regnamespace('effactor')", postgres_url) == [""]
 
 
@@ -200,6 +201,8 @@ def test_the_command_knows_the_database_and_the_workflows(project: Project) -> N
     project.migrate()
     project.shell("durable.start(fulfil(1), id='a'); durable.start(fulfil(2), id='b')")
     project.effactor("runs", "signal", "a", "shipped", "5", "--settings=settings")
+    eagerly = "from effactor.django import worker; worker(eager=True).__enter__()"
+    assert "eager=True is only for tests" in project.run("django", "shell", "-c", eagerly, status=1)
     worker = project.start_worker()
     assert project.shell("print(durable.result('a', timeout=60))") == "shipped"
     worker.send_signal(signal.SIGTERM)

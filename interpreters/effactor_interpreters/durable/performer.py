@@ -37,6 +37,7 @@ from effactor_interpreters.runtime.persistence.object_state import is_load_state
 from effactor_interpreters.runtime.state.step_hooks import StepHooks
 from effactor_interpreters.runtime.system.actor_system import system_of
 from effactor_interpreters.runtime.system.retried_steps import with_default_id
+from effactor_interpreters.storage.django_databases import where_to_set_option
 from effactor_interpreters.storage.errors import StoreFailed
 from effactor_interpreters.storage.values import STORED_VALUE
 
@@ -225,11 +226,13 @@ class Performer:
     def why_not_performable(self, operation: Any) -> str | None:
         """Return why the current code cannot perform *operation*, or None if it can."""
         if self._lacks_actor_class(operation) and not _needs_no_registration(operation.ref):
-            return f"it needs the virtual actor {operation.ref.path}; name its class in actors="
+            way_out = f"name its class in actors={where_to_set_option()}"
+            return f"it needs the virtual actor {operation.ref.path}; {way_out}"
         is_effect = class_of(operation) is Perform
         if is_effect and not isinstance(operation.effect, tuple(self._handlers)):
             name = class_of(operation.effect).__name__
-            return f"it performs the effect {name}; give it a function in handlers="
+            way_out = f"give it a function in handlers={where_to_set_option()}"
+            return f"it performs the effect {name}; {way_out}"
         if class_of(operation) is Call:
             mismatch = why_arguments_do_not_fit(operation)
             if mismatch:

@@ -15,7 +15,7 @@ from effactor._internal.quoting import class_of, quoted
 from effactor.programs._program import Block
 from effactor.programs._structure import function_name, is_program, require_program
 from effactor.topics._errors import Unencodable
-from effactor_interpreters.storage.django_databases import has_django_app
+from effactor_interpreters.storage.django_databases import has_django_app, unless_django_app
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -152,7 +152,7 @@ class Programs:
         try:
             body = self.values.dumps(parts, labels={"[1]": "argument ", "[2]": "argument "})
         except Unencodable as error:
-            reason = f"{error.reason}; name a client or a service in shared="
+            reason = error.reason + unless_django_app("; name a client or a service in shared=")
             raise Unencodable(text, reason) from None
         # Drop arguments that equal their default, so that passing a default explicitly does not
         # change the digest.

@@ -58,6 +58,21 @@ def has_django_app() -> bool:
     return apps is not None and apps.apps_ready and apps.is_installed("effactor.django")
 
 
+def unless_django_app(advice: str) -> str:
+    """Return *advice*, which names an option that Django's worker lacks; "" in such a project.
+
+    Use it where the message has another way out.
+    """
+    return "" if has_django_app() else advice
+
+
+def where_to_set_option() -> str:
+    """Return what a Django project must know about an option of `Durable` or of `ActorSystem`."""
+    if not has_django_app():
+        return ""
+    return ' ("manage.py effactor worker" lacks that option, so write a command of your own)'
+
+
 def is_in_django_tests() -> bool:
     """Return whether Django's test environment is set up."""
     test_utils = sys.modules.get("django.test.utils")
@@ -71,6 +86,12 @@ def is_in_django_tests() -> bool:
 
 def is_model_or_queryset(cls: type[Any]) -> bool:
     return type(cls).__module__ == "django.db.models.base" or hasattr(cls, "as_manager")
+
+
+def is_lazy_text(cls: type[Any]) -> bool:
+    """Return whether `gettext_lazy`, `reverse_lazy` and the like return this class."""
+    functional = sys.modules.get("django.utils.functional")
+    return functional is not None and issubclass(cls, functional.Promise)
 
 
 def is_django_connection(value: object) -> bool:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing_extensions import override
 
 from effactor._internal.errors import EffactorError
+from effactor_interpreters.storage.django_databases import unless_django_app
 
 
 class NotStored(EffactorError):
@@ -24,11 +25,13 @@ class NotStored(EffactorError):
 
     @override
     def __str__(self) -> str:
+        option = unless_django_app(
+            f", or register the type with ActorSystem(codec=Codec().with_({self.type_name}, "
+            "encode=..., decode=...))"
+        )
         return (
             f"{self.part}, a {self.type_name}, was not stored with its exception; catch the "
-            "exception inside the step, and return or raise the values that you need, or register "
-            f"the type with ActorSystem(codec=Codec().with_({self.type_name}, encode=..., "
-            "decode=...))"
+            f"exception inside the step, and return or raise the values that you need{option}"
         )
 
 

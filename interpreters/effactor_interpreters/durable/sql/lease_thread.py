@@ -35,6 +35,7 @@ from typing import TYPE_CHECKING, Any, Final, TypeVar, final
 from typing_extensions import override
 
 from effactor_interpreters.durable.performer import LOG
+from effactor_interpreters.storage.django_databases import where_to_set_option
 from effactor_interpreters.storage.postgres import ServerIsFull
 from effactor_interpreters.storage.transactions import execute
 
@@ -68,7 +69,7 @@ _HANGS: Final = (
 _STOOD_STILL: Final = (
     "this whole process has stood still for %.1f s, and could not renew its lease of %g s "
     "meanwhile: it was paused or short of processor time, or C code held the GIL; run such code "
-    "in another process, or raise lease="
+    "in another process, or raise lease=%s"
 )
 
 
@@ -197,7 +198,7 @@ class LeaseThread:
         finally:  # the worker may notice first that its lease has expired, and stop this thread
             delay = time.monotonic() - due
             if delay >= pause * _CHECKS_BEFORE_WARNING:
-                _log(logging.WARNING, _STOOD_STILL, delay, self._seconds)
+                _log(logging.WARNING, _STOOD_STILL, delay, self._seconds, where_to_set_option())
 
 
 @final

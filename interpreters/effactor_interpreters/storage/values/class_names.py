@@ -31,6 +31,7 @@ from effactor._internal.module_names import (
     public_package,
 )
 from effactor._internal.quoting import class_of, quoted
+from effactor_interpreters.storage.django_databases import has_django_app
 from effactor_interpreters.storage.values.refusal import MissingClass
 
 _FORMER_NAME: Final = re.compile(r"[\w.-]+[.:][\w.]+")
@@ -91,6 +92,8 @@ class ClassNames:
         if cls is None:
             former = name.partition("=")[0]
             way_out = f"import its module, or add ActorSystem(renames={{{former!r}: NewClass}})"
+            if has_django_app():  # its worker has no `renames=`
+                way_out = "import its module, or let its old name refer to the class again"
             if is_effactor_module(name.partition(":")[0]):
                 way_out = (
                     "import its module, or upgrade if a later release of effactor has written it"

@@ -8,6 +8,7 @@ from functools import cached_property
 from typing import TYPE_CHECKING, Any, Final, final
 
 from effactor._internal.quoting import class_of, quoted
+from effactor_interpreters.storage.django_databases import where_to_set_option
 from effactor_interpreters.storage.values import models
 from effactor_interpreters.storage.values.exceptions import (
     read_exception,
@@ -160,7 +161,7 @@ class ValueReader:
     def _shared_object(self, name: str) -> object:
         shared = self.vocabulary.shared.by_name
         if name not in shared:
-            raise RefusedPart(f"add {quoted(name)} to Durable(shared=...)")
+            raise RefusedPart(f"add {quoted(name)} to Durable(shared=...){where_to_set_option()}")
         return shared[name]
 
     def _checked_reference(self, value: object) -> object:
@@ -179,6 +180,7 @@ class ValueReader:
         conversions = self.vocabulary.conversions_by_name
         if name not in conversions:
             way_out = f"add it with ActorSystem(codec=Codec().with_(..., name={quoted(name)}))"
+            way_out += where_to_set_option()
             raise RefusedPart(f"the type {quoted(name)} is not registered; {way_out}")
         return conversions[name]
 

@@ -15,7 +15,11 @@ from effactor._internal.declared import NO_DEFAULT
 from effactor._internal.quoting import class_of, quoted
 from effactor._internal.subclasses import as_builtin_value
 from effactor.programs._program import Program
-from effactor_interpreters.storage.django_databases import is_model_or_queryset
+from effactor_interpreters.storage.django_databases import (
+    is_lazy_text,
+    is_model_or_queryset,
+    unless_django_app,
+)
 from effactor_interpreters.storage.values import models
 from effactor_interpreters.storage.values.exceptions import ExceptionWriter
 from effactor_interpreters.storage.values.forms import form_of
@@ -262,12 +266,15 @@ def unsupported_type_message(cls: type[Any]) -> str:
         )
     if cls is CoroutineType:
         return 'a coroutine has not run yet; write "await" before the call that returns it'
+    if is_lazy_text(cls):
+        return (
+            "a lazy value of Django, such as that of gettext_lazy, cannot be stored; write "
+            "str(...) around it, which translates it into the language that is active now"
+        )
     name = cls.__name__
     registration = f"ActorSystem(codec=Codec().with_({name}, encode=..., decode=...))"
-    return (
-        f"the type {name} cannot be stored; convert it to builtin types or a dataclass, "
-        f"or register it with {registration}"
-    )
+    option = unless_django_app(f", or register it with {registration}")
+    return f"the type {name} cannot be stored; convert it to builtin types or a dataclass{option}"
 
 
 @lru_cache(maxsize=1024)
