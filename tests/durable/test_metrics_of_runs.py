@@ -158,6 +158,19 @@ async def test_each_round_counts_once_as_started_and_as_ended(engine: Engine) ->
     }
 
 
+@on_engines("sqlite", "postgres")
+async def test_a_gauge_counts_the_signals_that_wait_without_a_round(engine: Engine) -> None:
+    meters = Meters()
+    async with measured(engine, meters.provider, sync) as durable:
+        for run in "ab":
+            for _ in range(2):
+                await durable.signal(run, "other", start=sync())
+            await durable.terminate(run)
+        await meters.until("signals.without_round", {"s sync": 4})
+        await durable.signal("a", "other", start=sync())
+        await meters.until("signals.without_round", {"s sync": 2})
+
+
 @on_engines("postgres")
 async def test_a_worker_reports_the_workflows_that_have_no_worker(engine: Engine) -> None:
     meters = Meters()
@@ -463,6 +476,7 @@ SHARED_GAUGES = (
     "effactor_durable_runs",
     "effactor_runs_due_age",
     "effactor_runs_without_worker",
+    "effactor_signals_without_round",
     "effactor_limit_",
 )
 
@@ -493,7 +507,7 @@ async def test_the_metrics_and_labels_of_the_alerts_exist(engine: Engine) -> Non
             series = scraped()
     finally:
         provider.shutdown()
-    assert len(alerts()) == 6
+    assert len(alerts()) == 7
     assert "error_type" in series["effactor_step_failures_total"][0]
     for alert in alerts():
         # An aggregation applies to the selectors that follow it, until the next one.

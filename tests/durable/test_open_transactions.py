@@ -676,7 +676,7 @@ async def end(service: Service, verb: str) -> None:
 @pytest.mark.parametrize("has_start", [False, True], ids=["plain", "with start"])
 @pytest.mark.parametrize("verb", ["succeed", "cancel", "terminate"])
 async def test_the_signal_of_a_round_that_has_ended_goes_to_the_next_round(
-    service: Service, verb: str, has_start: bool
+    service: Service, verb: str, has_start: bool, caplog: pytest.LogCaptureFixture
 ) -> None:
     web = service.web
     await web.signal("r", "go", 0, start=collect(2))
@@ -693,6 +693,10 @@ async def test_the_signal_of_a_round_that_has_ended_goes_to_the_next_round(
     assert (seed in body) == (status.state == "running")
     assert status.state == ("running" if has_start or verb == "succeed" else "cancelled")
     assert status.waiting_signals == 2
+    has_no_round = status.state == "cancelled"
+    assert caplog.text.count("waiting signals: 2, until a signal") == has_no_round
+    counts = await engine_of(web).signals_without_round()
+    assert counts["collect"] == (2 if has_no_round else 0)
     for key in "12":
         await web.signal("r", "go", "repeated", key=key, start=collect(2))
     await web.signal("r", "other", start=collect(2))

@@ -183,6 +183,35 @@ async def test_a_signal_during_such_a_round_is_a_new_one(
         assert caplog.text.count("has ended without reading") == 1
 
 
+def lines_about_waiting(caplog: pytest.LogCaptureFixture) -> list[str]:
+    return [line for line in caplog.messages if "has ended without reading" in line]
+
+
+@pytest.mark.parametrize("verb", ["cancel", "terminate"])
+@pytest.mark.parametrize("has_worker", [True, False])
+@pytest.mark.parametrize("signals", [1, 3])
+@simulated
+async def test_the_signals_behind_a_stopped_round_are_logged_once_and_counted(
+    verb: str, has_worker: bool, signals: int, caplog: pytest.LogCaptureFixture
+) -> None:
+    caplog.clear()
+    async with (process if has_worker else outsider)(*JOBS) as durable:
+        await send(durable, gated(), *range(signals))
+        await asyncio.sleep(5)
+        for _ in range(2):
+            await getattr(durable, verb)("r")
+            await asyncio.sleep(5)
+        left = signals - 1 if has_worker else signals
+        assert (await durable.status("r")).waiting_signals == left
+        counts = await engine_of(durable).signals_without_round()
+        assert counts["gated"] == left
+    line = (
+        f"""a round of 'r' has ended without reading ["signal 'wanted'"]; """
+        f"waiting signals: {left}, until a signal with start= begins the next round"
+    )
+    assert lines_about_waiting(caplog) == ([line] if left else [])
+
+
 @pytest.mark.parametrize(("reads", "left"), [(True, []), (False, [1, 2])])
 @simulated
 async def test_a_read_before_an_again_counts(reads: bool, left: list[int]) -> None:

@@ -45,6 +45,7 @@ from effactor_interpreters.durable.sql import (
     routing,
     run_ownership,
     statuses,
+    waiting_signals,
 )
 from effactor_interpreters.durable.sql.replica import Replica
 from effactor_interpreters.durable.sql.run_ownership import Ownership
@@ -190,6 +191,7 @@ def of_workers(values: Values) -> dict[str, Transaction[Any]]:
         "terminations": run_ownership.take_terminations("ada"),
         "due runs": routing.due_runs(),
         "without worker": routing.runs_without_worker(),
+        "without round": waiting_signals.count_by_program(),
         "stuck permits": statuses.stuck_permits(),
         "idle limits": permits.delete_idle(NOW),
         "nothing to prune": commands.prune_some(0),

@@ -153,13 +153,32 @@ def simulate_shop(seed: int, features: tuple[Feature, ...] = FEATURES) -> list[R
         await workers.stop_all()
         return records
 
-    with _orders_of_shop(seed, features, is_durable=True) as orders, captured_log():
+    with _orders_of_shop(seed, features, is_durable=True) as orders, captured_log() as log:
         ended = simulate(partial(scenario, orders), seed, max_steps=_MOST_STEPS)
     if ended.error is not None:
         ended.error.add_note(f"in the shop of the seed {seed}")
         raise ended.error
     assert ended.value is not None
+    _check_log(ended.value, log)
     return ended.value
+
+
+def _check_log(records: list[Record], log: list[logging.LogRecord]) -> None:
+    """Check that the log of a shop has no false errors, and no error without a traceback."""
+    for line in filter(_tells_of_cleanup, log):
+        # A durable run is stuck at the error of a cleanup, so it never logs that error as lost.
+        # The line may name no run, so we blame the first order.
+        records[0].complain(f"its shop has logged: {line.getMessage()}")
+    for record in records:
+        failures = [
+            line for line in log if f"run {record.order.id!r} has failed" in line.getMessage()
+        ]
+        if failures and record.state != "failed":
+            record.complain("it has not failed, but the log says so")
+        if len(failures) > 1:
+            record.complain("its failure is logged more than once")
+        if any(line.levelno >= logging.ERROR and not line.exc_info for line in failures):
+            record.complain("its failure is logged without a traceback")
 
 
 # ------------------------------------------------------------ without Durable

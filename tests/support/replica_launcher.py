@@ -51,6 +51,7 @@ class LogToNotes(logging.Handler):
         is_expected = record.exc_info is None or "unexpected connection_lost() call" in text
         is_expected |= "has raised KeyError" in record.getMessage()  # the bug of some orders
         is_expected |= "has failed: KeyError" in record.getMessage()  # after an operator's `fail`
+        is_expected |= record.levelno == logging.WARNING and " has failed: " in record.getMessage()
         note("logged" if is_expected else "crashed", text)
 
 

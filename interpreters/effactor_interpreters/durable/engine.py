@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import logging
 import re
 from collections.abc import Awaitable, Callable, Iterator, Sequence
 from dataclasses import dataclass, replace
@@ -12,7 +13,6 @@ from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, Protocol, fin
 from effactor._internal.quoting import quoted
 from effactor.actors._errors import AskFailed
 from effactor.programs._errors import RunStuck
-from effactor.programs._exits import Died
 from effactor.programs._signals import is_reserved
 from effactor.topics._errors import Undecodable
 from effactor_interpreters.durable.logged_errors import without_secrets
@@ -72,15 +72,17 @@ class RunStatus:
             object.
         unread_signals: The names of the signals that it has received but not read; at most 20. A
             name that stays here is often misspelled.
-        traceback: If it is stuck at an exception, that exception's traceback. Otherwise this field
-            and the next four are empty.
-        step: The step that has raised the exception; empty if the program's own code has.
+        traceback: The traceback of the exception at which it is stuck, or with which it has failed.
+            For an id with rounds that is not stuck, it is the traceback of `last_failure`.
+        step: The step that has raised the exception; empty if the program's own code has. This
+            field and the next three are empty unless the run is stuck at an exception.
         step_key: The idempotency key of that step, with which `resume` performs it again.
         limits: The name of the `Limit` of each permit that it holds, or is in line for.
         children: The ids of the child runs for which it waits; at most 20.
         rounds: How many rounds have begun, if `signal(..., start=)` has made the id. Otherwise this
             field and the following ones are 0 or empty.
-        waiting_signals: How many signals no round has read yet.
+        waiting_signals: How many signals no round has read yet. If the latest round has ended,
+            they wait until a signal with `start=` begins the next round.
         failed_rounds: How many rounds have failed.
         last_failure: The error of the last round that has failed.
         last_failure_at: The time of that failure.
@@ -359,6 +361,10 @@ class Engine(Protocol):
         """
         ...
 
+    async def signals_without_round(self) -> dict[str, int]:
+        """For each workflow, count the signals that wait although their id has no round."""
+        ...
+
     async def pending_rounds(self) -> list[PendingRound]:
         """List the runs created by `signal(..., start=)` that might start again under their id."""
         ...
@@ -442,10 +448,10 @@ def not_open_error(where: str) -> RuntimeError:
 
 
 def report_failure(machine: Machine, *, is_awaited: bool) -> None:
-    """Log the error if the run has failed.
+    """Log the error with its traceback, if the run has failed.
 
-    We skip the log if a caller is waiting for the result (*is_awaited*) and the program declares
-    this error, because the caller will handle it.
+    We skip the log if a caller is waiting for the result (*is_awaited*) and the program has named
+    this error, because the caller will handle it. `refine(Exception)` names no error.
     """
     if machine.ending is None or machine.ending.state != "failed":
         return
@@ -453,19 +459,17 @@ def report_failure(machine: Machine, *, is_awaited: bool) -> None:
     error = error_of(machine.outcome)
     with machine.values.naming_shared():
         traceback = without_secrets(error) if isinstance(error, BaseException) else None
-    is_defect = isinstance(machine.outcome, Died)
-    if is_awaited and not is_defect:
+    is_unexpected = machine.has_failed_unexpectedly
+    if is_awaited and not is_unexpected:
         return
+    level = logging.ERROR if is_unexpected or isinstance(error, AskFailed) else logging.WARNING
     text = "the run %s has failed: %s"
     trace_id = "" if machine.trace is None else machine.trace.trace_id()
     if trace_id:
         text += f" (trace_id={trace_id})"
     # Log inside the run's trace, because log handlers and filters may read the current span.
     with using_values({} if machine.trace is None else machine.trace.values()):
-        if is_defect or isinstance(error, AskFailed):
-            LOG.error(text, quoted(machine.run), machine.ending.reason, exc_info=traceback)
-        else:
-            LOG.warning(text, quoted(machine.run), machine.ending.reason)
+        LOG.log(level, text, quoted(machine.run), machine.ending.reason, exc_info=traceback)
 
 
 def report_repetition(run: str, step_text: str, key: str) -> None:
@@ -488,10 +492,3 @@ def report_unread(run: str, signals: Sequence[str]) -> None:
     texts = [f"signal {quoted(name)}" for name in signals if not is_reserved(name)]
     if texts:
         LOG.warning("the run %s has ended without receiving %s", quoted(run), quoted(texts))
-
-
-def report_waiting(run: str, signals: Sequence[str]) -> None:
-    """Warn that a run's last round has ended with unread signals. *signals* holds their names."""
-    if signals:
-        text = "a round of %s has ended without reading %s, which wait for a signal with start="
-        LOG.warning(text, quoted(run), quoted([f"signal {quoted(name)}" for name in signals]))

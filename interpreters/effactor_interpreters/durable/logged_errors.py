@@ -15,7 +15,7 @@ from effactor._internal.quoting import (
     without_credentials,
 )
 from effactor_interpreters.fibers.source_lines import OWN_FOLDERS
-from effactor_interpreters.storage.values.exceptions import repeats_frames
+from effactor_interpreters.storage.values.exceptions import notes_with_frames, repeats_frames
 
 _MAX_DEPTH: Final = 10
 # The maximum length of a traceback, in characters. We cut the middle out of a longer one.
@@ -98,6 +98,9 @@ def _substitute(error: BaseException, depth: int) -> BaseException:
     else:
         message = error_message(error) or cls.__name__
     substitute = namesake(message)
+    # After a replay, these notes are all that is left of the step's frames.
+    for note in notes_with_frames(error):
+        substitute.add_note(note)
     parts = _parts(error)
     if depth > 0 and parts:
         substitute.__cause__ = _substitute(parts[0], depth - 1)

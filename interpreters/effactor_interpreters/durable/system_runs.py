@@ -27,6 +27,7 @@ if TYPE_CHECKING:
 _RUNS: Final = "effactor.durable.runs"
 _DUE_AGE: Final = "effactor.runs.due.age"
 _WITHOUT_WORKER: Final = "effactor.runs.without_worker"
+_WITHOUT_ROUND: Final = "effactor.signals.without_round"
 _LIMIT_WAITING: Final = "effactor.limit.waiting"
 _LIMIT_WAIT_AGE: Final = "effactor.limit.wait.age"
 _LIMIT_STUCK: Final = "effactor.limit.stuck"
@@ -127,6 +128,8 @@ class DurableRuns(Part):
             return _largest_by_program([await engine.due_ages() for engine in engines])
         if name == _WITHOUT_WORKER:
             return _largest_by_program([await engine.runs_without_worker() for engine in engines])
+        if name == _WITHOUT_ROUND:
+            return _largest_by_program([await engine.signals_without_round() for engine in engines])
         if name == _LIMIT_STUCK:
             return [Reading(sum([await engine.stuck_permits() for engine in engines]), {})]
         if name in {_LIMIT_WAITING, _LIMIT_WAIT_AGE}:

@@ -28,6 +28,9 @@ LOG: Final = logging.getLogger("effactor.program")
 
 def log_lost_error(fiber: Fiber, what: str, error: object) -> None:
     """Log a failure or defect that cannot reach the caller of the program; *what* says why."""
+    error_guard = None if fiber.branch is None else fiber.branch.error_guard
+    if error_guard is not None and error_guard.is_quiet():
+        return
     exception = error if isinstance(error, BaseException) else Failed(error)
     LOG.error("%s: %s", fiber.owner_name(), what, exc_info=exception)
 

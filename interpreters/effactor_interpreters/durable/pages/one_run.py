@@ -56,7 +56,8 @@ _MAX_LISTED_ITEMS: Final = 20  # how many inbox items and permits the page lists
 
 _READ_RUN: Final = f"""
     SELECT id, program, state, started, state_changed, generation, reason, difference, exception,
-        {LATEST_VALUE}, owner, inbox_count, coalesce(n, 0), coalesce(waits, '[]'), {LATER_FORMAT}
+        {LATEST_VALUE}, owner, inbox_count, coalesce(n, 0), coalesce(waits, '[]'),
+        coalesce(CASE WHEN state = 'failed' THEN detail END, ''), {LATER_FORMAT}
     FROM effactor_runs LEFT JOIN effactor_events ON run = id
         AND n = (SELECT max(n) FROM effactor_events WHERE run = $1)
     WHERE id = $1
@@ -101,9 +102,10 @@ class NoSuchRun(LookupError):
 
 
 class RunRow(NamedTuple):
-    """A row of `effactor_runs`, plus two fields from the run's last journal event.
+    """A row of `effactor_runs`, plus three fields from the run's last journal event.
 
-    Those fields are `last_number` and `waits`. The SQL migration files document the columns.
+    Those fields are `last_number`, `waits`, and the `traceback` of a failed run. The SQL migration
+    files document the columns.
     """
 
     id: str
@@ -120,6 +122,7 @@ class RunRow(NamedTuple):
     inbox_count: int
     last_number: int
     waits: str
+    traceback: str
 
     @property
     def is_unfinished(self) -> bool:

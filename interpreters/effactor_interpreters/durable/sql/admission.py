@@ -21,7 +21,7 @@ from effactor_interpreters.durable.events import JournalEvent
 from effactor_interpreters.durable.performer import LOG
 from effactor_interpreters.durable.programs import ProgramCall
 from effactor_interpreters.durable.run_steps import signal_text
-from effactor_interpreters.durable.sql import commands, inbox, journal, rounds
+from effactor_interpreters.durable.sql import commands, inbox, journal, rounds, waiting_signals
 from effactor_interpreters.durable.sql.inbox import NewItem
 from effactor_interpreters.durable.sql.run_formats import IS_READABLE
 from effactor_interpreters.storage.schema import REQUEST_COLUMNS
@@ -69,11 +69,19 @@ class Admitted(NamedTuple):
 
     Attributes:
         taken: How many requests it has performed or set aside.
-        set_aside: Pass these to `report` after the commit.
+        set_aside: The requests that it could not perform.
+        waiting: The ids at which it has left signals without a round.
     """
 
     taken: int
     set_aside: list[SetAside]
+    waiting: list[waiting_signals.WaitingSignals]
+
+    def report(self) -> None:
+        """Log what the committed transaction has set aside or left waiting."""
+        report(self.set_aside)
+        for signals in self.waiting:
+            waiting_signals.report(signals)
 
 
 class _Start(NamedTuple):
@@ -140,19 +148,25 @@ def _admit(rows: Sequence[Row]) -> Transaction[Admitted]:
             refused += yield from set_aside(number, str(refusal))
     done = yield from _create_new_runs(requests)
     others = {number: request for number, request in requests.items() if number not in done}
+    after_end: dict[str, None] = {}  # the ids that got a signal after the end of their round
     for number, request in others.items():
         try:
             if isinstance(request, _Start):
                 yield from _start(request)
             else:
-                yield from _signal(request)
+                yield from _signal(request, after_end)
         except _Refused as refusal:
             refused += yield from set_aside(number, str(refusal))
         else:
             done.append(number)
     if done:
         yield from execute("DELETE FROM effactor_requests WHERE n {IN $1}", done)
-    return Admitted(len(rows), refused)
+    waiting: list[waiting_signals.WaitingSignals] = []
+    for run in after_end:
+        signals = yield from waiting_signals.record(run)
+        if signals is not None:
+            waiting.append(signals)
+    return Admitted(len(rows), refused, waiting)
 
 
 def _decode(columns: Row) -> _Start | _Signal:
@@ -205,7 +219,8 @@ def _start(request: _Start) -> Transaction[None]:
 # ---------------------------------------------------------------- signals
 
 
-def _signal(request: _Signal) -> Transaction[None]:
+def _signal(request: _Signal, after_end: dict[str, None]) -> Transaction[None]:
+    """Deliver a signal. Add its id to *after_end* if it has no `start=`, and its round is over."""
     item = NewItem(request.run, "signal", request.name, request.body, request.link)
     if request.start is not None:
         try:
@@ -226,6 +241,7 @@ def _signal(request: _Signal) -> Transaction[None]:
             yield from inbox.add_key(item, run.inbox_count + 1, request.key, request.at)
     else:
         yield from rounds.deliver_after_end(item, request.key, run, request.seed, request.at)
+        after_end[request.run] = None
 
 
 def _list_as_unread(item: NewItem) -> Transaction[None]:

@@ -72,7 +72,7 @@ def admit_at_each_commit(database: FollowsCommits) -> None:
     """Let a simulation admit requests in the step that commits them, so that none ever waits."""
 
     def admit() -> None:
-        admission.report(database.write_now(admission.admit_all).set_aside)
+        database.write_now(admission.admit_all).report()
 
     database.after_commit = admit
 
@@ -199,7 +199,7 @@ class Admitter:
 
     async def _commit(self, admit: Callable[[], Transaction[admission.Admitted]]) -> int:
         admitted = await self._database.write(admit, is_repeatable=True)
-        admission.report(admitted.set_aside)
+        admitted.report()
         if admitted.taken:
             self._database.hints.send(DUE)
         return admitted.taken

@@ -14,6 +14,7 @@ next round begins in the same commit. It is NULL for an id that runs only once.
 
 If the next round begins immediately, its owner keeps the run, as after an `Again`. If not, the
 unread signals go back into the inbox, and wait there for the next signal with `start=`.
+`waiting_signals` makes them known.
 
 Invariants:
 
@@ -83,12 +84,13 @@ _STORE_START: Final = """
     ON CONFLICT (run) DO UPDATE SET program = $2, call = $3, digest = $4, body = $5
 """
 _COUNT_ROUND: Final = f"""
-    UPDATE effactor_rounds SET ended = {incremented("ended")}, unread = '',
+    UPDATE effactor_rounds SET ended = {incremented("ended")}, unread = '', left_waiting = 0,
         items_at_end = (SELECT inbox_count FROM effactor_runs WHERE id = $1)
     WHERE run = $1 RETURNING program, call, digest, body
 """  # noqa: S608 - of constants
 _COUNT_FAILURE: Final = f"""
-    UPDATE effactor_rounds SET failed = {incremented("failed")}, failed_at = $2, failure = $3
+    UPDATE effactor_rounds SET failed = {incremented("failed")}, failed_at = $2, failure = $3,
+        failure_traceback = $4
     WHERE run = $1
 """  # noqa: S608 - of constants
 _READ_PENDING: Final = f"""
@@ -264,7 +266,7 @@ def _close_round(run: str, ending: Ending, now: float) -> Transaction[ProgramCal
     """
     yield from inbox.delete_internal_items(run)
     if ending.state == "failed":
-        yield from execute(_COUNT_FAILURE, run, now, as_text(ending.reason))
+        yield from execute(_COUNT_FAILURE, run, now, as_text(ending.reason), ending.traceback)
     rows = yield from execute(_COUNT_ROUND, run)
     return readable(ProgramCall(*rows[0])) if rows else None
 

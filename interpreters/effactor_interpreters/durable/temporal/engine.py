@@ -537,7 +537,7 @@ class TemporalEngine:
             status = await _with_latest_decision(status, reader, self._connection)
             return await self._with_own_permit_reason(status)
         if status.state == "failed" or description.status == WorkflowExecutionStatus.TERMINATED:
-            return replace(status, reason=await self._reason_of_end(status.id, description.run_id))
+            return await self._with_reason_of_end(status, description.run_id)
         return status
 
     async def _with_own_permit_reason(self, status: RunStatus) -> RunStatus:
@@ -547,18 +547,21 @@ class TemporalEngine:
                 return replace(status, reason=await self._limits.own_permit_reason(status.id))
         return status
 
-    async def _reason_of_end(self, run: str, execution: str) -> str:
+    async def _with_reason_of_end(self, status: RunStatus, execution: str) -> RunStatus:
         try:
-            async with self._connection.workflow(run, execution) as handle:
+            async with self._connection.workflow(status.id, execution) as handle:
                 await handle.result(follow_runs=False)
         except WorkflowFailureError as error:
             cause = error.cause
             if isinstance(cause, ApplicationError) and len(cause.details) > 1:
                 # Read the reason from the error's details. If the client has a payload codec, the
                 # error's message omits the reason, because messages are not encrypted.
-                return str(cause.details[1])
-            return cause.message if isinstance(cause, TerminatedError) else str(cause)
-        return ""
+                _, reason, *later = cause.details
+                traceback = later[0] if later else ""
+                return replace(status, reason=str(reason), traceback=str(traceback))
+            reason = cause.message if isinstance(cause, TerminatedError) else str(cause)
+            return replace(status, reason=reason)
+        return status
 
     async def statuses(self, selection: RunFilter) -> list[RunStatus]:
         """Return the status of each selected run, in the order of their start."""
@@ -617,8 +620,8 @@ class TemporalEngine:
             with suppress(LookupError, RunTooNew):
                 status = await self.status(run)
             stuck.pop(run, None)
-            # Only a run that is stuck at an exception has a traceback.
-            if status is not None and status.traceback:
+            # A stuck run has a traceback only if it is stuck at an exception.
+            if status is not None and status.state == "stuck" and status.traceback:
                 # Reinsert the run at the end of the dict, so that the next call rechecks other runs
                 # first.
                 stuck[run] = len(status.limits)
@@ -645,6 +648,10 @@ class TemporalEngine:
 
     async def runs_without_worker(self) -> dict[str, int]:
         """Return an empty dict, because every worker of a task queue runs all workflows."""
+        return {}
+
+    async def signals_without_round(self) -> dict[str, int]:
+        """Return an empty dict, because `signal(..., start=)` is not supported on Temporal."""
         return {}
 
     async def pending_rounds(self) -> list[PendingRound]:

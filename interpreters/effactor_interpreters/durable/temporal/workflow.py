@@ -408,7 +408,7 @@ class RunWorkflow:
             raise asyncio.CancelledError
         message = "the run has failed; see the details" if self.host.has_codec else ending.reason
         # Clients read these details by index, so add new details only at the end.
-        details = payload_of(ending.body), ending.reason
+        details = payload_of(ending.body), ending.reason, ending.traceback
         raise exceptions.ApplicationError(message, *details, type="RunFailed", non_retryable=True)
 
 

@@ -165,8 +165,12 @@ CREATE TABLE IF NOT EXISTS effactor_rounds (
     items_at_end bigint DEFAULT 0,  -- the inbox_count of the run when the last of them ended
     failed bigint DEFAULT 0,  -- how many of them have failed
     failed_at float8,  -- the time of the last failure
-    failure text DEFAULT ''  -- its error
+    failure text DEFAULT '',  -- its error
+    failure_traceback text DEFAULT '',
+    left_waiting bigint DEFAULT 0  -- the signals that wait; outdated once the next round has begun
 );
+CREATE INDEX IF NOT EXISTS effactor_rounds_left_waiting ON effactor_rounds (run)
+    WHERE left_waiting > 0;
 CREATE INDEX IF NOT EXISTS effactor_rounds_failed ON effactor_rounds (failed_at)
     WHERE failed_at IS NOT NULL;
 

@@ -293,6 +293,15 @@ def _frame_line(file: str, number: int | None, function: str) -> str:
     return f'  File "{file}", line {number}, in {function}'
 
 
+def notes_with_frames(error: BaseException) -> list[str]:
+    """Return the "Raised at" notes of a decoded exception. They have no values, only places."""
+    notes: object = vars(error).get("__notes__")
+    if not isinstance(notes, list):
+        return []
+    texts = [note for note in cast("list[object]", notes) if isinstance(note, str)]
+    return [note for note in texts if note.startswith(f"{_RAISED_AT}\n")]
+
+
 def repeats_frames(note: object, stack: traceback.StackSummary) -> bool:
     """Return whether *note* is a "Raised at" note whose frames are all in *stack* already."""
     # We must read the note's text, because a stored exception has its frames in no other form.

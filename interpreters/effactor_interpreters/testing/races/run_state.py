@@ -65,6 +65,9 @@ class RunState:
         self._answers = [rewound(other | own), rewound(own | other)]
 
     def _on_log_record(self, record: logging.LogRecord) -> None:
+        # A workflow that fails with an error that it has named logs a warning with a traceback.
+        if record.name == "effactor.durable" and record.levelno < logging.ERROR:
+            return
         error = record.exc_info[1] if record.exc_info else None
         if error is None and record.levelno >= logging.ERROR:
             error = sys.exception()
