@@ -270,7 +270,7 @@ CREATE TABLE migrations (
     statement bigint,
     PRIMARY KEY (migration, statement)
 ) WITHOUT ROWID;
-INSERT INTO "migrations" VALUES(1,44);
+INSERT INTO "migrations" VALUES(1,45);
 CREATE TABLE outbox (
     sender text ,
     receiver text ,
@@ -354,7 +354,9 @@ CREATE TABLE rounds (
     items_at_end bigint DEFAULT 0,
     failed bigint DEFAULT 0,
     failed_at float8,
-    failure text DEFAULT ''
+    failure text DEFAULT '',
+    failure_traceback text DEFAULT '',
+    left_waiting bigint DEFAULT 0
 );
 CREATE TABLE runs (
     id text  PRIMARY KEY,
@@ -449,6 +451,8 @@ CREATE INDEX requests_line ON requests (kind, n)
     WHERE error IS NULL;
 CREATE UNIQUE INDEX requests_start ON requests (run)
     WHERE CASE WHEN error IS NULL THEN kind END = 'start';
+CREATE INDEX rounds_left_waiting ON rounds (run)
+    WHERE left_waiting > 0;
 CREATE INDEX rounds_failed ON rounds (failed_at)
     WHERE failed_at IS NOT NULL;
 CREATE INDEX children_of_parent ON children (parent, is_awaited);

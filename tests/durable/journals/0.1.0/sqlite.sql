@@ -20,10 +20,10 @@ CREATE TABLE channels (
     crashes bigint DEFAULT 0,
     PRIMARY KEY (sender, receiver)
 );
-INSERT INTO "channels" VALUES('account/ada','/virtual/released_features.Reader/one','["virtual", "released_features.Reader", "released_features:Reader"]','',915203686.4236751,1,0);
-INSERT INTO "channels" VALUES('account/ada','/reader','["actor", "/reader", ""]','',915203686.4237039,2,0);
-INSERT INTO "channels" VALUES('account/ada','topic notes','["topic", "notes", "released_features:Account"]','',915203686.4237311,1,0);
-INSERT INTO "channels" VALUES('account/ada','program noted','["program", "noted", ""]','',915203686.4237421,1,0);
+INSERT INTO "channels" VALUES('account/ada','/virtual/released_features.Reader/one','["virtual", "released_features.Reader", "released_features:Reader"]','',915203970.3403659,1,0);
+INSERT INTO "channels" VALUES('account/ada','/reader','["actor", "/reader", ""]','',915203970.3403959,2,0);
+INSERT INTO "channels" VALUES('account/ada','topic notes','["topic", "notes", "released_features:Account"]','',915203970.34041,1,0);
+INSERT INTO "channels" VALUES('account/ada','program noted','["program", "noted", ""]','',915203970.3404219,1,0);
 CREATE TABLE checkpoints (
     run text ,
     work text ,
@@ -36,22 +36,22 @@ CREATE TABLE checkpoints (
     body text,
     PRIMARY KEY (run, work, path)
 );
-INSERT INTO "checkpoints" VALUES('writing','8e831f5f286909a6','910ce4dd2870e9f5','','draft','1',915203684.862572,0,'{"$ok":"checkpoint in deployment 1"}');
-INSERT INTO "checkpoints" VALUES('writing','97a9375d5203d8d6','bd0f8b3d0cbab734','','help','1',915203684.9168861,0,'{"$ok":"subtask in deployment 1"}');
+INSERT INTO "checkpoints" VALUES('writing','03c81c85e008f7d0','a9896469e96dd8e9','','draft','1',915203969.3038199,0,'{"$ok":"checkpoint in deployment 1"}');
+INSERT INTO "checkpoints" VALUES('writing','120d8169146f033d','c510f6dcf6ef845e','','help','1',915203969.3446529,0,'{"$ok":"subtask in deployment 1"}');
 CREATE TABLE children (
     child text  PRIMARY KEY,
     parent text ,
     step text,
     is_awaited boolean
 ) WITHOUT ROWID;
-INSERT INTO "children" VALUES('child','parent','parent/6be221de/5',1);
-INSERT INTO "children" VALUES('child of a cleanup','cleaning','cleaning/f34be55a/1',1);
-INSERT INTO "children" VALUES('failed child','parent','parent/6be221de/3',0);
-INSERT INTO "children" VALUES('independent','parent','parent/6be221de/0',0);
-INSERT INTO "children" VALUES('parent/6be221de/1','parent','parent/6be221de/1',0);
+INSERT INTO "children" VALUES('child','parent','parent/b92e3ac0/5',1);
+INSERT INTO "children" VALUES('child of a cleanup','cleaning','cleaning/bb0a2163/1',1);
+INSERT INTO "children" VALUES('failed child','parent','parent/b92e3ac0/3',0);
+INSERT INTO "children" VALUES('independent','parent','parent/b92e3ac0/0',0);
+INSERT INTO "children" VALUES('parent/b92e3ac0/1','parent','parent/b92e3ac0/1',0);
 CREATE TABLE effactor_transactions (journal text, key text, run text, seed text, at bigint, result text, PRIMARY KEY (journal, key));
-INSERT INTO "effactor_transactions" VALUES('9ABA53193B9C27C974DF5629E20498D1','writing/3fac6030/0','writing','3fac6030',915203684,'{"$ok":"transaction in deployment 1"}');
-INSERT INTO "effactor_transactions" VALUES('9ABA53193B9C27C974DF5629E20498D1','writing/3fac6030/1/13c48eed5b780768','writing','3fac6030',915203684,'{"$ok":"transaction in a step in deployment 1"}');
+INSERT INTO "effactor_transactions" VALUES('EDBA00E4D7E58ABE9A18415236481B11','writing/7c69517b/0','writing','7c69517b',915203969,'{"$ok":"transaction in deployment 1"}');
+INSERT INTO "effactor_transactions" VALUES('EDBA00E4D7E58ABE9A18415236481B11','writing/7c69517b/1/60fb90429b411e39','writing','7c69517b',915203969,'{"$ok":"transaction in a step in deployment 1"}');
 CREATE TABLE events (
     run text ,
     n bigint,
@@ -66,79 +66,81 @@ CREATE TABLE events (
     waits text,
     PRIMARY KEY (run, n)
 ) WITHOUT ROWID;
-INSERT INTO "events" VALUES('child',0,915203685.049113,'start','waiting','waiting()','["06fabe71e654eb266ae8d59267ef8b63",[],{},{}]','','{"begun":[{"position":"0","kind":"signal","name":"signal go","text":"signal ''go''"}]}',1,'[["0","signal","signal ''go''",null,""]]');
-INSERT INTO "events" VALUES('child of a cleanup',0,915203685.399436,'start','waiting','waiting()','["8d54a16d154b8df9449243de16fac930",[],{},{},"cleanup"]','','{"begun":[{"position":"0","kind":"signal","name":"signal go","text":"signal ''go''"}]}',1,'[["0","signal","signal ''go''",null,""]]');
-INSERT INTO "events" VALUES('cleaning',0,915203683.6235981,'start','cleaning','cleaning()','["f34be55ac13147318926ace8b9db443c",[],{},{}]','','{"begun":[{"position":"0","kind":"signal","name":"signal never","text":"signal ''never''"}]}',1,'[["0","signal","signal ''never''",null,""]]');
-INSERT INTO "events" VALUES('cleaning',1,915203685.3632829,'cancel','','cancel','','','{"begun":[{"position":"1","kind":"step","name":"run waiting","digest":"bc1482e681888763","text":"start the child run waiting() as ''child of a cleanup''"}],"cancelled":["0"]}',1,'[["1","step","start the child run waiting() as ''child of a cleanup''",null,""]]');
-INSERT INTO "events" VALUES('cleaning',2,915203685.3804109,'step','1','start the child run waiting() as ''child of a cleanup''','{"$ok":"child of a cleanup"}','succeeded','{"begun":[{"position":"2","kind":"signal","name":"signal \texit\tchild of a cleanup","text":"child run ''child of a cleanup''"}]}',1,'[["","only children","",null,""],["2","signal","child run ''child of a cleanup''",null,"child of a cleanup"]]');
-INSERT INTO "events" VALUES('edited',0,915203685.492188,'start','edited','edited()','["c98c1035edc54d02a7a1a04ed224db8b",[],{},{}]','','{"begun":[{"position":"0","kind":"step","name":"call effect","digest":"e1472c468e8a5d0a","text":"call effect(''right'')","arguments":{"name":"''right''"}}]}',1,'[["0","step","call effect(''right'')",null,""]]');
-INSERT INTO "events" VALUES('edited',1,915203685.524503,'step','0','call effect(''right'')','{"$ok":"right in deployment 1"}','succeeded','{"begun":[{"position":"1","kind":"signal","name":"signal go","text":"signal ''go''"}]}',1,'[["1","signal","signal ''go''",null,""]]');
-INSERT INTO "events" VALUES('failed child',0,915203684.973084,'start','declining','declining()','["a80333369d4fdac3a5a2755452ebc3e3",[],{},{}]','','{"has_ended":true}',1,'[]');
-INSERT INTO "events" VALUES('failed child',1,915203684.9890261,'end','failed','str: declined','{"$failed":"declined"}','','{}',1,'[]');
-INSERT INTO "events" VALUES('failing_cleanup',0,915203683.6487689,'start','failing_cleanup','failing_cleanup()','["54e5b470d46f4823939267cd2d0f4763",[],{},{}]','','{"begun":[{"position":"0","kind":"step","name":"call raise_at_first","digest":"b59e044d84bdda96","text":"call raise_at_first(9)","arguments":{"attempts":"9"}}]}',1,'[["0","step","call raise_at_first(9)",null,""]]');
-INSERT INTO "events" VALUES('failing_cleanup',1,915203684.6572831,'step','0','call raise_at_first(9)','{"$died":{"$released_runs:DeclinedError":{"!args":["code 1"],".code":1,"!notes":["in /service/call#1: call raise_at_first(9)","Raised at (most recent call last):\n  File \"tests/support/released_runs.py\", line 333, in raise_at_first"],"!class":{"bases":["Exception"]}}}}','failed','{"begun":[{"position":"1","kind":"signal","name":"signal go","text":"signal ''go''"}],"raises":1,"unwindings":{"1":[{"point":1,"error":"{\"$died\":{\"$released_runs:DeclinedError\":{\"!args\":[\"code 1\"],\".code\":1,\"!notes\":[\"in /service/call#1: call raise_at_first(9)\",\"Raised at (most recent call last):\\n  File \\\"tests/support/released_runs.py\\\", line 333, in raise_at_first\",\"in step(program): call raise_at_first(9)\"],\"!class\":{\"bases\":[\"Exception\"]}}}}"}]},"final_errors":1,"was_held":true,"continued_at":915203685.380868}',1,'[["1","signal","signal ''go''",null,""]]');
-INSERT INTO "events" VALUES('impatient',0,915203684.7177169,'start','impatient','impatient()','["116faf08c7164fe3a453a8ec27731724",[],{},{}]','','{"begun":[{"position":"0","kind":"signal","name":"signal go","text":"signal ''go''"}]}',1,'[["0","signal","signal ''go''",null,""],["0","timer","timer 0.01 s",915203684.727717,""]]');
-INSERT INTO "events" VALUES('impatient',1,915203684.824997,'timeout','0','timeout of 0.01 s','','[0,1,0.01]','{"was_held":true,"continued_at":915203685.96569,"was_ignored":true}',1,'[]');
-INSERT INTO "events" VALUES('impatient',2,915203686.065762,'signal','wake up','signal ''wake up''','null','','{}',1,'[["0","signal","signal ''go''",null,""],["","unread","wake up",null,""]]');
-INSERT INTO "events" VALUES('in line',0,915203685.426167,'start','limited','limited()','["ec95ae15476e4bebb89ec9f5b6630b4d",[],{},{}]','','{"begun":[{"position":"0","kind":"step","name":"permit: take rate","digest":"0406a3da341ab5b8","text":"take a permit of Limit ''rate''"}]}',1,'[["0","step","take a permit of Limit ''rate''",null,""]]');
-INSERT INTO "events" VALUES('in line',1,915203685.4396391,'step','0','take a permit of Limit ''rate''','{"$ok":["in line/ec95ae15/0",0.0]}','succeeded','{"begun":[{"position":"1","kind":"step","name":"permit: return rate","digest":"50fa83dc84ed2fb0","text":"return a permit of Limit ''rate''"}]}',1,'[["1","step","return a permit of Limit ''rate''",null,""]]');
-INSERT INTO "events" VALUES('in line',2,915203685.4506719,'step','1','return a permit of Limit ''rate''','{"$ok":null}','succeeded','{"begun":[{"position":"2","kind":"step","name":"call attempt_number","digest":"0406a3da341ab5b8","text":"call attempt_number()"}]}',1,'[["2","step","call attempt_number()",null,""]]');
-INSERT INTO "events" VALUES('in line',3,915203685.4515779,'step','2','call attempt_number()','{"$ok":1}','succeeded','{"begun":[{"position":"3","kind":"step","name":"permit: take single","digest":"0406a3da341ab5b8","text":"take a permit of Limit ''single''"}]}',1,'[["3","step","take a permit of Limit ''single''",null,""]]');
-INSERT INTO "events" VALUES('in line',4,915203685.4534049,'step','3','take a permit of Limit ''single''','{"$ok":["in line/ec95ae15/3",null]}','succeeded','{"begun":[{"position":"4","kind":"signal","name":"signal \tpermit\tsingle\tin line/ec95ae15/3","text":"permit of Limit ''single''"}]}',1,'[["4","signal","permit of Limit ''single''",null,""]]');
-INSERT INTO "events" VALUES('independent',0,915203683.667352,'start','waiting','waiting()','["3c07a3ec780bac3980fa4b56a38b21a5",[],{},{}]','','{"begun":[{"position":"0","kind":"signal","name":"signal go","text":"signal ''go''"}]}',1,'[["0","signal","signal ''go''",null,""]]');
-INSERT INTO "events" VALUES('limited',0,915203684.818619,'start','limited','limited()','["e89e4ffe3b214230acfcc87c3aab323d",[],{},{}]','','{"begun":[{"position":"0","kind":"step","name":"permit: take rate","digest":"0406a3da341ab5b8","text":"take a permit of Limit ''rate''"}]}',1,'[["0","step","take a permit of Limit ''rate''",null,""]]');
-INSERT INTO "events" VALUES('limited',1,915203684.916621,'step','0','take a permit of Limit ''rate''','{"$ok":["limited/e89e4ffe/0",0.0]}','succeeded','{"begun":[{"position":"1","kind":"step","name":"permit: return rate","digest":"3b4151b8279e3e21","text":"return a permit of Limit ''rate''"}]}',1,'[["1","step","return a permit of Limit ''rate''",null,""]]');
-INSERT INTO "events" VALUES('limited',2,915203684.989352,'step','1','return a permit of Limit ''rate''','{"$ok":null}','succeeded','{"begun":[{"position":"2","kind":"step","name":"call attempt_number","digest":"0406a3da341ab5b8","text":"call attempt_number()"}]}',1,'[["2","step","call attempt_number()",null,""]]');
-INSERT INTO "events" VALUES('limited',3,915203685.012625,'step','2','call attempt_number()','{"$ok":1}','succeeded','{"begun":[{"position":"3","kind":"step","name":"permit: take single","digest":"0406a3da341ab5b8","text":"take a permit of Limit ''single''"}]}',1,'[["3","step","take a permit of Limit ''single''",null,""]]');
-INSERT INTO "events" VALUES('limited',4,915203685.026644,'step','3','take a permit of Limit ''single''','{"$ok":["limited/e89e4ffe/3",0.0]}','succeeded','{"begun":[{"position":"4","kind":"signal","name":"signal go","text":"signal ''go''"}]}',1,'[["4","signal","signal ''go''",null,""]]');
-INSERT INTO "events" VALUES('not begun',0,915203686.3315041,'start','waiting','waiting()','["f97405c326c44433b1ff6c15cce3c56d",[],{},{}]','','{}',0,'[]');
-INSERT INTO "events" VALUES('other steps',0,915203684.9723971,'start','other_steps','other_steps()','["3a5c517eb5094b629bfc07ed6013c99c",[],{},{}]','','{"begun":[{"position":"0","kind":"step","name":"look up /spare","digest":"536fd5a56c585c00","text":"look up /spare"}]}',1,'[["0","step","look up /spare",null,""]]');
-INSERT INTO "events" VALUES('other steps',1,915203685.0035901,'step','0','look up /spare','{"$ok":{"$ActorRef":"/spare"}}','succeeded','{"begun":[{"position":"1","kind":"step","name":"tell /spare str","digest":"ff93d2a6741786e1","text":"tell /spare ''told''","arguments":{"message":"''told''"}}]}',1,'[["1","step","tell /spare ''told''",null,""]]');
-INSERT INTO "events" VALUES('other steps',2,915203685.0151391,'step','1','tell /spare ''told''','{"$ok":null}','succeeded','{"begun":[{"position":"2","kind":"step","name":"publish news","digest":"900ca01c56f61eb2","text":"publish ''open'' to news","arguments":{"message":"''open''"}}]}',1,'[["2","step","publish ''open'' to news",null,""]]');
-INSERT INTO "events" VALUES('other steps',3,915203685.0246961,'step','2','publish ''open'' to news','{"$ok":null}','succeeded','{"begun":[{"position":"3","kind":"step","name":"subscribers of news","digest":"536fd5a56c585c00","text":"subscribers of news"}]}',1,'[["3","step","subscribers of news",null,""]]');
-INSERT INTO "events" VALUES('other steps',4,915203685.040683,'step','3','subscribers of news','{"$ok":{"$tuple":[]}}','succeeded','{"begun":[{"position":"4","kind":"step","name":"stop /spare","digest":"bba8d1bc865f3200","text":"stop /spare"}]}',1,'[["4","step","stop /spare",null,""]]');
-INSERT INTO "events" VALUES('other steps',5,915203685.0475111,'step','4','stop /spare','{"$ok":null}','succeeded','{"begun":[{"position":"5","kind":"step","name":"join /spare","digest":"536fd5a56c585c00","text":"join /spare"}]}',1,'[["5","step","join /spare",null,""]]');
-INSERT INTO "events" VALUES('other steps',6,915203685.049392,'step','5','join /spare','{"$ok":null}','succeeded','{"begun":[{"position":"6","kind":"step","name":"perform Quote","digest":"55dbe28d8812d319","text":"Perform(effect=Quote(item=''tea''))","arguments":{"effect":"Quote(item=''tea'')"}}]}',1,'[["6","step","Perform(effect=Quote(item=''tea''))",null,""]]');
-INSERT INTO "events" VALUES('other steps',7,915203685.053303,'step','6','Perform(effect=Quote(item=''tea''))','{"$ok":"Quote(item=''tea'')"}','succeeded','{"has_ended":true}',1,'[]');
-INSERT INTO "events" VALUES('other steps',8,915203685.053515,'end','succeeded','','{"$ok":"Quote(item=''tea'')"}','','{}',1,'[]');
-INSERT INTO "events" VALUES('parent',0,915203683.509356,'start','parent','parent()','["6be221de0e9f4f59b735d3b2aad83c32",[],{},{}]','','{"begun":[{"position":"0","kind":"step","name":"start waiting","digest":"08bc9b73604f7d0a","text":"start the run waiting() as ''independent''"}]}',1,'[["0","step","start the run waiting() as ''independent''",null,""]]');
-INSERT INTO "events" VALUES('parent',1,915203683.592912,'step','0','start the run waiting() as ''independent''','{"$ok":"independent"}','succeeded','{"begun":[{"position":"1","kind":"step","name":"run noted","digest":"2e222d50ec69cd20","text":"start the child run noted(''child'')"}]}',1,'[["1","step","start the child run noted(''child'')",null,""]]');
-INSERT INTO "events" VALUES('parent',2,915203683.666997,'step','1','start the child run noted(''child'')','{"$ok":"parent/6be221de/1"}','succeeded','{"begun":[{"position":"2","kind":"signal","name":"signal \texit\tparent/6be221de/1","text":"child run ''parent/6be221de/1''"}]}',1,'[["","only children","",null,""],["2","signal","child run ''parent/6be221de/1''",null,"parent/6be221de/1"]]');
-INSERT INTO "events" VALUES('parent',3,915203684.8245881,'signal','	exit	parent/6be221de/1','child run ''parent/6be221de/1''','{"$ok":"child in deployment 1"}','succeeded','{"begun":[{"position":"3","kind":"step","name":"run declining","digest":"53c55248caa73d70","text":"start the child run declining() as ''failed child''"}],"received":{"2":3}}',1,'[["3","step","start the child run declining() as ''failed child''",null,""]]');
-INSERT INTO "events" VALUES('parent',4,915203684.916389,'step','3','start the child run declining() as ''failed child''','{"$ok":"failed child"}','succeeded','{"begun":[{"position":"4","kind":"signal","name":"signal \texit\tfailed child","text":"child run ''failed child''"}]}',1,'[["","only children","",null,""],["4","signal","child run ''failed child''",null,"failed child"]]');
-INSERT INTO "events" VALUES('parent',5,915203685.013984,'signal','	exit	failed child','child run ''failed child''','{"$failed":"declined"}','failed','{"begun":[{"position":"5","kind":"step","name":"run waiting","digest":"3acd14800e3e9972","text":"start the child run waiting() as ''child''"}],"received":{"4":5}}',1,'[["5","step","start the child run waiting() as ''child''",null,""]]');
-INSERT INTO "events" VALUES('parent',6,915203685.0368669,'step','5','start the child run waiting() as ''child''','{"$ok":"child"}','succeeded','{"begun":[{"position":"6","kind":"signal","name":"signal \texit\tchild","text":"child run ''child''"}]}',1,'[["","only children","",null,""],["6","signal","child run ''child''",null,"child"]]');
-INSERT INTO "events" VALUES('parent/6be221de/1',0,915203684.7134,'start','noted','noted(''child'')','["65cc330c031e48a0165e95a87afd85fb",["child"],{},{}]','','{"begun":[{"position":"0","kind":"step","name":"call effect","digest":"85d4bf9dfe71bdd2","text":"call effect(''child'')","arguments":{"name":"''child''"}}]}',1,'[["0","step","call effect(''child'')",null,""]]');
-INSERT INTO "events" VALUES('parent/6be221de/1',1,915203684.7363131,'step','0','call effect(''child'')','{"$ok":"child in deployment 1"}','succeeded','{"has_ended":true}',1,'[]');
-INSERT INTO "events" VALUES('parent/6be221de/1',2,915203684.769037,'end','succeeded','','{"$ok":"child in deployment 1"}','','{}',1,'[]');
-INSERT INTO "events" VALUES('patched',0,915203685.1161871,'start','patched','patched(is_first=False)','["6faa07e9d2faae9993bbecad29634d697d881f85",[],{"is_first":false},{}]','','{"begun":[{"position":"0","kind":"step","name":"call report","digest":"0406a3da341ab5b8","text":"call report()"}]}',1,'[]');
-INSERT INTO "events" VALUES('patched',1,915203685.1161871,'signal','item','signal ''item''','"no item"','','{}',1,'[]');
-INSERT INTO "events" VALUES('patched',2,915203685.1161871,'signal','item','signal ''item''','{"name":"tea"}','','{}',1,'[]');
-INSERT INTO "events" VALUES('patched',3,915203685.1161871,'signal','never read','signal ''never read''','null','','{}',1,'[["0","step","call report()",null,""],["","unread","item",null,""],["","unread","never read",null,""]]');
-INSERT INTO "events" VALUES('patched',4,915203685.261132,'step','0','call report()','{"$ok":null}','succeeded','{"begun":[{"position":"1","kind":"signal","name":"signal item","text":"signal ''item''"},{"position":"2","kind":"signal","name":"signal go","text":"signal ''go''"}],"received":{"1":2},"converted":{"1":"{\"$released_runs:Item\":{\"name\":\"tea\",\"?count\":1,\"?tags\":[]}}"},"set_aside":{"1":"it does not fit Item: expected `object`, got `str`"},"patches":["new"]}',1,'[["2","signal","signal ''go''",null,""],["","unread","never read",null,""]]');
-INSERT INTO "events" VALUES('resumed',0,915203684.769578,'start','resumed','resumed()','["6d6c23c22ad64ebf8c640ae8048a87d2",[],{},{}]','','{"begun":[{"position":"0","kind":"step","name":"ask /moody Charge","digest":"7ef0a765f93fad8e:83760fcce0fc19d2:3d6298d29d2a18f0","text":"ask /moody Charge(cents=1, currency=''EUR'')","arguments":{"message":"Charge(cents=1, currency=''EUR'')"}}]}',1,'[["0","step","ask /moody Charge(cents=1, currency=''EUR'')",null,""]]');
-INSERT INTO "events" VALUES('resumed',1,915203684.8453989,'set aside','0','ask /moody Charge(cents=1, currency=''EUR'')','{"$failed":{"$released_runs:DeclinedError":{"!args":["code 0"],".code":0,"!class":{"bases":["Exception"]}}}}','resumed','{"was_held":true,"continued_at":915203685.385203,"renews_key":true}',1,'[["0","step","ask /moody Charge(cents=1, currency=''EUR'')",null,""]]');
-INSERT INTO "events" VALUES('resumed',2,915203685.3937359,'step','0','ask /moody Charge(cents=1, currency=''EUR'')','{"$ok":1}','succeeded','{"begun":[{"position":"1","kind":"step","name":"call raise_at_first","digest":"91c72e80b4f940cb","text":"call raise_at_first(1)","arguments":{"attempts":"1"}}]}',1,'[["1","step","call raise_at_first(1)",null,""]]');
-INSERT INTO "events" VALUES('resumed',3,915203685.3999369,'step','1','call raise_at_first(1)','{"$died":{"$released_runs:DeclinedError":{"!args":["code 1"],".code":1,"!notes":["in /service/call#2: call raise_at_first(1)","Raised at (most recent call last):\n  File \"tests/support/released_runs.py\", line 333, in raise_at_first"],"!class":{"bases":["Exception"]}}}}','failed','{"was_held":true}',0,'[]');
-INSERT INTO "events" VALUES('retrying',0,915203684.6951611,'start','retrying','retrying()','["04461df2894f4b38942d7b52c8f78bc0",[],{},{}]','','{"begun":[{"position":"0","kind":"step","name":"call attempt_number","digest":"0406a3da341ab5b8","text":"call attempt_number()"}]}',1,'[["0","step","call attempt_number()",null,""]]');
-INSERT INTO "events" VALUES('retrying',1,915203684.7180469,'step','0','call attempt_number()','{"$ok":1}','succeeded','{"begun":[{"position":"1","kind":"step","name":"call attempt_number","digest":"0406a3da341ab5b8","text":"call attempt_number()","repeats":"0","earlier_attempts":1,"rejected_results":1}],"attempts":[2]}',1,'[["1","step","call attempt_number()",null,""]]');
-INSERT INTO "events" VALUES('retrying',2,915203684.754112,'step','1','call attempt_number()','{"$ok":2}','succeeded','{"begun":[{"position":"2","kind":"group","name":"race","text":"race"},{"position":"3","kind":"group","name":"gather","text":"gather"},{"position":"3.0.0","kind":"step","name":"call attempt_number","digest":"0406a3da341ab5b8","text":"call attempt_number()"},{"position":"3.1.0","kind":"step","name":"call attempt_number","digest":"0406a3da341ab5b8","text":"call attempt_number()"}],"cancelled_pauses":["2.0.0~0"]}',1,'[["3.0.0","step","call attempt_number()",null,""],["3.1.0","step","call attempt_number()",null,""],["3.0.0","timer","timer 600.0 s",915204284.754112,""],["3.1.0","timer","timer 600.0 s",915204284.754112,""]]');
-INSERT INTO "events" VALUES('retrying',3,915203684.819171,'continued','3.1.0','waits for a thread','','postponed','{}',1,'[["3.0.0","step","call attempt_number()",null,""],["3.1.0","step","call attempt_number()",null,""],["3.0.0","timer","timer 600.0 s",915204284.754112,""],["3.1.0","timer","timer 600.0 s",null,""]]');
-INSERT INTO "events" VALUES('retrying',4,915203684.864722,'step','3.0.0','call attempt_number()','{"$ok":1}','succeeded','{}',1,'[]');
-INSERT INTO "events" VALUES('retrying',5,915203684.864917,'continued','3.1.0','has a thread','','','{}',1,'[["3.1.0","step","call attempt_number()",null,""],["3.1.0","timer","timer 600.0 s",915204284.864917,""]]');
-INSERT INTO "events" VALUES('retrying',6,915203684.8992159,'step','3.1.0','call attempt_number()','{"$ok":1}','succeeded','{"begun":[{"position":"4","kind":"step","name":"call rare_values","digest":"0406a3da341ab5b8","text":"call rare_values()"}]}',1,'[["4","step","call rare_values()",null,""]]');
-INSERT INTO "events" VALUES('retrying',7,915203684.9260891,'step','4','call rare_values()','{"$ok":[{"$IPv4Address":"192.0.2.1"},{"$IPv6Address":"2001:db8::1"},{"$IPv4Network":"192.0.2.1/32"},{"$IPv6Network":"2001:db8::1/128"},{"$IPv4Interface":"192.0.2.1/32"},{"$IPv6Interface":"2001:db8::1/128"},{"$PurePosixPath":"a"},{"$PureWindowsPath":"a"},{"$defaultdict":["int",[["a",1]]]},{"$IO":1},{"$IOSuccess":1},{"$IOFailure":1},{"$UNSET":null},{"$unset":null},{"$registered":["released_features:Money","1 EUR","1 EUR"]},{"$released_features:Login":{"password":{"$hidden":"word"}}},{"$KeyError":{"!args":["with a part that cannot be stored"],".part":{"$omitted":["KeyError.part","type","<class ''memoryview''>",null,"type"]},"!cause":{"$OmittedError":"a cause whose class was not found"}}}]}','succeeded','{"begun":[{"position":"5","kind":"signal","name":"signal go","text":"signal ''go''"}]}',1,'[["5","signal","signal ''go''",null,""]]');
-INSERT INTO "events" VALUES('rounds',0,915203686.265832,'start','in_rounds','in_rounds()','["a435af8096f7bc83cca00948d13140f5138326e2",[],{},{}]','','{"begun":[{"position":"0","kind":"signal","name":"signal job","text":"signal ''job''"}]}',1,'[["0","signal","signal ''job''",null,""]]');
-INSERT INTO "events" VALUES('rounds',1,915203686.3036301,'signal','job','signal ''job''','"wait"','','{"begun":[{"position":"1","kind":"signal","name":"signal go","text":"signal ''go''"}],"received":{"0":1}}',1,'[["1","signal","signal ''go''",null,""]]');
-INSERT INTO "events" VALUES('terminated',0,915203686.3516779,'start','waiting','waiting()','["3f9ecd2f209f4823bb5775e4639fb7ca",[],{},{}]','','{}',0,'[]');
-INSERT INTO "events" VALUES('terminated',1,915203686.384553,'end','cancelled','it was terminated, without its cleanup','{"$interrupted":null}','','{}',1,'[]');
-INSERT INTO "events" VALUES('writing',0,915203684.656461,'start','writing','writing()','["3fac6030dea446b29c99fda746a98bf2",[],{},{}]','','{"begun":[{"position":"0","kind":"step","name":"call book","digest":"aec11b400a3ea65d","text":"call book(''transaction'')","arguments":{"name":"''transaction''"}}]}',1,'[["0","step","call book(''transaction'')",null,""]]');
-INSERT INTO "events" VALUES('writing',1,915203684.7851191,'step','0','call book(''transaction'')','{"$ok":"transaction in deployment 1"}','succeeded','{"begun":[{"position":"1","kind":"step","name":"ask a new Author","digest":"127ea01233d32967:8b2579f24be5c136:1018075062c5ca7a","text":"ask a new Author Task(input=''checkpoint'', id=None)","arguments":{"message":"Task(input=''checkpoint'', id=None)"}}]}',1,'[["1","step","ask a new Author Task(input=''checkpoint'', id=None)",null,""]]');
-INSERT INTO "events" VALUES('yearly',0,915203683.5382271,'start','yearly','yearly()','["b65446a7d90a4a0286f47f72273e28cc",[],{},{}]','','{"begun":[{"position":"0","kind":"group","name":"race","text":"race"},{"position":"0.0.0","kind":"sleep","name":"sleep","text":"sleep 1.55871e+07 s","arguments":{"cron":"0 3 1 7 * Europe/Berlin"},"branch":"e39525d748a06e2c"},{"position":"0.1.0","kind":"signal","name":"signal go","text":"signal ''go''"}]}',1,'[["0.1.0","signal","signal ''go''",null,""],["0.0.0","timer","timer 15587116.461773 s",930790800.0,""]]');
-INSERT INTO "events" VALUES('yearly',1,915203686.0813561,'timer','0.0.0','new cron expression','','cron changed','{"begun":[{"position":"0.0.1","kind":"sleep","name":"sleep","text":"sleep 1.55907e+07 s","arguments":{"cron":"0 4 1 7 * Europe/Berlin"}}]}',1,'[]');
-INSERT INTO "events" VALUES('yearly',2,915203686.081748,'signal','wake up','signal ''wake up''','null','','{}',1,'[["0.1.0","signal","signal ''go''",null,""],["0.0.1","timer","timer 15590713.918644 s",930794400.0,""],["","unread","wake up",null,""]]');
+INSERT INTO "events" VALUES('child',0,915203969.512708,'start','waiting','waiting()','["92f075b34c8dc3b6700438b3b82a5f5c",[],{},{}]','','{"begun":[{"position":"0","kind":"signal","name":"signal go","text":"signal ''go''"}]}',1,'[["0","signal","signal ''go''",null,""]]');
+INSERT INTO "events" VALUES('child of a cleanup',0,915203969.6600809,'start','waiting','waiting()','["643929f39a271f86bd2554609c1a5606",[],{},{},"cleanup"]','','{"begun":[{"position":"0","kind":"signal","name":"signal go","text":"signal ''go''"}]}',1,'[["0","signal","signal ''go''",null,""]]');
+INSERT INTO "events" VALUES('cleaning',0,915203968.990756,'start','cleaning','cleaning()','["bb0a21634e4644a1b11052d76496825e",[],{},{}]','','{"begun":[{"position":"0","kind":"signal","name":"signal never","text":"signal ''never''"}]}',1,'[["0","signal","signal ''never''",null,""]]');
+INSERT INTO "events" VALUES('cleaning',1,915203969.620419,'cancel','','cancel','','','{"begun":[{"position":"1","kind":"step","name":"run waiting","digest":"bc1482e681888763","text":"start the child run waiting() as ''child of a cleanup''"}],"cancelled":["0"]}',1,'[["1","step","start the child run waiting() as ''child of a cleanup''",null,""]]');
+INSERT INTO "events" VALUES('cleaning',2,915203969.634373,'step','1','start the child run waiting() as ''child of a cleanup''','{"$ok":"child of a cleanup"}','succeeded','{"begun":[{"position":"2","kind":"signal","name":"signal \texit\tchild of a cleanup","text":"child run ''child of a cleanup''"}]}',1,'[["","only children","",null,""],["2","signal","child run ''child of a cleanup''",null,"child of a cleanup"]]');
+INSERT INTO "events" VALUES('edited',0,915203969.797188,'start','edited','edited()','["5677e3f77a6c46dca957b3a65876c73b",[],{},{}]','','{"begun":[{"position":"0","kind":"step","name":"call effect","digest":"e1472c468e8a5d0a","text":"call effect(''right'')","arguments":{"name":"''right''"}}]}',1,'[["0","step","call effect(''right'')",null,""]]');
+INSERT INTO "events" VALUES('edited',1,915203969.8127179,'step','0','call effect(''right'')','{"$ok":"right in deployment 1"}','succeeded','{"begun":[{"position":"1","kind":"signal","name":"signal go","text":"signal ''go''"}]}',1,'[["1","signal","signal ''go''",null,""]]');
+INSERT INTO "events" VALUES('failed child',0,915203969.427891,'start','declining','declining()','["33c5f8bea13805f292fcf4de1b0430b3",[],{},{}]','','{"has_ended":true}',1,'[]');
+INSERT INTO "events" VALUES('failed child',1,915203969.447537,'end','failed','str: declined','{"$failed":"declined"}','','{}',1,'[]');
+INSERT INTO "events" VALUES('failing_cleanup',0,915203969.001889,'start','failing_cleanup','failing_cleanup()','["69e73f996e8643939ec11bdcf28cc61f",[],{},{}]','','{"begun":[{"position":"0","kind":"step","name":"call raise_at_first","digest":"b59e044d84bdda96","text":"call raise_at_first(9)","arguments":{"attempts":"9"}}]}',1,'[["0","step","call raise_at_first(9)",null,""]]');
+INSERT INTO "events" VALUES('failing_cleanup',1,915203969.0192111,'step','0','call raise_at_first(9)','{"$died":{"$released_runs:DeclinedError":{"!args":["code 1"],".code":1,"!notes":["in /service/call#1: call raise_at_first(9)","Raised at (most recent call last):\n  File \"tests/support/released_runs.py\", line 333, in raise_at_first"],"!class":{"bases":["Exception"]}}}}','failed','{"begun":[{"position":"1","kind":"signal","name":"signal go","text":"signal ''go''"}],"raises":1,"unwindings":{"1":[{"point":1,"error":"{\"$died\":{\"$released_runs:DeclinedError\":{\"!args\":[\"code 1\"],\".code\":1,\"!notes\":[\"in /service/call#1: call raise_at_first(9)\",\"Raised at (most recent call last):\\n  File \\\"tests/support/released_runs.py\\\", line 333, in raise_at_first\",\"in step(program): call raise_at_first(9)\"],\"!class\":{\"bases\":[\"Exception\"]}}}}"}]},"final_errors":1,"was_held":true,"continued_at":915203969.659298}',1,'[["1","signal","signal ''go''",null,""]]');
+INSERT INTO "events" VALUES('impatient',0,915203969.0581219,'start','impatient','impatient()','["39c2b60232ac48cda74f242a10a572eb",[],{},{}]','','{"begun":[{"position":"0","kind":"signal","name":"signal go","text":"signal ''go''"}]}',1,'[["0","signal","signal ''go''",null,""],["0","timer","timer 0.01 s",915203969.068122,""]]');
+INSERT INTO "events" VALUES('impatient',1,915203969.1083829,'timeout','0','timeout of 0.01 s','','[0,1,0.01]','{"was_held":true,"continued_at":915203970.088796,"was_ignored":true}',1,'[]');
+INSERT INTO "events" VALUES('impatient',2,915203970.108886,'signal','wake up','signal ''wake up''','null','','{}',1,'[["0","signal","signal ''go''",null,""],["","unread","wake up",null,""]]');
+INSERT INTO "events" VALUES('in line',0,915203969.7078259,'start','limited','limited()','["9e65751950ea4cbda236913e0ceb569d",[],{},{}]','','{"begun":[{"position":"0","kind":"step","name":"permit: take rate","digest":"0406a3da341ab5b8","text":"take a permit of Limit ''rate''"}]}',1,'[["0","step","take a permit of Limit ''rate''",null,""]]');
+INSERT INTO "events" VALUES('in line',1,915203969.7421751,'step','0','take a permit of Limit ''rate''','{"$ok":["in line/9e657519/0",0.0]}','succeeded','{"begun":[{"position":"1","kind":"step","name":"permit: return rate","digest":"8ee3dd5890422e95","text":"return a permit of Limit ''rate''"}]}',1,'[["1","step","return a permit of Limit ''rate''",null,""]]');
+INSERT INTO "events" VALUES('in line',2,915203969.758781,'step','1','return a permit of Limit ''rate''','{"$ok":null}','succeeded','{"begun":[{"position":"2","kind":"step","name":"call attempt_number","digest":"0406a3da341ab5b8","text":"call attempt_number()"}]}',1,'[["2","step","call attempt_number()",null,""]]');
+INSERT INTO "events" VALUES('in line',3,915203969.765132,'step','2','call attempt_number()','{"$ok":1}','succeeded','{"begun":[{"position":"3","kind":"step","name":"permit: take single","digest":"0406a3da341ab5b8","text":"take a permit of Limit ''single''"}]}',1,'[["3","step","take a permit of Limit ''single''",null,""]]');
+INSERT INTO "events" VALUES('in line',4,915203969.7801709,'step','3','take a permit of Limit ''single''','{"$ok":["in line/9e657519/3",null]}','succeeded','{"begun":[{"position":"4","kind":"signal","name":"signal \tpermit\tsingle\tin line/9e657519/3","text":"permit of Limit ''single''"}]}',1,'[["4","signal","permit of Limit ''single''",null,""]]');
+INSERT INTO "events" VALUES('independent',0,915203969.0055549,'start','waiting','waiting()','["d83b66ced8e94c403969617b91f8ee6d",[],{},{}]','','{"begun":[{"position":"0","kind":"signal","name":"signal go","text":"signal ''go''"}]}',1,'[["0","signal","signal ''go''",null,""]]');
+INSERT INTO "events" VALUES('limited',0,915203969.08566,'start','limited','limited()','["e092fb3976934fd89c7b9387e8f8676d",[],{},{}]','','{"begun":[{"position":"0","kind":"step","name":"permit: take rate","digest":"0406a3da341ab5b8","text":"take a permit of Limit ''rate''"}]}',1,'[["0","step","take a permit of Limit ''rate''",null,""]]');
+INSERT INTO "events" VALUES('limited',1,915203969.156383,'step','0','take a permit of Limit ''rate''','{"$ok":["limited/e092fb39/0",0.0]}','succeeded','{"begun":[{"position":"1","kind":"step","name":"permit: return rate","digest":"ae2e37f0b77bbbf5","text":"return a permit of Limit ''rate''"}]}',1,'[["1","step","return a permit of Limit ''rate''",null,""]]');
+INSERT INTO "events" VALUES('limited',2,915203969.1705771,'step','1','return a permit of Limit ''rate''','{"$ok":null}','succeeded','{"begun":[{"position":"2","kind":"step","name":"call attempt_number","digest":"0406a3da341ab5b8","text":"call attempt_number()"}]}',1,'[["2","step","call attempt_number()",null,""]]');
+INSERT INTO "events" VALUES('limited',3,915203969.177768,'step','2','call attempt_number()','{"$ok":1}','succeeded','{"begun":[{"position":"3","kind":"step","name":"permit: take single","digest":"0406a3da341ab5b8","text":"take a permit of Limit ''single''"}]}',1,'[["3","step","take a permit of Limit ''single''",null,""]]');
+INSERT INTO "events" VALUES('limited',4,915203969.188165,'step','3','take a permit of Limit ''single''','{"$ok":["limited/e092fb39/3",0.0]}','succeeded','{"begun":[{"position":"4","kind":"signal","name":"signal go","text":"signal ''go''"}]}',1,'[["4","signal","signal ''go''",null,""]]');
+INSERT INTO "events" VALUES('not begun',0,915203970.3088701,'start','waiting','waiting()','["7f722a676b6b4241b429650a7d745c14",[],{},{}]','','{}',0,'[]');
+INSERT INTO "events" VALUES('other steps',0,915203969.4272029,'start','other_steps','other_steps()','["2b451ba4b49c4bb682944d92fabcded5",[],{},{}]','','{"begun":[{"position":"0","kind":"step","name":"look up /spare","digest":"536fd5a56c585c00","text":"look up /spare"}]}',1,'[["0","step","look up /spare",null,""]]');
+INSERT INTO "events" VALUES('other steps',1,915203969.4518459,'step','0','look up /spare','{"$ok":{"$ActorRef":"/spare"}}','succeeded','{"begun":[{"position":"1","kind":"step","name":"tell /spare str","digest":"ff93d2a6741786e1","text":"tell /spare ''told''","arguments":{"message":"''told''"}}]}',1,'[["1","step","tell /spare ''told''",null,""]]');
+INSERT INTO "events" VALUES('other steps',2,915203969.4588821,'step','1','tell /spare ''told''','{"$ok":null}','succeeded','{"begun":[{"position":"2","kind":"step","name":"publish news","digest":"900ca01c56f61eb2","text":"publish ''open'' to news","arguments":{"message":"''open''"}}]}',1,'[["2","step","publish ''open'' to news",null,""]]');
+INSERT INTO "events" VALUES('other steps',3,915203969.478195,'step','2','publish ''open'' to news','{"$ok":null}','succeeded','{"begun":[{"position":"3","kind":"step","name":"subscribers of news","digest":"536fd5a56c585c00","text":"subscribers of news"}]}',1,'[["3","step","subscribers of news",null,""]]');
+INSERT INTO "events" VALUES('other steps',4,915203969.4924359,'step','3','subscribers of news','{"$ok":{"$tuple":[]}}','succeeded','{"begun":[{"position":"4","kind":"step","name":"stop /spare","digest":"bba8d1bc865f3200","text":"stop /spare"}]}',1,'[["4","step","stop /spare",null,""]]');
+INSERT INTO "events" VALUES('other steps',5,915203969.5013449,'step','4','stop /spare','{"$ok":null}','succeeded','{"begun":[{"position":"5","kind":"step","name":"join /spare","digest":"536fd5a56c585c00","text":"join /spare"}]}',1,'[["5","step","join /spare",null,""]]');
+INSERT INTO "events" VALUES('other steps',6,915203969.5130191,'step','5','join /spare','{"$ok":null}','succeeded','{"begun":[{"position":"6","kind":"step","name":"perform Quote","digest":"55dbe28d8812d319","text":"Perform(effect=Quote(item=''tea''))","arguments":{"effect":"Quote(item=''tea'')"}}]}',1,'[["6","step","Perform(effect=Quote(item=''tea''))",null,""]]');
+INSERT INTO "events" VALUES('other steps',7,915203969.518116,'step','6','Perform(effect=Quote(item=''tea''))','{"$ok":"Quote(item=''tea'')"}','succeeded','{"has_ended":true}',1,'[]');
+INSERT INTO "events" VALUES('other steps',8,915203969.518342,'end','succeeded','','{"$ok":"Quote(item=''tea'')"}','','{}',1,'[]');
+INSERT INTO "events" VALUES('parent',0,915203968.4202449,'start','parent','parent()','["b92e3ac0048746dfb508ed00f08dcda1",[],{},{}]','','{"begun":[{"position":"0","kind":"step","name":"start waiting","digest":"08bc9b73604f7d0a","text":"start the run waiting() as ''independent''"}]}',1,'[["0","step","start the run waiting() as ''independent''",null,""]]');
+INSERT INTO "events" VALUES('parent',1,915203968.9845221,'step','0','start the run waiting() as ''independent''','{"$ok":"independent"}','succeeded','{"begun":[{"position":"1","kind":"step","name":"run noted","digest":"2e222d50ec69cd20","text":"start the child run noted(''child'')"}]}',1,'[["1","step","start the child run noted(''child'')",null,""]]');
+INSERT INTO "events" VALUES('parent',2,915203969.0052409,'step','1','start the child run noted(''child'')','{"$ok":"parent/b92e3ac0/1"}','succeeded','{"begun":[{"position":"2","kind":"signal","name":"signal \texit\tparent/b92e3ac0/1","text":"child run ''parent/b92e3ac0/1''"}]}',1,'[["","only children","",null,""],["2","signal","child run ''parent/b92e3ac0/1''",null,"parent/b92e3ac0/1"]]');
+INSERT INTO "events" VALUES('parent',3,915203969.090651,'signal','	exit	parent/b92e3ac0/1','child run ''parent/b92e3ac0/1''','{"$ok":"child in deployment 1"}','succeeded','{"begun":[{"position":"3","kind":"step","name":"run declining","digest":"53c55248caa73d70","text":"start the child run declining() as ''failed child''"}],"received":{"2":3}}',1,'[["3","step","start the child run declining() as ''failed child''",null,""]]');
+INSERT INTO "events" VALUES('parent',4,915203969.1520939,'step','3','start the child run declining() as ''failed child''','{"$ok":"failed child"}','succeeded','{"begun":[{"position":"4","kind":"signal","name":"signal \texit\tfailed child","text":"child run ''failed child''"}]}',1,'[["","only children","",null,""],["4","signal","child run ''failed child''",null,"failed child"]]');
+INSERT INTO "events" VALUES('parent',5,915203969.458349,'signal','	exit	failed child','child run ''failed child''','{"$failed":"declined"}','failed','{"begun":[{"position":"5","kind":"step","name":"run waiting","digest":"3acd14800e3e9972","text":"start the child run waiting() as ''child''"}],"received":{"4":5}}',1,'[["5","step","start the child run waiting() as ''child''",null,""]]');
+INSERT INTO "events" VALUES('parent',6,915203969.487438,'step','5','start the child run waiting() as ''child''','{"$ok":"child"}','succeeded','{"begun":[{"position":"6","kind":"signal","name":"signal \texit\tchild","text":"child run ''child''"}]}',1,'[["","only children","",null,""],["6","signal","child run ''child''",null,"child"]]');
+INSERT INTO "events" VALUES('parent/b92e3ac0/1',0,915203969.0478511,'start','noted','noted(''child'')','["b8d93bd445c89cbd3d752ded894164e7",["child"],{},{}]','','{"begun":[{"position":"0","kind":"step","name":"call effect","digest":"85d4bf9dfe71bdd2","text":"call effect(''child'')","arguments":{"name":"''child''"}}]}',1,'[["0","step","call effect(''child'')",null,""]]');
+INSERT INTO "events" VALUES('parent/b92e3ac0/1',1,915203969.0691531,'step','0','call effect(''child'')','{"$ok":"child in deployment 1"}','succeeded','{"has_ended":true}',1,'[]');
+INSERT INTO "events" VALUES('parent/b92e3ac0/1',2,915203969.0711119,'end','succeeded','','{"$ok":"child in deployment 1"}','','{}',1,'[]');
+INSERT INTO "events" VALUES('patched',0,915203969.5745909,'start','patched','patched(is_first=False)','["cbd80ee579c8713d7f326888fade120eec7d6286",[],{"is_first":false},{}]','','{"begun":[{"position":"0","kind":"step","name":"call report","digest":"0406a3da341ab5b8","text":"call report()"}]}',1,'[]');
+INSERT INTO "events" VALUES('patched',1,915203969.5745909,'signal','item','signal ''item''','"no item"','','{}',1,'[]');
+INSERT INTO "events" VALUES('patched',2,915203969.5745909,'signal','item','signal ''item''','{"name":"tea"}','','{}',1,'[]');
+INSERT INTO "events" VALUES('patched',3,915203969.5745909,'signal','never read','signal ''never read''','null','','{}',1,'[["0","step","call report()",null,""],["","unread","item",null,""],["","unread","never read",null,""]]');
+INSERT INTO "events" VALUES('patched',4,915203969.6035121,'step','0','call report()','{"$ok":null}','succeeded','{"begun":[{"position":"1","kind":"signal","name":"signal item","text":"signal ''item''"},{"position":"2","kind":"signal","name":"signal go","text":"signal ''go''"}],"received":{"1":2},"converted":{"1":"{\"$released_runs:Item\":{\"name\":\"tea\",\"?count\":1,\"?tags\":[]}}"},"set_aside":{"1":"it does not fit Item: expected `object`, got `str`"},"patches":["new"]}',1,'[["2","signal","signal ''go''",null,""],["","unread","never read",null,""]]');
+INSERT INTO "events" VALUES('resumed',0,915203969.0722041,'start','resumed','resumed()','["acda49261a2246aeae73c00cdb7d47bf",[],{},{}]','','{"begun":[{"position":"0","kind":"step","name":"ask /moody Charge","digest":"7ef0a765f93fad8e:83760fcce0fc19d2:3d6298d29d2a18f0","text":"ask /moody Charge(cents=1, currency=''EUR'')","arguments":{"message":"Charge(cents=1, currency=''EUR'')"}}]}',1,'[["0","step","ask /moody Charge(cents=1, currency=''EUR'')",null,""]]');
+INSERT INTO "events" VALUES('resumed',1,915203969.091512,'set aside','0','ask /moody Charge(cents=1, currency=''EUR'')','{"$failed":{"$released_runs:DeclinedError":{"!args":["code 0"],".code":0,"!class":{"bases":["Exception"]}}}}','resumed','{"was_held":true,"continued_at":915203969.664151,"renews_key":true}',1,'[["0","step","ask /moody Charge(cents=1, currency=''EUR'')",null,""]]');
+INSERT INTO "events" VALUES('resumed',2,915203969.6802559,'step','0','ask /moody Charge(cents=1, currency=''EUR'')','{"$ok":1}','succeeded','{"begun":[{"position":"1","kind":"step","name":"call raise_at_first","digest":"91c72e80b4f940cb","text":"call raise_at_first(1)","arguments":{"attempts":"1"}}]}',1,'[["1","step","call raise_at_first(1)",null,""]]');
+INSERT INTO "events" VALUES('resumed',3,915203969.693959,'step','1','call raise_at_first(1)','{"$died":{"$released_runs:DeclinedError":{"!args":["code 1"],".code":1,"!notes":["in /service/call#2: call raise_at_first(1)","Raised at (most recent call last):\n  File \"tests/support/released_runs.py\", line 333, in raise_at_first"],"!class":{"bases":["Exception"]}}}}','failed','{"was_held":true}',0,'[]');
+INSERT INTO "events" VALUES('retrying',0,915203969.038044,'start','retrying','retrying()','["bafb62615ea74e4eae74f430ab2f7943",[],{},{}]','','{"begun":[{"position":"0","kind":"step","name":"call attempt_number","digest":"0406a3da341ab5b8","text":"call attempt_number()"}]}',1,'[["0","step","call attempt_number()",null,""]]');
+INSERT INTO "events" VALUES('retrying',1,915203969.06268,'step','0','call attempt_number()','{"$ok":1}','succeeded','{"begun":[{"position":"1","kind":"step","name":"call attempt_number","digest":"0406a3da341ab5b8","text":"call attempt_number()","repeats":"0","earlier_attempts":1,"rejected_results":1}],"attempts":[2]}',1,'[["1","step","call attempt_number()",null,""]]');
+INSERT INTO "events" VALUES('retrying',2,915203969.072767,'step','1','call attempt_number()','{"$ok":2}','succeeded','{"begun":[{"position":"2","kind":"group","name":"race","text":"race"},{"position":"3","kind":"group","name":"gather","text":"gather"},{"position":"3.0.0","kind":"step","name":"call attempt_number","digest":"0406a3da341ab5b8","text":"call attempt_number()"},{"position":"3.1.0","kind":"step","name":"call attempt_number","digest":"0406a3da341ab5b8","text":"call attempt_number()"}],"cancelled_pauses":["2.0.0~0"]}',1,'[["3.0.0","step","call attempt_number()",null,""],["3.1.0","step","call attempt_number()",null,""],["3.0.0","timer","timer 600.0 s",915204569.072767,""],["3.1.0","timer","timer 600.0 s",915204569.072767,""]]');
+INSERT INTO "events" VALUES('retrying',3,915203969.08516,'continued','3.0.0','waits for a thread','','postponed','{}',1,'[]');
+INSERT INTO "events" VALUES('retrying',4,915203969.0852661,'continued','3.1.0','waits for a thread','','postponed','{}',1,'[["3.0.0","step","call attempt_number()",null,""],["3.1.0","step","call attempt_number()",null,""],["3.0.0","timer","timer 600.0 s",null,""],["3.1.0","timer","timer 600.0 s",null,""]]');
+INSERT INTO "events" VALUES('retrying',5,915203969.25087,'continued','3.0.0','has a thread','','','{}',1,'[["3.0.0","step","call attempt_number()",null,""],["3.1.0","step","call attempt_number()",null,""],["3.0.0","timer","timer 600.0 s",915204569.25087,""],["3.1.0","timer","timer 600.0 s",null,""]]');
+INSERT INTO "events" VALUES('retrying',6,915203969.2661021,'step','3.0.0','call attempt_number()','{"$ok":1}','succeeded','{}',1,'[]');
+INSERT INTO "events" VALUES('retrying',7,915203969.2662921,'continued','3.1.0','has a thread','','','{}',1,'[]');
+INSERT INTO "events" VALUES('retrying',8,915203969.2689071,'step','3.1.0','call attempt_number()','{"$ok":1}','succeeded','{"begun":[{"position":"4","kind":"step","name":"call rare_values","digest":"0406a3da341ab5b8","text":"call rare_values()"}]}',1,'[["4","step","call rare_values()",null,""]]');
+INSERT INTO "events" VALUES('retrying',9,915203969.306386,'step','4','call rare_values()','{"$ok":[{"$IPv4Address":"192.0.2.1"},{"$IPv6Address":"2001:db8::1"},{"$IPv4Network":"192.0.2.1/32"},{"$IPv6Network":"2001:db8::1/128"},{"$IPv4Interface":"192.0.2.1/32"},{"$IPv6Interface":"2001:db8::1/128"},{"$PurePosixPath":"a"},{"$PureWindowsPath":"a"},{"$defaultdict":["int",[["a",1]]]},{"$IO":1},{"$IOSuccess":1},{"$IOFailure":1},{"$UNSET":null},{"$unset":null},{"$registered":["released_features:Money","1 EUR","1 EUR"]},{"$released_features:Login":{"password":{"$hidden":"word"}}},{"$KeyError":{"!args":["with a part that cannot be stored"],".part":{"$omitted":["KeyError.part","type","<class ''memoryview''>",null,"type"]},"!cause":{"$OmittedError":"a cause whose class was not found"}}}]}','succeeded','{"begun":[{"position":"5","kind":"signal","name":"signal go","text":"signal ''go''"}]}',1,'[["5","signal","signal ''go''",null,""]]');
+INSERT INTO "events" VALUES('rounds',0,915203970.2521591,'start','in_rounds','in_rounds()','["d3816e976556cfea74b5f243c6548024091a68cc",[],{},{}]','','{"begun":[{"position":"0","kind":"signal","name":"signal job","text":"signal ''job''"}]}',1,'[["0","signal","signal ''job''",null,""]]');
+INSERT INTO "events" VALUES('rounds',1,915203970.270545,'signal','job','signal ''job''','"wait"','','{"begun":[{"position":"1","kind":"signal","name":"signal go","text":"signal ''go''"}],"received":{"0":1}}',1,'[["1","signal","signal ''go''",null,""]]');
+INSERT INTO "events" VALUES('terminated',0,915203970.3141301,'start','waiting','waiting()','["69de6c21f8b64947b9c764d875fe41e0",[],{},{}]','','{}',0,'[]');
+INSERT INTO "events" VALUES('terminated',1,915203970.327054,'end','cancelled','it was terminated, without its cleanup','{"$interrupted":null}','','{}',1,'[]');
+INSERT INTO "events" VALUES('writing',0,915203969.0160811,'start','writing','writing()','["7c69517bc6b14597b5e7b8ccec9615f5",[],{},{}]','','{"begun":[{"position":"0","kind":"step","name":"call book","digest":"aec11b400a3ea65d","text":"call book(''transaction'')","arguments":{"name":"''transaction''"}}]}',1,'[["0","step","call book(''transaction'')",null,""]]');
+INSERT INTO "events" VALUES('writing',1,915203969.250391,'step','0','call book(''transaction'')','{"$ok":"transaction in deployment 1"}','succeeded','{"begun":[{"position":"1","kind":"step","name":"ask a new Author","digest":"127ea01233d32967:8b2579f24be5c136:1018075062c5ca7a","text":"ask a new Author Task(input=''checkpoint'', id=None)","arguments":{"message":"Task(input=''checkpoint'', id=None)"}}]}',1,'[["1","step","ask a new Author Task(input=''checkpoint'', id=None)",null,""]]');
+INSERT INTO "events" VALUES('yearly',0,915203968.4323959,'start','yearly','yearly()','["5959f0ef605d4b7cbec396bc0cd01a03",[],{},{}]','','{"begun":[{"position":"0","kind":"group","name":"race","text":"race"},{"position":"0.0.0","kind":"sleep","name":"sleep","text":"sleep 1.55868e+07 s","arguments":{"cron":"0 3 1 7 * Europe/Berlin"},"branch":"e39525d748a06e2c"},{"position":"0.1.0","kind":"signal","name":"signal go","text":"signal ''go''"}]}',1,'[["0.1.0","signal","signal ''go''",null,""],["0.0.0","timer","timer 15586831.567604 s",930790800.0,""]]');
+INSERT INTO "events" VALUES('yearly',1,915203970.098038,'timer','0.0.0','new cron expression','','cron changed','{"begun":[{"position":"0.0.1","kind":"sleep","name":"sleep","text":"sleep 1.55904e+07 s","arguments":{"cron":"0 4 1 7 * Europe/Berlin"}}]}',1,'[]');
+INSERT INTO "events" VALUES('yearly',2,915203970.0982721,'signal','wake up','signal ''wake up''','null','','{}',1,'[["0.1.0","signal","signal ''go''",null,""],["0.0.1","timer","timer 15590429.901962 s",930794400.0,""],["","unread","wake up",null,""]]');
 CREATE TABLE identity(identity);
-INSERT INTO "identity" VALUES('9ABA53193B9C27C974DF5629E20498D1');
+INSERT INTO "identity" VALUES('EDBA00E4D7E58ABE9A18415236481B11');
 CREATE TABLE inbox (
     run text ,
     n bigint,
@@ -148,7 +150,7 @@ CREATE TABLE inbox (
     body text,
     PRIMARY KEY (run, n)
 ) WITHOUT ROWID;
-INSERT INTO "inbox" VALUES('edited',1,915203686.2064531,'signal','wake up','null');
+INSERT INTO "inbox" VALUES('edited',1,915203970.2046311,'signal','wake up','null');
 CREATE TABLE limits (
     name text  PRIMARY KEY,
     size bigint,
@@ -159,7 +161,7 @@ CREATE TABLE limits (
     rests_until float8 DEFAULT 0,
     idle_at float8
 );
-INSERT INTO "limits" VALUES('rate',5,3600.0,0,0,2,915207285.4499271,915207285.4499271);
+INSERT INTO "limits" VALUES('rate',5,3600.0,0,0,2,915207569.749665,915207569.749665);
 INSERT INTO "limits" VALUES('single',1,0.0,1,1,0,0.0,NULL);
 CREATE TABLE marks (
     run text ,
@@ -171,15 +173,15 @@ CREATE TABLE marks (
     what text,
     PRIMARY KEY (run, epoch, position)
 ) WITHOUT ROWID;
-INSERT INTO "marks" VALUES('resumed',3,'0',2,915203685.388408,'repeated','ask /moody Charge(cents=1, currency=''EUR'')');
-INSERT INTO "marks" VALUES('writing',3,'',2,915203685.917011,'takeover','by 05b2a90b72cf');
-INSERT INTO "marks" VALUES('writing',3,'1',2,915203685.9438911,'repeated','ask a new Author Task(input=''checkpoint'', id=None)');
+INSERT INTO "marks" VALUES('resumed',3,'0',2,915203969.6645379,'repeated','ask /moody Charge(cents=1, currency=''EUR'')');
+INSERT INTO "marks" VALUES('writing',3,'',2,915203970.0479281,'takeover','by b82e0b2a107d');
+INSERT INTO "marks" VALUES('writing',3,'1',2,915203970.07534,'repeated','ask a new Author Task(input=''checkpoint'', id=None)');
 CREATE TABLE migrations (
     migration bigint,
     statement bigint,
     PRIMARY KEY (migration, statement)
 ) WITHOUT ROWID;
-INSERT INTO "migrations" VALUES(1,44);
+INSERT INTO "migrations" VALUES(1,45);
 CREATE TABLE outbox (
     sender text ,
     receiver text ,
@@ -194,12 +196,12 @@ CREATE TABLE outbox (
     state text DEFAULT 'waiting',
     PRIMARY KEY (sender, receiver, version, n)
 );
-INSERT INTO "outbox" VALUES('account/ada','/virtual/released_features.Reader/ill',1,0,'d91f8715d7d04838b31b01ae2b85351e',915203686.1265621,'["virtual", "released_features.Reader", "released_features:Reader"]','["/virtual/released_features.Reader/ill","poison",{"id":"d91f8715d7d04838b31b01ae2b85351e","correlation_id":"first","priority":null,"cancellation":null,"headers":{}},null]',1,'1 attempts have failed, the last with ValueError: poison in deployment 2','set_aside');
-INSERT INTO "outbox" VALUES('account/ada','/virtual/released_features.Reader/one',1,1,'1e0d6a3c186d4af29b09171ae2d8ad42',915203686.1265621,'["virtual", "released_features.Reader", "released_features:Reader"]','["/virtual/released_features.Reader/one","for a virtual actor",{"id":"1e0d6a3c186d4af29b09171ae2d8ad42","correlation_id":"first","priority":null,"cancellation":null,"headers":{}},null]',0,'ConnectionError','waiting');
-INSERT INTO "outbox" VALUES('account/ada','/reader',1,2,'bdb8fecef175433280f0850b230943dc',915203686.1265621,'["actor", "/reader", ""]','["/reader","for a spawned actor",{"id":"bdb8fecef175433280f0850b230943dc","correlation_id":"first","priority":null,"cancellation":null,"headers":{}},null]',0,'ConnectionError','waiting');
-INSERT INTO "outbox" VALUES('account/ada','/reader',1,3,'a56e89c82e07433c9a15ae9fd9782d65',915203686.1265621,'["actor", "/reader", ""]','["/reader","for a topic",{"id":"a56e89c82e07433c9a15ae9fd9782d65","correlation_id":"first","priority":null,"cancellation":null,"headers":{"topic":"notes","key":null}},null]',0,'','waiting');
-INSERT INTO "outbox" VALUES('account/ada','topic notes',1,4,'20ec3ca9941f4cfaa385154d1aa008f5',915203686.1265621,'["topic", "notes", "released_features:Account"]','["for a topic",null,["/virtual/account/ada","/reader"]]',0,'ConnectionError','waiting');
-INSERT INTO "outbox" VALUES('account/ada','program noted',1,5,'from the outbox',915203686.1265621,'["program", "noted", ""]','["from the outbox",["noted","noted(''for a run'')","1b7afc0d8ad31a8e","[\"c8c3c510a68d4eb6bfba9593a511e9b8\",[\"for a run\"],{},{}]"]]',0,'ConnectionError','waiting');
+INSERT INTO "outbox" VALUES('account/ada','/virtual/released_features.Reader/ill',1,0,'fab1bae26a304b2fa7ce8b0f55a36a60',915203970.165596,'["virtual", "released_features.Reader", "released_features:Reader"]','["/virtual/released_features.Reader/ill","poison",{"id":"fab1bae26a304b2fa7ce8b0f55a36a60","correlation_id":"first","priority":null,"cancellation":null,"headers":{}},null]',1,'1 attempts have failed, the last with ValueError: poison in deployment 2','set_aside');
+INSERT INTO "outbox" VALUES('account/ada','/virtual/released_features.Reader/one',1,1,'8f11287fe57144749a484e06b84ef1d7',915203970.165596,'["virtual", "released_features.Reader", "released_features:Reader"]','["/virtual/released_features.Reader/one","for a virtual actor",{"id":"8f11287fe57144749a484e06b84ef1d7","correlation_id":"first","priority":null,"cancellation":null,"headers":{}},null]',0,'ConnectionError','waiting');
+INSERT INTO "outbox" VALUES('account/ada','/reader',1,2,'26d324b0718840739b2bf40852a6702c',915203970.165596,'["actor", "/reader", ""]','["/reader","for a spawned actor",{"id":"26d324b0718840739b2bf40852a6702c","correlation_id":"first","priority":null,"cancellation":null,"headers":{}},null]',0,'ConnectionError','waiting');
+INSERT INTO "outbox" VALUES('account/ada','/reader',1,3,'55267c3e4c14453f8834d05e461e8f67',915203970.165596,'["actor", "/reader", ""]','["/reader","for a topic",{"id":"55267c3e4c14453f8834d05e461e8f67","correlation_id":"first","priority":null,"cancellation":null,"headers":{"topic":"notes","key":null}},null]',0,'','waiting');
+INSERT INTO "outbox" VALUES('account/ada','topic notes',1,4,'81ccd4ee885e4f1aa067b64deec3b04e',915203970.165596,'["topic", "notes", "released_features:Account"]','["for a topic",null,["/virtual/account/ada","/reader"]]',0,'ConnectionError','waiting');
+INSERT INTO "outbox" VALUES('account/ada','program noted',1,5,'from the outbox',915203970.165596,'["program", "noted", ""]','["from the outbox",["noted","noted(''for a run'')","1b7afc0d8ad31a8e","[\"8f962fd15ccc4963b0c7fb48d48d4692\",[\"for a run\"],{},{}]"]]',0,'ConnectionError','waiting');
 CREATE TABLE progress (
     run text ,
     n bigint,
@@ -211,7 +213,7 @@ CREATE TABLE progress (
     PRIMARY KEY (run, n)
 );
 INSERT INTO "progress" VALUES('patched',1,13,0,1,'	0	','{"done":1}');
-INSERT INTO "progress" VALUES('patched',2,43,0,2,'ef37356e47773323	1	','"of a step"');
+INSERT INTO "progress" VALUES('patched',2,43,0,2,'b1c129d1572bb452	1	','"of a step"');
 CREATE TABLE replicas (
     name text PRIMARY KEY,
     expires float8 NOT NULL,
@@ -228,7 +230,7 @@ CREATE TABLE replies (
     body text,
     PRIMARY KEY (name, id)
 );
-INSERT INTO "replies" VALUES('account/ada','first',915203686.1265621,'Add 9f1ba57fa7b346ac','{"$ok":5}');
+INSERT INTO "replies" VALUES('account/ada','first',915203970.165596,'Add 9f1ba57fa7b346ac','{"$ok":5}');
 CREATE TABLE requests (
     n INTEGER PRIMARY KEY AUTOINCREMENT,
     run text  NOT NULL,
@@ -250,8 +252,8 @@ CREATE TABLE rests (
     limit_name text ,
     usable_at float8
 );
-INSERT INTO "rests" VALUES(1,'rate',915207284.9676509);
-INSERT INTO "rests" VALUES(2,'rate',915207285.4499271);
+INSERT INTO "rests" VALUES(1,'rate',915207569.1672921);
+INSERT INTO "rests" VALUES(2,'rate',915207569.749665);
 CREATE TABLE rounds (
     run text  PRIMARY KEY,
     program text,
@@ -263,9 +265,11 @@ CREATE TABLE rounds (
     items_at_end bigint DEFAULT 0,
     failed bigint DEFAULT 0,
     failed_at float8,
-    failure text DEFAULT ''
+    failure text DEFAULT '',
+    failure_traceback text DEFAULT '',
+    left_waiting bigint DEFAULT 0
 );
-INSERT INTO "rounds" VALUES('rounds','in_rounds','in_rounds()','02c7652d4d73760a','["",[],{},{}]','',1,2,1,915203686.265832,'str: of a round');
+INSERT INTO "rounds" VALUES('rounds','in_rounds','in_rounds()','02c7652d4d73760a','["",[],{},{}]','',1,2,1,915203970.2521591,'str: of a round','',0);
 CREATE TABLE runs (
     id text  PRIMARY KEY,
     program text,
@@ -291,27 +295,27 @@ CREATE TABLE runs (
     next_round text,
     format bigint NOT NULL DEFAULT 6
 );
-INSERT INTO "runs" VALUES('parent','parent','parent()','6e1a161d0daa29e0','running',915203683.509356,915203683.509356,0,'','','',NULL,3,0.0,'',0,0,2,2,0,0,NULL,6);
-INSERT INTO "runs" VALUES('yearly','yearly','yearly()','2c5e02f48c148259','running',915203683.5382271,915203683.5382271,0,'','','',NULL,3,0.0,'',0,0,1,1,0,0,NULL,6);
-INSERT INTO "runs" VALUES('independent','waiting','waiting()','31ab85a061e50c1b','running',915203683.5486651,915203683.5486651,0,'','','',NULL,4,0.0,'',0,0,0,0,0,0,NULL,6);
-INSERT INTO "runs" VALUES('cleaning','cleaning','cleaning()','9298e2d73edcb3bc','running',915203683.6235981,915203683.6235981,0,'','','',NULL,5,0.0,'',0,0,1,1,0,0,NULL,6);
-INSERT INTO "runs" VALUES('parent/6be221de/1','noted','noted(''child'')','9318d3dd92ed3757','succeeded',915203683.6485419,915203684.769037,0,'','','',NULL,2,NULL,'',0,0,0,0,0,0,NULL,6);
-INSERT INTO "runs" VALUES('failing_cleanup','failing_cleanup','failing_cleanup()','ff17a31447b6c9d7','running',915203683.6487689,915203685.317076,0,'','','',NULL,6,0.0,'',0,0,0,0,0,0,NULL,6);
-INSERT INTO "runs" VALUES('writing','writing','writing()','7a65d40de57b4691','running',915203684.656461,915203684.656461,0,'','','',NULL,4,0.0,'',0,0,0,0,0,0,NULL,6);
-INSERT INTO "runs" VALUES('retrying','retrying','retrying()','947b747b65ef9db1','running',915203684.6951611,915203684.6951611,0,'','','',NULL,3,0.0,'',0,0,0,0,0,0,NULL,6);
-INSERT INTO "runs" VALUES('impatient','impatient','impatient()','9f3ba0cb430f9c56','running',915203684.7177169,915203686.0700369,0,'','','',NULL,3,0.0,'',0,0,1,1,0,0,NULL,6);
-INSERT INTO "runs" VALUES('resumed','resumed','resumed()','6717ce105ba7d817','stuck',915203684.769578,915203685.42067,0,'its step `raise_at_first` has raised DeclinedError: code 1; fix the cause and resume the run, or fail the run','','{"event":3,"cause":"its step `raise_at_first` has raised DeclinedError: code 1","way_out":"fix the cause and resume the run, or fail the run","body":"{\"$died\":{\"$released_runs:DeclinedError\":{\"!args\":[\"code 1\"],\".code\":1,\"!notes\":[\"in /service/call#2: call raise_at_first(1)\",\"Raised at (most recent call last):\\n  File \\\"tests/support/released_runs.py\\\", line 333, in raise_at_first\",\"in step(program): call raise_at_first(1)\",\"Raised at (most recent call last):\\n  File \\\"tests/support/released_features.py\\\", line 313, in resumed\\n  File \\\"tests/support/released_runs.py\\\", line 333, in raise_at_first\"],\"!class\":{\"bases\":[\"Exception\"]}}}}","traceback":"Traceback (most recent call last):\n  File \"tests/support/released_features.py\", line 313, in resumed\n    yield from free_call(raise_at_first, 1)\n  File \"tests/support/released_runs.py\", line 333, in raise_at_first\n    raise DeclinedError(1)\nreleased_runs.DeclinedError: code 1\nin /service/call#2: call raise_at_first(1)\nin step(program): call raise_at_first(1)","position":"1","step":"call raise_at_first(1)","key":"resumed/6d6c23c2/1","retry_position":"","is_interruptible":true,"is_resumable":true,"limits":[],"children":[],"is_in_cleanup":false}',NULL,6,NULL,'05b2a90b72cf',0,0,0,0,0,0,NULL,6);
-INSERT INTO "runs" VALUES('limited','limited','limited()','38a3a2eeca68cfa7','running',915203684.818619,915203684.818619,0,'','','',NULL,3,0.0,'',0,0,0,0,0,0,NULL,6);
-INSERT INTO "runs" VALUES('other steps','other_steps','other_steps()','f6090a8f4bfc4d2f','succeeded',915203684.8651421,915203685.053515,0,'','','',NULL,2,NULL,'',0,0,0,0,0,0,NULL,6);
-INSERT INTO "runs" VALUES('failed child','declining','declining()','1ff9c0206d123e9b','failed',915203684.871984,915203684.9890261,0,'str: declined','','',NULL,2,NULL,'',0,0,0,0,0,0,NULL,6);
-INSERT INTO "runs" VALUES('child','waiting','waiting()','31ab85a061e50c1b','running',915203685.0263779,915203685.0263779,0,'','','',NULL,4,0.0,'',0,0,0,0,0,0,NULL,6);
-INSERT INTO "runs" VALUES('patched','patched','patched(is_first=True)','61305ed62462cfdc','running',915203685.0592411,915203685.0592411,1,'','','',NULL,3,0.0,'',0,0,4,4,0,0,NULL,6);
-INSERT INTO "runs" VALUES('child of a cleanup','waiting','waiting()','31ab85a061e50c1b','running',915203685.37467,915203685.37467,0,'','','',NULL,4,0.0,'',0,0,0,0,0,0,NULL,6);
-INSERT INTO "runs" VALUES('in line','limited','limited()','38a3a2eeca68cfa7','running',915203685.426167,915203685.426167,0,'','','',NULL,3,0.0,'',0,0,0,0,0,0,NULL,6);
-INSERT INTO "runs" VALUES('edited','edited','edited()','0cdf058e5b016fde','stuck',915203685.492188,915203686.047749,0,'at event 1 its journal has `call effect(''right'')`, but this code begins `call effect(''wrong'')`; restore the code, and put the change behind free_patched; if the code is unchanged, it may read a clock, random numbers or a database outside of a step, so use free_now, free_random, free_uuid or a step; or it may depend on the order of a set, which differs between processes, so use sorted(...); if the values are equal, check that the codec encodes Money as it did before','{"position":"0","stored":"`call effect(''right'')`","found":"begins `call effect(''wrong'')`","misfit":"at event 1 its journal has `call effect(''right'')`, but this code begins `call effect(''wrong'')`; restore the code, and put the change behind free_patched; if the code is unchanged, it may read a clock, random numbers or a database outside of a step, so use free_now, free_random, free_uuid or a step; or it may depend on the order of a set, which differs between processes, so use sorted(...); if the values are equal, check that the codec encodes Money as it did before","misfit_by":"05b2a90b72cf"}','',NULL,5,NULL,'05b2a90b72cf',0,0,1,0,0,0,NULL,6);
-INSERT INTO "runs" VALUES('rounds','in_rounds','in_rounds()','02c7652d4d73760a','running',915203686.265832,915203686.265832,1,'','','',NULL,2,0.0,'',0,0,2,2,0,1,'if_read',6);
-INSERT INTO "runs" VALUES('not begun','waiting','waiting()','31ab85a061e50c1b','running',915203686.3315041,915203686.3315041,0,'','','',NULL,0,915203686.3315041,'',0,0,0,0,0,0,NULL,6);
-INSERT INTO "runs" VALUES('terminated','waiting','waiting()','31ab85a061e50c1b','cancelled',915203686.3516779,915203686.384553,0,'it was terminated, without its cleanup','','',NULL,1,NULL,'',0,0,0,0,0,0,NULL,6);
+INSERT INTO "runs" VALUES('parent','parent','parent()','6e1a161d0daa29e0','running',915203968.4202449,915203968.4202449,0,'','','',NULL,3,0.0,'',0,0,2,2,0,0,NULL,6);
+INSERT INTO "runs" VALUES('yearly','yearly','yearly()','2c5e02f48c148259','running',915203968.4323959,915203968.4323959,0,'','','',NULL,3,0.0,'',0,0,1,1,0,0,NULL,6);
+INSERT INTO "runs" VALUES('independent','waiting','waiting()','31ab85a061e50c1b','running',915203968.4331269,915203968.4331269,0,'','','',NULL,4,0.0,'',0,0,0,0,0,0,NULL,6);
+INSERT INTO "runs" VALUES('cleaning','cleaning','cleaning()','9298e2d73edcb3bc','running',915203968.990756,915203968.990756,0,'','','',NULL,3,0.0,'',0,0,1,1,0,0,NULL,6);
+INSERT INTO "runs" VALUES('parent/b92e3ac0/1','noted','noted(''child'')','9318d3dd92ed3757','succeeded',915203969.001678,915203969.0711119,0,'','','',NULL,2,NULL,'',0,0,0,0,0,0,NULL,6);
+INSERT INTO "runs" VALUES('failing_cleanup','failing_cleanup','failing_cleanup()','ff17a31447b6c9d7','running',915203969.001889,915203969.6271701,0,'','','',NULL,6,0.0,'',0,0,0,0,0,0,NULL,6);
+INSERT INTO "runs" VALUES('writing','writing','writing()','7a65d40de57b4691','running',915203969.0160811,915203969.0160811,0,'','','',NULL,4,0.0,'',0,0,0,0,0,0,NULL,6);
+INSERT INTO "runs" VALUES('retrying','retrying','retrying()','947b747b65ef9db1','running',915203969.038044,915203969.038044,0,'','','',NULL,3,0.0,'',0,0,0,0,0,0,NULL,6);
+INSERT INTO "runs" VALUES('impatient','impatient','impatient()','9f3ba0cb430f9c56','running',915203969.0581219,915203970.1149471,0,'','','',NULL,3,0.0,'',0,0,1,1,0,0,NULL,6);
+INSERT INTO "runs" VALUES('resumed','resumed','resumed()','6717ce105ba7d817','stuck',915203969.0722041,915203969.69504,0,'its step `raise_at_first` has raised DeclinedError: code 1; fix the cause and resume the run, or fail the run','','{"event":3,"cause":"its step `raise_at_first` has raised DeclinedError: code 1","way_out":"fix the cause and resume the run, or fail the run","body":"{\"$died\":{\"$released_runs:DeclinedError\":{\"!args\":[\"code 1\"],\".code\":1,\"!notes\":[\"in /service/call#2: call raise_at_first(1)\",\"Raised at (most recent call last):\\n  File \\\"tests/support/released_runs.py\\\", line 333, in raise_at_first\",\"in step(program): call raise_at_first(1)\",\"Raised at (most recent call last):\\n  File \\\"tests/support/released_features.py\\\", line 313, in resumed\\n  File \\\"tests/support/released_runs.py\\\", line 333, in raise_at_first\"],\"!class\":{\"bases\":[\"Exception\"]}}}}","traceback":"Traceback (most recent call last):\n  File \"tests/support/released_features.py\", line 313, in resumed\n    yield from free_call(raise_at_first, 1)\n  File \"tests/support/released_runs.py\", line 333, in raise_at_first\n    raise DeclinedError(1)\nreleased_runs.DeclinedError: code 1\nin /service/call#2: call raise_at_first(1)\nin step(program): call raise_at_first(1)","position":"1","step":"call raise_at_first(1)","key":"resumed/acda4926/1","retry_position":"","is_interruptible":true,"is_resumable":true,"limits":[],"children":[],"is_in_cleanup":false}',NULL,6,NULL,'b82e0b2a107d',0,0,0,0,0,0,NULL,6);
+INSERT INTO "runs" VALUES('limited','limited','limited()','38a3a2eeca68cfa7','running',915203969.08566,915203969.08566,0,'','','',NULL,3,0.0,'',0,0,0,0,0,0,NULL,6);
+INSERT INTO "runs" VALUES('other steps','other_steps','other_steps()','f6090a8f4bfc4d2f','succeeded',915203969.118263,915203969.518342,0,'','','',NULL,2,NULL,'',0,0,0,0,0,0,NULL,6);
+INSERT INTO "runs" VALUES('failed child','declining','declining()','1ff9c0206d123e9b','failed',915203969.125864,915203969.447537,0,'str: declined','','',NULL,2,NULL,'',0,0,0,0,0,0,NULL,6);
+INSERT INTO "runs" VALUES('child','waiting','waiting()','31ab85a061e50c1b','running',915203969.4737079,915203969.4737079,0,'','','',NULL,4,0.0,'',0,0,0,0,0,0,NULL,6);
+INSERT INTO "runs" VALUES('patched','patched','patched(is_first=True)','61305ed62462cfdc','running',915203969.53075,915203969.53075,1,'','','',NULL,3,0.0,'',0,0,4,4,0,0,NULL,6);
+INSERT INTO "runs" VALUES('child of a cleanup','waiting','waiting()','31ab85a061e50c1b','running',915203969.6269929,915203969.6269929,0,'','','',NULL,4,0.0,'',0,0,0,0,0,0,NULL,6);
+INSERT INTO "runs" VALUES('in line','limited','limited()','38a3a2eeca68cfa7','running',915203969.7078259,915203969.7078259,0,'','','',NULL,3,0.0,'',0,0,0,0,0,0,NULL,6);
+INSERT INTO "runs" VALUES('edited','edited','edited()','0cdf058e5b016fde','stuck',915203969.797188,915203970.144901,0,'at event 1 its journal has `call effect(''right'')`, but this code begins `call effect(''wrong'')`; restore the code, and put the change behind free_patched; if the code is unchanged, it may read a clock, random numbers or a database outside of a step, so use free_now, free_random, free_uuid or a step; or it may depend on the order of a set, which differs between processes, so use sorted(...); if the values are equal, check that the codec encodes Money as it did before','{"position":"0","stored":"`call effect(''right'')`","found":"begins `call effect(''wrong'')`","misfit":"at event 1 its journal has `call effect(''right'')`, but this code begins `call effect(''wrong'')`; restore the code, and put the change behind free_patched; if the code is unchanged, it may read a clock, random numbers or a database outside of a step, so use free_now, free_random, free_uuid or a step; or it may depend on the order of a set, which differs between processes, so use sorted(...); if the values are equal, check that the codec encodes Money as it did before","misfit_by":"b82e0b2a107d"}','',NULL,5,NULL,'b82e0b2a107d',0,0,1,0,0,0,NULL,6);
+INSERT INTO "runs" VALUES('rounds','in_rounds','in_rounds()','02c7652d4d73760a','running',915203970.2521591,915203970.2521591,1,'','','',NULL,2,0.0,'',0,0,2,2,0,1,'if_read',6);
+INSERT INTO "runs" VALUES('not begun','waiting','waiting()','31ab85a061e50c1b','running',915203970.3088701,915203970.3088701,0,'','','',NULL,0,915203970.3088701,'',0,0,0,0,0,0,NULL,6);
+INSERT INTO "runs" VALUES('terminated','waiting','waiting()','31ab85a061e50c1b','cancelled',915203970.3141301,915203970.327054,0,'it was terminated, without its cleanup','','',NULL,1,NULL,'',0,0,0,0,0,0,NULL,6);
 CREATE TABLE service (
     id bigint PRIMARY KEY,
     name text NOT NULL
@@ -325,7 +329,7 @@ CREATE TABLE signal_keys (
     at float8,
     PRIMARY KEY (run, key)
 ) WITHOUT ROWID;
-INSERT INTO "signal_keys" VALUES('patched','first','item',1,915203685.0964551);
+INSERT INTO "signal_keys" VALUES('patched','first','item',1,915203969.5480831);
 CREATE TABLE terminations (
     owner text,
     run text ,
@@ -342,8 +346,8 @@ CREATE TABLE tickets (
     usable_at float8,
     granted_by text
 );
-INSERT INTO "tickets" VALUES(2,'limited/e89e4ffe/3','single','limited',915203685.0215111,0.0,NULL);
-INSERT INTO "tickets" VALUES(4,'in line/ec95ae15/3','single','in line',915203685.452601,NULL,NULL);
+INSERT INTO "tickets" VALUES(2,'limited/e092fb39/3','single','limited',915203969.183636,0.0,NULL);
+INSERT INTO "tickets" VALUES(4,'in line/9e657519/3','single','in line',915203969.7722631,NULL,NULL);
 CREATE INDEX runs_due ON runs (wake)
     WHERE owner IS NULL AND wake IS NOT NULL AND epoch > first_epoch;
 CREATE INDEX runs_new ON runs (wake)
@@ -365,6 +369,8 @@ CREATE INDEX requests_line ON requests (kind, n)
     WHERE error IS NULL;
 CREATE UNIQUE INDEX requests_start ON requests (run)
     WHERE CASE WHEN error IS NULL THEN kind END = 'start';
+CREATE INDEX rounds_left_waiting ON rounds (run)
+    WHERE left_waiting > 0;
 CREATE INDEX rounds_failed ON rounds (failed_at)
     WHERE failed_at IS NOT NULL;
 CREATE INDEX children_of_parent ON children (parent, is_awaited);
