@@ -17,6 +17,7 @@ from urllib.parse import urlsplit
 
 import httpx
 import pytest
+from effort import SEED, scaled
 from fragments import file_of
 from race_sessions import kinds_in, table_in
 from sessions import ENVIRONMENT, plugin_options
@@ -159,6 +160,38 @@ def test_its_tests_pass_on_postgres(
     project.variables["SHOP_DRIVER"] = driver
     pass_tests(project, "in_project.py", EAGER_TESTS)
     assert postgres_server.sql("SELECT to_regnamespace('effactor')", postgres_url) == [""]
+
+
+def compare_twins(project: Project, first_seed: int, cases: int) -> None:
+    seeds = range(SEED + first_seed, SEED + first_seed + scaled(cases))
+    project.variables["TWIN_SEEDS"] = json.dumps(list(seeds))
+    support = str(FOLDER.parent / "support")
+    project.variables["PYTHONPATH"] += os.pathsep + support
+    assert re.search(r"\n\d+ passed in", run_tests(project, "of_twins.py", "--exitfirst"))
+
+
+twin_cases = pytest.mark.parametrize(
+    ("first_seed", "cases"),
+    [(0, 4), *(pytest.param(first, 15, marks=pytest.mark.campaign) for first in (100, 200))],
+)
+
+
+@pytest.mark.process
+@twin_cases
+def test_an_eager_worker_does_what_a_real_worker_does_on_sqlite(
+    project: Project, first_seed: int, cases: int
+) -> None:
+    # In memory, a query of the test would fail while a step of the real worker writes.
+    project.use(SQLITE | {"TEST": {"NAME": "test.db"}, "OPTIONS": {"timeout": TIMEOUT}})
+    compare_twins(project, first_seed, cases)
+
+
+@twin_cases
+def test_an_eager_worker_does_what_a_real_worker_does_on_postgres(
+    project: Project, postgres_url: str, first_seed: int, cases: int
+) -> None:
+    project.use(postgres(postgres_url))
+    compare_twins(project, first_seed + 50, cases)  # other cases than on SQLite
 
 
 @pytest.mark.process
