@@ -11,11 +11,13 @@ import math
 import selectors
 from collections.abc import Callable
 from contextvars import Context
-from typing import Any, Final, final
+from typing import Final, TypeVarTuple, final
 
 from typing_extensions import override
 
 from effactor._internal.private_names import PYTHON, PrivateNames, Used
+
+Ts = TypeVarTuple("Ts")
 
 # asyncio fires the timers that are due before `time() + _clock_resolution`. Its nanosecond vanishes
 # in that sum after 200 days, and a clock that stands still then never fires a timer. We can stop
@@ -85,8 +87,8 @@ class VirtualLoop(asyncio.SelectorEventLoop):
     def call_at(
         self,
         when: float,
-        callback: Callable[..., object],
-        *args: Any,
+        callback: Callable[[*Ts], object],
+        *args: *Ts,
         context: Context | None = None,
     ) -> asyncio.TimerHandle:
         timer = super().call_at(when, callback, *args, context=context)
