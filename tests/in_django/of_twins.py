@@ -30,6 +30,7 @@ from django.utils import translation
 from shop.drawn import (
     LONG,
     OUTSIDE,
+    SHORT,
     TIMERS,
     Drawing,
     Node,
@@ -53,7 +54,8 @@ if TYPE_CHECKING:
 SEEDS: Final[list[int]] = json.loads(os.environ["TWIN_SEEDS"])
 ACTIONS: Final = 8  # of one case
 ENDED: Final = frozenset({"succeeded", "failed", "cancelled"})
-SKIPPED_SECONDS: Final = 60  # more than all short timers of a case, and less than a long timer
+EAGER_BACKOFF: Final = 30  # seconds; a short backoff would pass by itself between two calls
+SKIPPED_SECONDS: Final = 3600  # more than all short timers and backoffs of a case together
 TIME_OR_ADDRESS: Final = re.compile(r"\d{4}-\d\d-\d\d[T ][\d:.+]+|0x[0-9a-f]+")
 AT_REST: Final = re.compile(rf"signal 'go-|child run |permit|timer {LONG}")
 
@@ -206,6 +208,7 @@ def skip_short_timers() -> None:
         durable.result("clock", timeout=SKIPPED_SECONDS)
 
 
+@test.override_settings(BACKOFF=EAGER_BACKOFF)
 def play_eagerly(application: Application, actions: int) -> list[Move]:
     moves: list[Move] = []
     runs: dict[str, dict[str, Any]] = {}
@@ -255,7 +258,7 @@ def assert_reaches(client: DurableClient, expected: Snapshot) -> None:
     pytest.fail("\n".join(difference), pytrace=False)
 
 
-@test.override_settings(EFFACTOR_WORKFLOWS=["shop.drawn"])
+@test.override_settings(EFFACTOR_WORKFLOWS=["shop.drawn"], BACKOFF=SHORT)
 def compare_twins(application: Application, actions: int) -> None:
     OUTSIDE.clear()
     moves = in_a_test_case(partial(play_eagerly, application, actions))

@@ -18,6 +18,7 @@ from functools import partial
 from itertools import count
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
+from django.conf import settings
 from django.core.mail import send_mail
 from django.db import IntegrityError, connection, transaction
 from django.utils import translation
@@ -55,7 +56,6 @@ if TYPE_CHECKING:
 
 SHORT: Final = 0.02  # seconds
 LONG: Final = 30 * 86_400
-RETRIES: Final = spaced(SHORT) & recurs(2)
 
 
 @dataclass(frozen=True)
@@ -386,10 +386,14 @@ def only_part(lane: str, node: Node) -> Program[Any, Any]:
     return build(lane, node.parts[0])
 
 
+def with_retries(lane: str, node: Node) -> Program[Any, Any]:
+    return only_part(lane, node).retry(spaced(settings.BACKOFF) & recurs(2), on=ConnectionError)
+
+
 BLOCKS: Final[dict[str, Callable[[str, Node], Program[Any, Any]]]] = {
     "sequence": sequence,
     "catch": caught,
-    "retry": lambda lane, node: only_part(lane, node).retry(RETRIES, on=ConnectionError),
+    "retry": with_retries,
     "refine": lambda lane, node: only_part(lane, node).refine(Exception),
     "in time": lambda lane, node: only_part(lane, node).timeout(LONG),
     "progress": lambda lane, node: free_progress(node.number).then(only_part(lane, node)),
