@@ -573,6 +573,8 @@ def catching(work: Buying, classes: tuple[type[Exception], ...]) -> Do[list[int]
     try:
         return (yield from work)
     except classes:
+        # A durable run predicts this catch. That must not start the next program's cleanup.
+        yield from free_sleep(0).on_error(free_sleep(0))
         return []
 
 
