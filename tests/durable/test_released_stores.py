@@ -45,7 +45,7 @@ NOT_IN_JOURNALS: Final[dict[str, set[str]]] = {
     "columns": {name for name in declared_words()["columns"] if name.startswith("requests.")},
     # On Temporal, these need a worker that dies, or whose code does not fit.
     "Heartbeat": {"phase", "blocked_for", "has_progress"},
-    "Refusal": {"reason", "is_misfit"},
+    "Refusal": {"reason", "is_misfit", "verbs"},
     "fates of steps": {"lost", "refused", "unstorable"},
     "labels": {"only_wakes"},
 }

@@ -95,11 +95,12 @@ def as_main(body: Program[Any, Any, Any]) -> Callable[[], Program[Any, Any, Any]
 @asynccontextmanager
 async def process(*programs: Any, path: Any = "shop.db", **more: Any) -> AsyncGenerator[Durable]:
     """A new system that owns the runs of a file. It cancels its steps at once when it ends."""
+    more.setdefault("actors", [Book])
     more.setdefault("grace_period", 0)
     more.setdefault("service", SERVICE)
     async with (
         ActorSystem("shop") as system,
-        Durable(system, path, programs, actors=[Book], **more) as durable,
+        Durable(system, path, programs, **more) as durable,
     ):
         yield durable
 

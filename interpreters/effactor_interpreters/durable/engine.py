@@ -12,13 +12,13 @@ from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, Protocol, fin
 
 from effactor._internal.quoting import quoted
 from effactor.actors._errors import AskFailed
-from effactor.programs._errors import RunStuck
 from effactor.programs._signals import is_reserved
 from effactor.topics._errors import Undecodable
 from effactor_interpreters.durable.logged_errors import without_secrets
 from effactor_interpreters.durable.metrics import RunMetrics, run_metrics_of
 from effactor_interpreters.durable.performer import LOG
 from effactor_interpreters.durable.plain_json import StoredValue
+from effactor_interpreters.durable.run_steps import EngineStep
 from effactor_interpreters.fibers.context_variables import using_values
 from effactor_interpreters.fibers.synchronous import error_of
 from effactor_interpreters.storage.values import shown
@@ -421,10 +421,20 @@ def check_open_steps(machine: Machine, performer: Performer) -> None:
 
     For example, a deployment may have removed the actor class that the step needs.
     """
-    for operation in machine.open_operations():
-        reason = performer.why_not_performable(operation)
+    for step in machine.open_steps():
+        reason = performer.why_not_performable(step.operation)
         if reason is not None:
-            raise RunStuck(machine.run, reason)
+            raise machine.stuck_at(step, reason, is_resumable=False)
+
+
+def may_succeed_later(step: DurableStep, performer: Performer) -> bool:
+    """Return whether *step*, which has raised `StepStuck`, is worth repeating with the same code.
+
+    It is if the cause may lie in stored data, such as an actor's state.
+    """
+    if isinstance(step.operation, EngineStep):
+        return False
+    return performer.why_not_performable(step.operation) is None
 
 
 def decode_progress(body: str | None, values: Values) -> object:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import inspect
+import json
 from collections.abc import Collection, Iterable
 from functools import partial
 from types import CodeType, FunctionType
@@ -16,6 +17,7 @@ from effactor.programs._program import Block
 from effactor.programs._structure import function_name, is_program, require_program
 from effactor.topics._errors import Unencodable
 from effactor_interpreters.storage.django_databases import has_django_app, unless_django_app
+from effactor_interpreters.storage.values.vocabulary import MAX_BYTES
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -26,6 +28,9 @@ if TYPE_CHECKING:
 
 
 _CLEANUP: Final = "cleanup"
+# How many arguments the text of a call shows. On Temporal the text travels with the arguments, and
+# a child whose start is too large would wait for ever.
+_SHOWN_ARGUMENTS: Final = 50
 
 
 class AnyFunction(Protocol):
@@ -149,8 +154,11 @@ class Programs:
         parts = [seed, list(program.args), program.kwargs, trace or {}]
         if is_cleanup:
             parts.append(_CLEANUP)
+        # The tracing headers do not count, because a child's call is checked before they are known.
+        max_bytes = MAX_BYTES + len(json.dumps(trace or {}))
+        labels = {"[1]": "argument ", "[2]": "argument "}
         try:
-            body = self.values.dumps(parts, labels={"[1]": "argument ", "[2]": "argument "})
+            body = self.values.dumps(parts, labels=labels, max_bytes=max_bytes)
         except Unencodable as error:
             reason = error.reason + unless_django_app("; name a client or a service in shared=")
             raise Unencodable(text, reason) from None
@@ -275,4 +283,6 @@ def _mistake_in(entry: object) -> str:
 def _text_of(name: str, args: tuple[Any, ...], kwargs: dict[str, Any]) -> str:
     texts = [quoted(value) for value in args]
     texts += [f"{parameter}={quoted(value)}" for parameter, value in kwargs.items()]
+    if len(texts) > _SHOWN_ARGUMENTS:
+        texts[_SHOWN_ARGUMENTS:] = ["..."]
     return f"{name}({', '.join(texts)})"

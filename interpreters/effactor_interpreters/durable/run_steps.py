@@ -8,8 +8,8 @@ does not know them.
 must then have no second effect. They are never cancelled, because the programs make them
 uninterruptible. They must have no effect if the process has lost the run to another owner.
 
-`StartRun`. `run_to_start` returns the id and the encoded call, or raises `StepStuck` for a program
-that is not among the `programs`. The outcome is `succeeded(values, id)`.
+`StartRun`. `run_to_start` returns the id and the encoded call. It raises `StepStuck` only if the
+code has changed since `check_start` accepted the call. The outcome is `succeeded(values, id)`.
 
 * If the run is not awaited (`free_start`): start an independent run, unless the id exists.
 * If the run is awaited (`free_run`): start a child. If the id exists and this step did not create
@@ -59,19 +59,22 @@ from effactor.coordination._limit import Limit
 from effactor.programs._exits import Died, Succeeded
 from effactor.programs._operation import InternalOperation
 from effactor.programs._runs import text_of_call
+from effactor.topics._errors import Unencodable
 from effactor_interpreters.durable.child_ids import default_id
 from effactor_interpreters.durable.events import CHILD_VERB, EXIT_SIGNAL, PERMIT_SIGNAL, PERMIT_STEP
 from effactor_interpreters.durable.performer import StepOutcome
 from effactor_interpreters.durable.step_errors import StepStuck
 from effactor_interpreters.durable.steps import Identity, identify_program
 from effactor_interpreters.durable.traces import trace_of_child
+from effactor_interpreters.fibers.outcomes import WorkflowRefused
 from effactor_interpreters.storage.records import record_from
-from effactor_interpreters.storage.values import Values
+from effactor_interpreters.storage.values import Values, is_same_digest
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
 
     from effactor.programs._program import Block
+    from effactor_interpreters.durable.events import JournalEntry
     from effactor_interpreters.durable.programs import ProgramCall, Programs
     from effactor_interpreters.durable.steps import DurableStep
 
@@ -195,6 +198,45 @@ class RunToStart(NamedTuple):
     call: ProgramCall
 
 
+def check_start(start: StartRun, stored: JournalEntry | None, programs: Programs) -> None:
+    """Raise if `run_to_start` would refuse *start*.
+
+    *stored* is what the journal has at the position of *start*. If that is this very step, we
+    accept it: its run may have ended long ago, and its program may have been retired since.
+
+    Raises:
+        Unencodable: If the arguments cannot be stored, as for any other step.
+        WorkflowRefused: If the program is not among *programs*, or its arguments do not fit it.
+            Only a deployment helps then, so the workflow must not catch it and undo its work.
+    """
+    if stored is not None and _is_entry_of(start, stored, programs.values):
+        return
+    try:
+        _encoded_call(start, programs, key="", trace={})
+    except Unencodable:
+        raise
+    except (TypeError, ValueError) as error:
+        raise WorkflowRefused(str(error)) from None
+
+
+def _is_entry_of(start: StartRun, entry: JournalEntry, values: Values) -> bool:
+    identity = _identify_start(start, values)
+    if identity.name != entry.name:
+        return False
+    try:
+        return is_same_digest(entry.digest, values.strict_digest(identity.arguments))
+    except Unencodable:
+        return False
+
+
+def _encoded_call(
+    start: StartRun, programs: Programs, key: str, trace: dict[str, str] | None
+) -> ProgramCall:
+    where = "free_run" if start.is_awaited else "free_start"
+    seed = blake2b(key.encode(), digest_size=_SEED_BYTES).hexdigest()
+    return programs.call_of(where, start.call, seed, trace, is_cleanup=start.is_cleanup)
+
+
 def run_to_start(step: DurableStep, programs: Programs) -> RunToStart:
     """Return the id and the encoded call of a `StartRun`.
 
@@ -205,11 +247,8 @@ def run_to_start(step: DurableStep, programs: Programs) -> RunToStart:
     """
     start = step.operation
     assert isinstance(start, StartRun)
-    where = "free_run" if start.is_awaited else "free_start"
-    seed = blake2b(step.key.encode(), digest_size=_SEED_BYTES).hexdigest()
-    trace = trace_of_child(step.trace)
     try:
-        call = programs.call_of(where, start.call, seed, trace, is_cleanup=start.is_cleanup)
+        call = _encoded_call(start, programs, step.key, trace_of_child(step.trace))
     except (TypeError, ValueError) as error:
         raise StepStuck(str(error)) from None
     return RunToStart(start.id or default_id(step.key), call)

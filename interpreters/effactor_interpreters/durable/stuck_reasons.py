@@ -8,15 +8,17 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
-from effactor._internal.quoting import error_text
+from effactor._internal.quoting import class_of, error_text
 from effactor.actors._errors import HandlerFailed
+from effactor.actors._ref import Tell
 from effactor.programs._errors import BranchesFailed, Failed
 from effactor.programs._exits import FailedWith, Succeeded
-from effactor_interpreters.durable.held_exceptions import FORK_BOUNDARY
+from effactor_interpreters.durable.held_exceptions import FORK_BOUNDARY, CodeMismatch
 from effactor_interpreters.durable.logged_errors import traceback_of
 from effactor_interpreters.durable.metrics import function_of
 from effactor_interpreters.durable.performer import causes_of
 from effactor_interpreters.durable.steps import is_call
+from effactor_interpreters.durable.uncaught import can_be_interrupted
 from effactor_interpreters.fibers import frames
 from effactor_interpreters.fibers.catching import fiber_and_ancestors, frames_of
 from effactor_interpreters.fibers.outcomes import WorkflowRefused
@@ -191,6 +193,22 @@ def _repeating(held: HeldException, ended: EndedStep, what_happened: str) -> Hel
     step = ended.step
     cause = f"its step `{function_of(step.operation)}` {what_happened}"
     return held._replace(cause=cause, position=step.position, step=step.text, key=step.key)
+
+
+def stuck_at_step(
+    run: str, step: DurableStep, fiber: Fiber, reason: str, *, is_resumable: bool
+) -> CodeMismatch:
+    """Return the error for a run whose *fiber* waits for a *step* that gets no outcome.
+
+    *is_resumable* means that a worker with this code would try the step again.
+    """
+    verbs = ["resume"] if is_resumable else []
+    if fiber.cleanup:
+        reason = f"in a cleanup, {reason}"
+    # An interrupted fiber still waits until its tell is handled.
+    elif can_be_interrupted(fiber) and class_of(step.operation) is not Tell:
+        verbs.append("cancel")
+    return CodeMismatch(run, reason, step.position).allowing(" ".join(verbs))
 
 
 def text_of_refusal(fiber: Fiber, refusal: WorkflowRefused) -> str:

@@ -444,8 +444,8 @@ def stuck_error(run: str, reason: str, difference: str, exception: str) -> RunSt
     if held is not None:
         return RunRaised(run, held)
     where = difference_in(difference) or StoredDifference()
-    error_class = CodeMismatch if where.misfit else RunStuck
-    return error_class(run, str(reason), where.position, where.stored, where.found)
+    error = RunStuck(run, str(reason), where.position, where.stored, where.found)
+    return CodeMismatch(*error.args).allowing(where.verbs) if where.misfit else error
 
 
 def damaged_row_reason(columns: list[str]) -> str:
@@ -637,9 +637,11 @@ def _with_mismatch(
     others = living & set(earlier.misfit_by.split()) - {replica}
     if isinstance(error, CodeMismatch):
         names = " ".join(sorted({*others, replica}))
-        return StoredDifference(misfit=as_text(error.reason), misfit_by=names)
+        verbs = error.verbs or (earlier.verbs if others else "")
+        return StoredDifference(misfit=as_text(error.reason), misfit_by=names, verbs=verbs)
     if others:
-        return StoredDifference(misfit=earlier.misfit, misfit_by=" ".join(sorted(others)))
+        names = " ".join(sorted(others))
+        return StoredDifference(misfit=earlier.misfit, misfit_by=names, verbs=earlier.verbs)
     return StoredDifference()
 
 

@@ -18,14 +18,17 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final, final
 
 from effactor._internal.quoting import quoted
-from effactor.programs._errors import RunStuck
 from effactor.programs._exits import Died
 from effactor.programs._signals import is_reserved
 from effactor.topics._errors import Unencodable
-from effactor_interpreters.durable.engine import replay_cooperatively, report_repetition
+from effactor_interpreters.durable.engine import (
+    may_succeed_later,
+    replay_cooperatively,
+    report_repetition,
+)
 from effactor_interpreters.durable.events import LISTED_UNREAD, JournalEvent, Reaction, is_success
 from effactor_interpreters.durable.formats import format_of
-from effactor_interpreters.durable.held_exceptions import RunRaised
+from effactor_interpreters.durable.held_exceptions import CodeMismatch, RunRaised
 from effactor_interpreters.durable.performer import LOG, StepOutcome
 from effactor_interpreters.durable.run_steps import (
     CancelRun,
@@ -233,7 +236,7 @@ class Decider:
         self._update_steps(machine)
         for step in self._steps.values():
             if step.position in state.inbox:
-                self._check_repetition(step, state)
+                self._check_repetition(machine, step, state)
         return machine
 
     def _is_up_to_date(self, state: WorkflowState) -> bool:
@@ -271,23 +274,25 @@ class Decider:
         }
         self._steps |= {step.position: step for step in machine.take_steps()}
 
-    def _check_repetition(self, step: DurableStep, state: WorkflowState) -> None:
+    def _check_repetition(self, machine: Machine, step: DurableStep, state: WorkflowState) -> None:
         """Raise `RunStuck` if *step* ended without an outcome, and must not be started again."""
         item = _item_of_open_step(state, step.position)
         if item is None:
             return
-        reason = self._worker.environment.performer.why_not_performable(step.operation)
+        performer = self._worker.environment.performer
+        reason = performer.why_not_performable(step.operation)
         if reason:
-            raise RunStuck(self.run, reason)
+            raise machine.stuck_at(step, reason, is_resumable=False)
         if item.fate == "unstorable" and self._worker.opened_at <= item.at:
-            raise RunStuck(self.run, item.body)
+            raise machine.stuck_at(step, item.body, is_resumable=False)
         if item.fate == "refused" and step.key in self._worker.refused and not _is_retried(state):
-            raise RunStuck(self.run, item.body)
+            raise machine.stuck_at(step, item.body, is_resumable=may_succeed_later(step, performer))
         if _losses(state, item) >= _MAX_LOSSES:
-            raise RunStuck(
-                self.run,
+            raise machine.stuck_at(
+                step,
                 f"its worker was lost {_MAX_LOSSES} times during the step `{step.text}`, which may "
                 "be the cause; fix that, then resume the run, or terminate it",
+                is_resumable=True,
             )
 
     # ------------------------------------------------------------ timers
@@ -524,7 +529,7 @@ class Decider:
         # child to end. But children from `free_start` might never end, so if there are no others,
         # report the run as stuck.
         if len(state.children) >= _MAX_CHILDREN and not any(state.children.values()):
-            raise RunStuck(
+            raise CodeMismatch(
                 self.run,
                 f"{_MAX_CHILDREN} runs of its free_start have not ended, and Temporal allows no "
                 "more; it continues when one ends; start fewer before each Again, or start them "
@@ -535,7 +540,7 @@ class Decider:
         try:
             new = run_to_start(step, self._worker.environment.programs)
         except StepStuck as stuck:
-            raise RunStuck(self.run, str(stuck)) from None
+            raise CodeMismatch(self.run, str(stuck)) from None
         # Wait if a child with the same id is already being started. Temporal's events identify a
         # start only by that id, so we could not tell the two starts apart.
         if new.id in state.starting or new.id in orders.children:

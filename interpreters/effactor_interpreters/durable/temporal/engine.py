@@ -769,7 +769,9 @@ async def _stored_state(reader: WorkflowReader) -> StoredState:
         return stored._replace(state="stuck")
     latest = await reader.latest_decision()
     if isinstance(error, CodeMismatch):
-        return stored._replace(state="stuck", held=latest.held, misfit=error.reason)
+        return stored._replace(
+            state="stuck", held=latest.held, misfit=error.reason, verbs=error.verbs
+        )
     if not latest.is_repaired and (latest.held is not None or error is not None):
         return stored._replace(state="stuck", held=latest.held)
     return stored

@@ -86,6 +86,7 @@ class Refusal(NamedTuple):
 
     reason: str
     is_misfit: bool = False
+    verbs: str = ""  # as in `CodeMismatch`
 
 
 class PendingStep(NamedTuple):
@@ -443,7 +444,7 @@ class WorkflowReader:
     async def stuck_error(self) -> RunStuck | None:
         """Return an error that says why the workers cannot continue the run, or None.
 
-        The error is a `CodeMismatch` if their code does not match the journal.
+        The error is a `CodeMismatch` if it is their code that cannot continue the run.
         """
         run = self.description.id
         if is_too_new(await self.run_format()):
@@ -456,7 +457,9 @@ class WorkflowReader:
                 details = await self._decoded(failure.details.payloads, activity, are_raw=False)
                 refusal = record_from(Refusal, details)
                 reason = str(refusal.reason)
-                return CodeMismatch(run, reason) if refusal.is_misfit else RunStuck(run, reason)
+                if refusal.is_misfit:
+                    return CodeMismatch(run, reason).allowing(str(refusal.verbs))
+                return RunStuck(run, reason)
         if self.has_failing_task:
             return RunStuck(run, await self._failure_of_workflow_task())
         return None

@@ -393,15 +393,15 @@ class TemporalWorker:
             raise later_release_error(error.format) from None
         except StoreFailed:
             raise retry_later("this worker cannot read the history") from None
+        except CodeMismatch as error:
+            refusal = Refusal(error.reason, is_misfit=True, verbs=error.verbs)
         except RunStuck as error:
-            reason = error.reason
-            is_misfit = isinstance(error, CodeMismatch)
+            refusal = Refusal(error.reason)
         except Exception as error:
-            reason = f"it causes {error_text(error)}; {DAMAGED}"
-            is_misfit = False
-        message = "the run is stuck; see the details" if self.has_codec else reason
+            refusal = Refusal(f"it causes {error_text(error)}; {DAMAGED}")
+        message = "the run is stuck; see the details" if self.has_codec else refusal.reason
         category = ApplicationErrorCategory.BENIGN
-        raise ApplicationError(message, *Refusal(reason, is_misfit), type=STUCK, category=category)
+        raise ApplicationError(message, *refusal, type=STUCK, category=category)
 
     # ------------------------------------------------------------ on the actor system's loop
 
@@ -417,7 +417,7 @@ class TemporalWorker:
         if decision.payload.ByteSize() > LARGEST_PAYLOAD:
             decider.close()
             reason = "it starts more steps together than Temporal can store; limit its concurrency"
-            raise RunStuck(decider.run, reason)
+            raise CodeMismatch(decider.run, reason)
         if decider.raised is not None:
             decider.raised.report(self._metrics)
         if decider.machine is not None:

@@ -1,0 +1,407 @@
+"""A paid order that gets stuck, once for each cause, in three releases of one shop.
+
+The release "earlier" stores what a cause needs, "broken" gets stuck, and "fixed" is the remedy.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections import Counter, defaultdict
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple
+
+from lives import DAY
+
+from effactor import (
+    Actor,
+    Do,
+    Effect,
+    fail,
+    free_ask,
+    free_call,
+    free_run,
+    free_signal,
+    free_start,
+    free_tell,
+    gather,
+    perform,
+    program,
+    pure,
+    virtual,
+)
+from effactor.coordination import Limit, Queue
+from effactor.programs import Again, checkpoint
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from effactor import Program
+
+    AnyProgram = Program[Any, Any, Any]
+    Part = Callable[[str], AnyProgram]
+
+Release = Literal["earlier", "broken", "fixed"]
+TOO_LARGE: Final = "x" * (2**20 + 1)
+SHARED_QUEUE: Final = Queue[int]()
+
+
+@dataclass
+class Shop:
+    """The deployed release, and by run id what has happened outside of effactor."""
+
+    release: Release = "earlier"
+    books: defaultdict[str, list[str]] = field(default_factory=lambda: defaultdict(list))
+    attempts: Counter[str] = field(default_factory=Counter[str])
+
+    def reset(self) -> None:
+        self.release = "earlier"
+        self.books.clear()
+        self.attempts.clear()
+
+
+SHOP: Final = Shop()
+
+
+def is_broken() -> bool:
+    return SHOP.release == "broken"
+
+
+# ---------------------------------------------------------------- steps and actors
+
+
+async def book(run: str, entry: str) -> None:
+    SHOP.books[run].append(entry)
+
+
+async def pack(_run: str) -> None: ...
+
+
+async def parse_amount(text: str) -> int:
+    return int(text)
+
+
+async def call_carrier(run: str) -> None:
+    SHOP.attempts[run] += 1
+    if SHOP.release == "earlier":
+        await asyncio.sleep(DAY)
+    if is_broken():
+        raise ConnectionError("no carrier")
+
+
+async def call_scanner(run: str) -> None:
+    """The test lets the worker die in this step."""
+    await call_carrier(run)
+
+
+async def get_receipt(run: str) -> object:
+    SHOP.attempts[run] += 1
+    return object() if is_broken() else "receipt"
+
+
+async def get_receipt_in_checkpoint(run: str) -> None:
+    await checkpoint("receipt", get_receipt, run)
+
+
+@dataclass(frozen=True)
+class Voucher:
+    """The release "broken" cannot read this class."""
+
+
+async def issue_voucher() -> Voucher:
+    return Voucher()
+
+
+async def redeem_voucher(run: str) -> None:
+    SHOP.attempts[run] += 1
+    await checkpoint("voucher", issue_voucher)
+    if SHOP.release == "earlier":
+        SHOP.attempts[f"{run} has a checkpoint"] += 1
+        await asyncio.sleep(DAY)
+
+
+@dataclass(frozen=True)
+class Weigh(Effect[None]):
+    run: str
+
+
+async def weigh(effect: Weigh) -> None:
+    await call_carrier(effect.run)
+
+
+class Dispatcher(Actor[str]):
+    async def on_receive(self, message: str) -> None:
+        await call_carrier(message)
+
+
+class Depot(Actor[str]):
+    """Its argument keeps it from starting unless it is in `actors=`."""
+
+    def __init__(self, city: str) -> None:
+        self.city = city
+
+    async def on_receive(self, message: str) -> None: ...
+
+
+class Account(Actor[str], persistent="stuck-account"):
+    def __init__(self) -> None:
+        self.run = ""
+
+    async def on_receive(self, message: str) -> None:
+        self.run = message
+
+    def save_state(self) -> str:
+        return self.run
+
+    def load_state(self, state: str) -> None:
+        SHOP.attempts[state] += 1
+        if is_broken():
+            raise KeyError("balance")
+
+
+# ---------------------------------------------------------------- what goes wrong in an order
+
+
+@program
+def print_book(document: object) -> Do[None]:
+    yield from pure(document)
+
+
+@program
+def unlisted() -> Do[None]:
+    yield from pure(None)
+
+
+@program
+def hold_queue() -> Do[None]:
+    yield from SHARED_QUEUE.put(1)
+
+
+@program
+def wait_for_ever() -> Do[Any]:
+    return (yield from free_signal("never"))
+
+
+def large_call() -> AnyProgram:
+    return print_book(TOO_LARGE if is_broken() else "books/7")
+
+
+def nothing(_run: str) -> AnyProgram:
+    return pure(None)
+
+
+def raising_step(run: str) -> AnyProgram:
+    return free_call(call_carrier, run)
+
+
+def unstorable_step(run: str) -> AnyProgram:
+    return free_call(get_receipt, run)
+
+
+@program
+def bug(_run: str) -> Do[None]:
+    yield from pure(None)
+    if is_broken():
+        raise KeyError("NO")
+
+
+@program
+def raised_again(run: str) -> Do[None]:
+    try:
+        yield from free_call(parse_amount, "seven")
+    except ValueError:
+        yield from free_call(pack, run)
+        if is_broken():
+            raise
+
+
+def two_steps_in_retry(run: str) -> AnyProgram:
+    first = free_call(pack, run)
+    second = free_call(pack, run)
+    return first.then(second).retry(2) if is_broken() else first.retry(2).then(second)
+
+
+@program
+def discarding(run: str) -> Do[None]:
+    if is_broken():
+        free_call(pack, run)  # pyright: ignore[reportUnusedCallResult]
+    yield from free_call(pack, run)
+
+
+@program
+def after_deploy(before: AnyProgram, after: AnyProgram) -> Do[Any, Any, Any]:
+    yield from before
+    yield from free_signal("deployed")
+    return (yield from after)
+
+
+def unloadable(run: str, send: Callable[..., AnyProgram] = free_ask) -> AnyProgram:
+    account = virtual(Account, run)
+    return after_deploy(free_ask(account, run), send(account, run))
+
+
+def changed_step(run: str) -> AnyProgram:
+    return after_deploy(free_call(parse_amount if is_broken() else pack, run), pure(None))
+
+
+def too_many_starts(_run: str) -> AnyProgram:
+    """The test lowers Temporal's limit to two."""
+    return gather([free_start(wait_for_ever())] * 2).then(
+        free_start(wait_for_ever()) if is_broken() else pure(None)
+    )
+
+
+def too_many_steps(run: str) -> AnyProgram:
+    """The test lowers the size of the largest decision."""
+    return gather([free_call(pack, f"{run}{n}") for n in range(300 if is_broken() else 1)])
+
+
+class Cause(NamedTuple):
+    """One way to get stuck.
+
+    Attributes:
+        row: How its row in the reference begins.
+        reason: A part of the reason in the run's status.
+        selling: What the order does between its charge and its shipment.
+        refunding: If given, the order is declined, and its cleanup does this before the refund.
+        result: Makes the result of the order, after its shipment.
+        is_from_earlier: Whether the order starts in the release "earlier".
+        engine: Where the cause exists; empty for everywhere.
+    """
+
+    row: str
+    reason: str
+    selling: Part = nothing
+    refunding: Part | None = None
+    result: Callable[[], object] | None = None
+    is_from_earlier: bool = False
+    engine: Literal["", "sql", "temporal"] = ""
+
+
+_STEP: Final = "A step has raised"
+_CODE: Final = "The workflow's own code"
+_CLEANUP_CODE: Final = "A cleanup's own code"
+_NO_OUTCOME: Final = "A step's outcome"
+_NO_OUTCOME_IN_CLEANUP: Final = "The same in a cleanup or a tell;"
+_NO_STATE: Final = "A step cannot load"
+_NO_STATE_IN_CLEANUP: Final = "The same in a cleanup or a tell."
+_MISFIT: Final = "The code does not fit"
+_END: Final = "The run's result"
+_LIMITS: Final = "The run starts more"
+_CRASHES: Final = "A step outside of a cleanup keeps crashing"
+_UNLISTED: Final = "unlisted is not among the programs"
+
+CAUSES: Final[dict[str, Cause]] = {
+    "step": Cause(_STEP, "no carrier", raising_step),
+    "retry": Cause(_STEP, "no carrier", lambda run: raising_step(run).retry(2, on=ConnectionError)),
+    "ask": Cause(_STEP, "no carrier", lambda run: free_ask(virtual(Dispatcher, run), run)),
+    "tell": Cause(
+        "The handler of a tell", "no carrier", lambda run: free_tell(virtual(Dispatcher, run), run)
+    ),
+    "bug": Cause(_CODE, "KeyError", bug),
+    "raised-again": Cause(_CODE, "has caught that", raised_again),
+    "steps-in-retry": Cause(_CODE, "a retry repeats one step", two_steps_in_retry),
+    "large-child": Cause(_CODE, "1 MiB", lambda _: free_run(large_call())),
+    "large-start": Cause(_CODE, "1 MiB", lambda _: free_start(large_call())),
+    "unstorable-child": Cause(
+        _CODE, "Unencodable", lambda _: free_run(print_book(object() if is_broken() else 1))
+    ),
+    "unlisted-child": Cause(_CODE, _UNLISTED, lambda _: free_run(unlisted())),
+    "unlisted-start": Cause(_CODE, _UNLISTED, lambda _: free_start(unlisted())),
+    "cleanup-step": Cause("A step of a cleanup", "no carrier", refunding=raising_step),
+    "cleanup-failure": Cause(
+        "A step of a cleanup",
+        "no carrier",
+        refunding=lambda run: raising_step(run).refine(ConnectionError),
+    ),
+    "cleanup-bug": Cause(_CLEANUP_CODE, "KeyError", refunding=bug),
+    "cleanup-large-child": Cause(
+        _CLEANUP_CODE, "1 MiB", refunding=lambda _: free_run(large_call())
+    ),
+    "cleanup-unlisted": Cause(_CLEANUP_CODE, _UNLISTED, refunding=lambda _: free_run(unlisted())),
+    "unstorable": Cause(_NO_OUTCOME, "has had its effect", unstorable_step),
+    "unstorable-checkpoint": Cause(
+        _NO_OUTCOME, "has had its effect", lambda run: free_call(get_receipt_in_checkpoint, run)
+    ),
+    "no-actor": Cause(_NO_OUTCOME, "actors=", lambda run: free_ask(virtual(Depot, run), run)),
+    "no-handler": Cause(
+        _NO_OUTCOME, "handlers=", lambda run: perform(Weigh(run)), is_from_earlier=True
+    ),
+    "cleanup-unstorable": Cause(
+        _NO_OUTCOME_IN_CLEANUP, "in a cleanup, the step", refunding=unstorable_step
+    ),
+    "tell-no-actor": Cause(
+        _NO_OUTCOME_IN_CLEANUP, "actors=", lambda run: free_tell(virtual(Depot, run), run)
+    ),
+    "no-store": Cause(
+        _NO_OUTCOME_IN_CLEANUP,
+        "store=",
+        lambda run: Limit(run, 1).with_permit(pure(None)),
+        engine="temporal",
+    ),
+    "state": Cause(_NO_STATE, "load_state", unloadable, is_from_earlier=True),
+    "checkpoint": Cause(
+        _NO_STATE,
+        "cannot be read",
+        lambda run: free_call(redeem_voucher, run),
+        is_from_earlier=True,
+    ),
+    "cleanup-state": Cause(
+        _NO_STATE_IN_CLEANUP, "load_state", refunding=unloadable, is_from_earlier=True
+    ),
+    "tell-state": Cause(
+        _NO_STATE_IN_CLEANUP,
+        "load_state",
+        lambda run: unloadable(run, free_tell),
+        is_from_earlier=True,
+    ),
+    "changed-step": Cause(_MISFIT, "its journal has", changed_step, is_from_earlier=True),
+    "removed-class": Cause(
+        _MISFIT,
+        "Voucher",
+        lambda _: after_deploy(free_call(issue_voucher), pure(None)),
+        is_from_earlier=True,
+    ),
+    "discarded": Cause(_MISFIT, "does not run it", discarding),
+    "shared-queue": Cause(
+        _MISFIT, "cannot share", lambda _: (SHARED_QUEUE if is_broken() else Queue[int]()).put(1)
+    ),
+    "result": Cause(_END, "result cannot be stored", result=lambda: object() if is_broken() else 1),
+    "unrun-result": Cause(_END, "yield from", result=lambda: pure(1) if is_broken() else 1),
+    "large-again": Cause(_END, "1 MiB", result=lambda: Again(large_call())),
+    "unlisted-again": Cause(_END, _UNLISTED, result=lambda: Again(unlisted())),
+    "many-starts": Cause(_LIMITS, "have not ended", too_many_starts, engine="temporal"),
+    "many-steps": Cause(_LIMITS, "more steps together", too_many_steps, engine="temporal"),
+    "crashes": Cause(
+        _CRASHES,
+        "has ended 10 times",
+        raising_step,
+        is_from_earlier=True,
+        engine="sql",
+    ),
+    "losses": Cause(
+        _CRASHES, "lost 5 times", lambda run: free_call(call_scanner, run), engine="temporal"
+    ),
+}
+
+
+@program
+def sell(name: str, run: str) -> Do[None, Any, Any]:
+    cause = CAUSES[name]
+    yield from free_call(book, run, "charge")
+    if cause.refunding is not None:
+        yield from fail("declined")
+    yield from cause.selling(run)
+    yield from free_call(book, run, "ship")
+
+
+@program
+def refund(name: str, run: str) -> Do[None, Any, Any]:
+    yield from (CAUSES[name].refunding or nothing)(run)
+    yield from free_call(book, run, "refund")
+
+
+@program
+def order(name: str, run: str) -> Do[Any, Any, Any]:
+    yield from sell(name, run).on_error(refund(name, run))
+    result = CAUSES[name].result
+    return None if result is None else result()
