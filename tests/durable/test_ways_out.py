@@ -282,7 +282,7 @@ async def test_each_verb_does_so_on_postgres(names: list[str], postgres_url: str
 def test_each_verb_does_so_on_temporal(
     names: list[str], temporal_server: TemporalNode, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    from effactor_interpreters.durable.temporal import decider, step_activity, worker
+    from effactor_interpreters.durable.temporal import decider, limits, step_activity, worker
 
     outcome_of = step_activity.StepActivity._outcome_of
 
@@ -293,7 +293,7 @@ def test_each_verb_does_so_on_temporal(
             raise MemoryError
         # The other causes need the store, so only this step does without it.
         if is_broken() and isinstance(step.operation, PermitStep):
-            raise step_activity.no_store_error(step.operation)
+            raise limits.no_store_error(step.operation)
         return await outcome_of(self, step, checkpoints)
 
     monkeypatch.setattr(step_activity.StepActivity, "_outcome_of", with_faults)

@@ -223,7 +223,7 @@ def two_steps_in_retry(run: str) -> AnyProgram:
 @program
 def discarding(run: str) -> Do[None]:
     if is_broken():
-        free_call(pack, run)  # pyright: ignore[reportUnusedCallResult]
+        free_call(pack, run)  # type: ignore[unused-awaitable]  # the mistake
     yield from free_call(pack, run)
 
 
