@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from typing import Any, Final, final, overload
 
 from typing_extensions import TypeForm, override
@@ -15,6 +16,8 @@ from effactor.programs._program import Program
 
 # In bytes. A name and the id of a run must fit into one entry of a Postgres index.
 _LONGEST_NAME: Final = 1000
+# Postgres rejects NUL in a text, and UTF-8 cannot encode a surrogate.
+_UNSTORABLE: Final = re.compile(r"[\0\ud800-\udfff]")
 RESERVED_PREFIX: Final = "\t"
 """The name prefix of internal signals. Durable runs use these signals to receive the outcomes of
 child runs, and permits from a `Limit`.
@@ -65,7 +68,7 @@ def free_signal(name: str, type: Any = Any) -> Program[Any]:  # noqa: A002 - nam
     type has the zero value of that type, and one without a type never comes.
 
     Args:
-        name: The name of the signal, of at most 1,000 bytes.
+        name: The name of the signal, of at most 1,000 bytes, without NUL or a lone surrogate.
         type: The type of its value: a builtin type, a standard value such as `datetime` or
             `Decimal`, an enum, a `Literal`, a dataclass, a typed dict, a class of attrs, msgspec or
             pydantic, or a union or container of these. It needs the extra `topics`.
@@ -79,7 +82,7 @@ def free_signal(name: str, type: Any = Any) -> Program[Any]:  # noqa: A002 - nam
 
 
 def check_signal_name(where: str, name: str) -> None:
-    """Check that *name* is a short string, and is not reserved for internal signals."""
+    """Check that *name* is a string that we can store, and is not reserved for internal signals."""
     check_type(where, "name", name, str, "a string")
     if refusal := why_name_is_refused(name):
         raise ValueError(f"{where}: {refusal}")
@@ -92,7 +95,12 @@ def why_name_is_refused(name: str) -> str | None:
             f"name must not begin with a tab, got {quoted(name)}; such names are reserved for "
             "child runs and limits"
         )
-    if len(name.encode(errors="surrogatepass")) > _LONGEST_NAME:
+    if _UNSTORABLE.search(name):
+        return (
+            f"name must not contain NUL or a lone surrogate, got {quoted(name)}; "
+            "put the data into the signal's value"
+        )
+    if len(name.encode()) > _LONGEST_NAME:
         return (
             f"name must have at most {_LONGEST_NAME} bytes, got {quoted(name)}; "
             "put the data into the signal's value"

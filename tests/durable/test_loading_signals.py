@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import re
 from functools import partial
 from typing import Any
 
@@ -152,6 +153,27 @@ def test_signals_of_several_names_keep_their_order_when_a_round_drops_a_cancella
     backlog.remove(first_a)
     backlog.keep_only_user_signals()
     assert deliver_all(backlog) == [first_b, first_c, second_a]
+
+
+@on_engines("postgres")
+async def test_a_name_that_postgres_cannot_store_is_refused_at_once(engine: Engine) -> None:
+    async with engine.process(receive) as durable:
+        await durable.start(receive(["go"]), id="r")
+        for name in "a\0b", "a\ud800", "\udfffb":
+            refusal = re.escape(f"name must not contain NUL or a lone surrogate, got {name!r}; put")
+            with pytest.raises(ValueError, match=f"^free_signal: {refusal}"):
+                free_signal(name)
+            with pytest.raises(ValueError, match=f"^signal: {refusal}"):
+                await durable.signal("r", name)
+
+
+@on_engines("postgres")
+async def test_a_name_may_have_any_other_character(engine: Engine) -> None:
+    name = "\x01\n\t\ud7ff\ue000\U0001f600"
+    async with engine.process(receive) as durable:
+        await durable.start(receive([name]), id="r")
+        await durable.signal("r", name, 1)
+        assert await durable.result("r") == [1]
 
 
 @on_engines("postgres")

@@ -15,6 +15,7 @@ from unittest.mock import AsyncMock, Mock
 
 import httpx
 import pytest
+from faulty_network import FaultyNetwork
 from lives import engine_of, outsider, process
 from overlaps import asyncpg
 from postgres_node import with_search_path
@@ -35,6 +36,8 @@ from effactor_interpreters.storage.errors import StoreFailed
 
 if TYPE_CHECKING:
     from collections.abc import AsyncGenerator, Awaitable, Callable
+
+    from effactor.interpreters import RunStatus
 
 
 LEVELS = ["read_committed", "repeatable_read", "serializable"]
@@ -473,6 +476,16 @@ async def test_a_caller_that_has_admitted_a_request_wakes_the_workers(
     send.assert_called_once_with(DUE)
 
 
+async def test_a_caller_reads_nothing_if_no_request_can_wait() -> None:
+    on_postgres = Mock(spec=postgres.PostgresDatabase)
+    await Admitter(on_postgres).admit()
+    on_postgres.read.assert_not_called()
+    elsewhere = Mock()
+    await Admitter(elsewhere).admit("r")
+    await Admitter(elsewhere).admit_all()
+    elsewhere.read.assert_not_called()
+
+
 async def test_a_worker_looks_once_for_each_poll_and_pauses_after_a_failure() -> None:
     answers: deque[object] = deque([[], [], StoreFailed("shop", "it is full"), []])
 
@@ -663,6 +676,25 @@ async def test_the_signal_of_a_run_that_has_ended_is_unread_and_its_key_counts(
     assert events[-1].kind == "end"
 
 
+@pytest.mark.parametrize("has_ended", [False, True], ids=["running", "ended"])
+@pytest.mark.parametrize("has_rounds", [False, True], ids=["single", "rounds"])
+async def test_a_key_gets_the_next_number_and_the_time_of_its_call(
+    service: Service, has_rounds: bool, has_ended: bool
+) -> None:
+    web = service.web
+    start = echo() if has_rounds else None
+    if not has_rounds:
+        await web.start(echo(), id="r")
+    await web.signal("r", "earlier", start=start)
+    async with service.transaction() as connection:
+        await web.signal("r", "go", key="k", start=start, connection=connection)
+        if has_ended:
+            await web.terminate("r")
+    await service.sql("UPDATE effactor_requests SET at = 1000")
+    await web.status("r")
+    assert await service.sql("SELECT (n, at) FROM effactor_signal_keys") == [(2, 1000)]
+
+
 async def end(service: Service, verb: str) -> None:
     """End the run "r", while a worker is alive."""
     if verb == "succeed":
@@ -849,6 +881,43 @@ async def test_a_refused_request_does_not_hold_up_the_rest_of_its_batch(service:
     assert await service.result() == ["direct", 1]
 
 
+async def test_a_start_that_follows_a_refused_signal_keeps_its_time(service: Service) -> None:
+    await prune_a_receiver(service)
+    async with service.transaction() as connection:
+        await service.web.start(echo(), id="r", connection=connection)
+    await service.sql("UPDATE effactor_requests SET at = 1000 + n")
+    await service.web.status("r")
+    assert await service.sql("SELECT at FROM effactor_events") == [1002]
+
+
+async def status_after_a_lost_commit(service: Service) -> RunStatus:
+    """Ask for the run "r" from a process that loses the answer to its first COMMIT."""
+    network = FaultyNetwork(service.url)
+    async with network.open() as url, outsider(*PROGRAMS, path=url) as web:
+        commit = network.hold_answer("COMMIT\0")
+        commit.lose()
+        status = await web.status("r")
+        assert commit.is_held.is_set()
+    return status
+
+
+async def test_an_admission_whose_answer_is_lost_counts_once_and_fails_no_caller(
+    service: Service,
+) -> None:
+    async with service.transaction() as connection:
+        await service.web.start(echo(), id="r", connection=connection)
+        await service.web.signal("r", "go", connection=connection)
+    assert (await status_after_a_lost_commit(service)).state == "running"
+    assert await service.sql("SELECT key FROM effactor_inbox WHERE n > 0") == ["go"]
+    assert await service.errors() == []
+
+
+async def test_a_refusal_whose_answer_is_lost_fails_no_caller(service: Service) -> None:
+    await damage_an_inbox(service)
+    assert (await status_after_a_lost_commit(service)).state == "running"
+    assert await service.errors() == ["the rows of its run are damaged"]
+
+
 async def make_admission_fail(service: Service, runs: str) -> None:
     """Let the server refuse the requests of *runs*, with an error that does not blame the data."""
     await service.sql(
@@ -937,6 +1006,19 @@ async def test_a_request_that_will_be_refused_does_not_count_as_begun(service: S
         with pytest.raises(LookupError, match="has ended"):
             await web.signal("r", "go", connection=connection)
         await web.signal("r", "go", start=echo(), connection=connection)
+
+
+async def test_a_start_behind_an_overtaken_request_learns_the_call_of_the_ended_run(
+    service: Service,
+) -> None:
+    web = service.web
+    async with service.transaction() as connection:
+        await web.start(echo("overtaken"), id="r", connection=connection)
+        await web.start(echo("direct"), id="r")
+        await web.terminate("r")
+    async with service.transaction() as connection:
+        with pytest.raises(ValueError, match=r"belongs to echo\('direct'\)"):
+            await web.start(echo("third"), id="r", connection=connection)
 
 
 async def test_the_statements_of_the_reference_list_repeat_and_discard(service: Service) -> None:
