@@ -57,7 +57,7 @@ ENDED: Final = frozenset({"succeeded", "failed", "cancelled"})
 EAGER_BACKOFF: Final = 30  # seconds; a short backoff would pass by itself between two calls
 SKIPPED_SECONDS: Final = 3600  # more than all short timers and backoffs of a case together
 TIME_OR_ADDRESS: Final = re.compile(r"\d{4}-\d\d-\d\d[T ][\d:.+]+|0x[0-9a-f]+")
-AT_REST: Final = re.compile(rf"signal 'go-|child run |permit|timer {LONG}")
+AT_REST: Final = re.compile(rf"signal '(go-|work)|child run |permit|timer {LONG}")
 
 
 class Action(NamedTuple):
