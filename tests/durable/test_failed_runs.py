@@ -169,6 +169,40 @@ async def test_a_failure_after_a_restart_has_its_frames_and_no_secret(engine: En
         assert "hunter2" not in text
 
 
+async def connect(password: str) -> None:
+    raise OSError(f"postgres://ada:{password[::-1]}@db/shop is down")
+
+
+async def wrap_often(key: str) -> None:
+    error: Exception = Denied(key[::-1])
+    for layer in range(20):
+        outer = ValueError(layer)
+        outer.__cause__ = error
+        error = outer
+    raise error
+
+
+@pytest.mark.parametrize("step", [look_up, connect, wrap_often])
+@pytest.mark.parametrize("ending", ["failed", "stuck", "lost"])
+@simulated
+async def test_no_record_and_no_traceback_shows_a_secret(step: Any, ending: str) -> None:
+    call = free_call(step, "2retnuh")
+    bodies: dict[str, Program[Any, Any, Any]] = {
+        "failed": call.refine(Exception),
+        "stuck": call,
+        "lost": scoped(call.refine(Exception).fork().then(free_sleep(1))),
+    }
+    main = as_main(bodies[ending])
+    with warnings_and_errors() as log:
+        async with process(main) as durable:
+            await durable.start(main(), id="r")
+            await asyncio.sleep(60)
+            status = await durable.status("r")
+    [record] = log
+    assert f"in {step.__name__}" in printed(record)
+    assert "hunter2" not in printed(record) + status.traceback
+
+
 @on_engines("simulated", "postgres")
 async def test_the_traceback_of_a_round_outlasts_the_next_round(engine: Engine) -> None:
     @program

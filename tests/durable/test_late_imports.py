@@ -5,15 +5,17 @@ from __future__ import annotations
 import asyncio
 import sys
 from collections.abc import Iterator
+from contextlib import suppress
+from dataclasses import make_dataclass
 from types import ModuleType
 from typing import Any
 
 import pytest
-from lives import DAY, SUSPENDED, as_main, life, process, simulated
+from lives import DAY, SUSPENDED, as_main, life, outsider, process, simulated
 
-from effactor import Do, Program, free_call, free_sleep, program
+from effactor import Do, Program, free_call, free_run, free_sleep, program
 from effactor.errors import RunStuck
-from effactor.programs import free_patched
+from effactor.programs import Again, free_patched
 from effactor.schedules import spaced
 
 attempts: list[int] = []
@@ -39,6 +41,8 @@ def import_busy() -> Any:
     if "freight" not in sys.modules:
         module = ModuleType("freight")
         vars(module)["Busy"] = type("Busy", (OSError,), {"__module__": "freight"})
+        vars(module)["Dock"] = make_dataclass("Dock", ["number"])
+        vars(module)["Dock"].__module__ = "freight"
         sys.modules["freight"] = module
     return sys.modules["freight"].Busy
 
@@ -99,3 +103,75 @@ async def test_a_test_for_a_class_that_is_imported_late_is_never_wrong(use: str)
         await asyncio.sleep(DAY)
         assert await durable.result("r") is True
     assert False not in noted
+
+
+def unload() -> None:
+    error = import_busy()("later")
+    error.dock = sys.modules["freight"].Dock(4)
+    raise error
+
+
+@program
+def unloading() -> Do[Any, Any]:
+    yield from free_call(unload).refine(OSError)
+
+
+@program
+def reporting(error: OSError) -> Do[Any, Any]:
+    yield from free_sleep(20)
+    yield from free_call(note, str(error))
+    return error
+
+
+@program
+def passing_on(way: str) -> Do[Any, Any]:
+    error: Any = None
+    try:
+        yield from free_run(unloading(), id="child")
+    except OSError as caught:
+        error = caught
+    yield from free_sleep(20)
+    if way == "again":
+        return Again(reporting(error))
+    if way == "step":
+        with suppress(Exception):
+            yield from free_call(note, error)
+    if way == "after an import":
+        yield from free_call(ship).refine(OSError).attempt()
+    return error
+
+
+async def restart_with_the_error_of_a_child(way: str) -> None:
+    async with process(passing_on, unloading, reporting) as durable:
+        await durable.start(passing_on(way), id="r")
+        await asyncio.sleep(5)
+    del sys.modules["freight"]
+
+
+@pytest.mark.parametrize("way", ["result", "again", "after an import"])
+@simulated
+async def test_the_error_of_a_child_reaches_a_client_through_substitutes(way: str) -> None:
+    await restart_with_the_error_of_a_child(way)
+    async with process(passing_on, unloading, reporting) as durable:
+        await durable.result("r")
+    sys.modules.pop("freight", None)
+    async with outsider() as client:
+        with pytest.raises(OSError, match="later"):
+            await client.result("child")
+        assert repr(await client.result("r")) == "Busy('later')"
+        busy = import_busy()
+        error = await client.result("r")
+    assert type(error) is busy
+    assert error.dock.number == 4
+
+
+@simulated
+async def test_a_step_gets_an_error_with_an_unloaded_part_only_after_an_import() -> None:
+    await restart_with_the_error_of_a_child("step")
+    async with process(passing_on, unloading, reporting) as durable:
+        with pytest.raises(RunStuck, match="without freight:Dock, which is not loaded; import"):
+            await durable.result("r")
+    import_busy()
+    async with process(passing_on, unloading, reporting) as durable:
+        await asyncio.sleep(DAY)
+        assert (await durable.result("r")).dock.number == 4

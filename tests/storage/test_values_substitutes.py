@@ -7,14 +7,17 @@ import subprocess
 import sys
 from collections.abc import Iterator
 from dataclasses import dataclass
+from email.message import Message
 from importlib import import_module
 from pathlib import Path
 from typing import Any
+from urllib.error import HTTPError
 
+import pydantic
 import pytest
 
 from effactor._internal.quoting import error_text, quoted
-from effactor.errors import NotStored, Undecodable
+from effactor.errors import NotStored, Undecodable, Unencodable
 from effactor_interpreters.storage.values import Values, shown
 
 BASES = """
@@ -51,6 +54,14 @@ class Code(IntEnum):
 class Coded(Late):
     def __init__(self):
         self.code = Code.CLOSED
+
+@dataclass
+class Route:
+    city: str
+
+class Blocked(Late):
+    def __init__(self):
+        self.route = Route("Oslo")
 
 Aliased = type("Generated", (Late,), {"__module__": __name__})
 
@@ -123,7 +134,30 @@ def test_a_substitute_has_the_bases_texts_and_digest_of_its_original(
     assert Values().strict_digest(substitute) == Values().strict_digest(error)
 
 
-@pytest.mark.parametrize("source", ERRORS)
+WITH_OBJECTS = ["Blocked()", "Late(Route('Oslo'))"]
+
+
+@pytest.mark.parametrize("source", WITH_OBJECTS)
+def test_a_substitute_with_an_unloaded_object_has_its_texts_but_no_digest(
+    library: Library, source: str
+) -> None:
+    error = library.error(source)
+    text = Values().dumps(error)
+    library.unload()
+    substitute = Values().loads(text)
+    assert (str(substitute), repr(substitute)) == (str(error), repr(error))
+    with pytest.raises(Unencodable, match="without courier:Route, which is not loaded; import"):
+        Values().strict_digest(substitute)
+
+
+def test_a_loaded_module_that_lacks_the_class_of_a_part_is_refused(library: Library) -> None:
+    text = stored(library, "Blocked()").replace("courier:Route", "json:Route")
+    library.unload()
+    with pytest.raises(Undecodable, match="no class json:Route is loaded"):
+        Values().loads(text)
+
+
+@pytest.mark.parametrize("source", ERRORS + WITH_OBJECTS)
 def test_a_substitute_is_stored_as_its_original(library: Library, source: str) -> None:
     text = stored(library, source)
     library.unload()
@@ -263,3 +297,34 @@ def test_a_new_process_continues_a_run_without_importing_the_library(library: Li
 
     run_worker("first")
     assert run_worker("second").splitlines() == ["{}", "('Full()', 'only 2 left', 2) False"]
+
+
+def errors_of_libraries() -> list[Exception]:
+    psycopg = import_module("psycopg")  # the unmarked tests run without it
+    with pytest.raises(psycopg.OperationalError) as refused:
+        psycopg.connect("host=/nowhere")
+    with pytest.raises(pydantic.ValidationError) as invalid:
+        pydantic.TypeAdapter(int).validate_python("many")
+    busy = HTTPError("http://shop", 503, "busy", Message(), None)
+    return [refused.value, invalid.value, busy]
+
+
+READER = """
+import json, sys, tempfile
+from effactor_interpreters.storage.values import Values
+
+errors = Values().loads(sys.stdin.read())
+assert not {"psycopg", "pydantic_core", "urllib.error"} & sys.modules.keys()
+print(json.dumps([list(map(str, errors)), Values().dumps(errors)]))
+"""
+
+
+@pytest.mark.process
+def test_a_new_process_reads_and_stores_the_exceptions_of_real_libraries() -> None:
+    errors = errors_of_libraries()
+    text = Values().dumps(errors)
+    command = [sys.executable, "-c", READER]
+    output = subprocess.check_output(command, input=text, text=True, timeout=120)
+    messages, stored_again = json.loads(output)
+    assert messages == list(map(str, errors))
+    assert json.loads(stored_again) == json.loads(text)

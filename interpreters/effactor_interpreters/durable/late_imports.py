@@ -7,13 +7,18 @@ stuck before the reaction is stored, and the replay after a `resume` has the rea
 
 Rejected: making the run stuck whenever such a module is loaded. The next attempt of a retry loads
 it, and so does a step of any other run.
+
+Rejected: reloading the run when such a module is loaded. The program itself may import the module
+in the middle of a reaction, and steps in flight would be repeated.
 """
 
 from __future__ import annotations
 
+from contextlib import suppress
 from typing import TYPE_CHECKING, Final, final
 
 from effactor.programs._errors import RunStuck
+from effactor.topics._errors import Undecodable
 from effactor_interpreters.storage.values import is_loaded, unloaded_modules
 
 if TYPE_CHECKING:
@@ -21,6 +26,15 @@ if TYPE_CHECKING:
 
     from effactor_interpreters.durable.events import JournalEvent
     from effactor_interpreters.durable.state_machine import Machine
+
+
+def _digest_of_end(machine: Machine) -> str:
+    """Hash the outcome as a client would now read it, with the real classes of its substitutes."""
+    outcome = machine.outcome
+    if machine.ending is not None:
+        with suppress(Undecodable):
+            outcome = machine.values.loads_exit(machine.ending.body)
+    return machine.values.loose_digest(outcome)
 
 
 @final
@@ -61,8 +75,7 @@ class LateImports:
         if self._copy is None:
             return ""
         # The journal says that a run has ended, but not with which result.
-        digest = machine.values.loose_digest
-        return "" if digest(self._copy.outcome) == digest(machine.outcome) else self._reason()
+        return "" if _digest_of_end(self._copy) == _digest_of_end(machine) else self._reason()
 
     def _reason(self) -> str:
         modules = ", ".join(sorted(self._loaded_late))

@@ -23,11 +23,12 @@ _LONGEST_TRACEBACK: Final = 10_000
 
 
 def without_secrets(error: BaseException) -> BaseException:
-    """Return *error*, or a redacted copy if it would print a hidden field or a shared object.
+    """Return *error*, or a redacted copy if it would print a secret.
 
-    The copy has the same class name and traceback. Call this inside `Values.naming_shared()`.
+    A secret is a hidden field, a shared object, or the password in a URL. The copy has the same
+    class name and traceback. Call this inside `Values.naming_shared()`.
     """
-    if _shows_secret(error, _MAX_DEPTH):
+    if any(map(_shows_secret, _chain_of(error))):
         return _substitute(error, _MAX_DEPTH)
     return error
 
@@ -78,15 +79,25 @@ def _parts(error: BaseException) -> list[BaseException]:
     return [*members] if earlier is None else [earlier, *members]
 
 
-def _shows_secret(error: BaseException, depth: int) -> bool:
+def _chain_of(error: BaseException) -> list[BaseException]:
+    """List *error* and every exception that its traceback would print, each of them once."""
+    chain = [error]
+    seen = {id(error)}
+    for each in chain:  # the list grows, so that the loop reaches every part
+        for part in _parts(each):
+            if id(part) not in seen:
+                seen.add(id(part))
+                chain.append(part)
+    return chain
+
+
+def _shows_secret(error: BaseException) -> bool:
     if any(field.is_hidden for field in declared_fields(class_of(error)) or ()):
         return True
     try:
-        if prints_hidden_argument(error) or text_of(error) != str(error):
-            return True
+        return prints_hidden_argument(error) or without_credentials(text_of(error)) != str(error)
     except Exception:
         return True
-    return depth > 0 and any(_shows_secret(part, depth - 1) for part in _parts(error))
 
 
 def _substitute(error: BaseException, depth: int) -> BaseException:

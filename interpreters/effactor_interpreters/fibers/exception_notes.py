@@ -28,11 +28,11 @@ LOG: Final = logging.getLogger("effactor.program")
 
 def log_lost_error(fiber: Fiber, what: str, error: object) -> None:
     """Log a failure or defect that cannot reach the caller of the program; *what* says why."""
-    error_guard = None if fiber.branch is None else fiber.branch.error_guard
-    if error_guard is not None and error_guard.is_quiet():
-        return
     exception = error if isinstance(error, BaseException) else Failed(error)
-    LOG.error("%s: %s", fiber.owner_name(), what, exc_info=exception)
+    error_guard = None if fiber.branch is None else fiber.branch.error_guard
+    logged = exception if error_guard is None else error_guard.error_to_log(exception)
+    if logged is not None:
+        LOG.error("%s: %s", fiber.owner_name(), what, exc_info=logged)
 
 
 def group_exceptions(message: str, defects: Sequence[BaseException]) -> BaseException:

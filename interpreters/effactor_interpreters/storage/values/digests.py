@@ -33,7 +33,8 @@ from effactor._internal.quoting import class_of
 from effactor._internal.subclasses import as_builtin_value
 from effactor.topics._topic import Topic
 from effactor_interpreters.storage.values import models
-from effactor_interpreters.storage.values.exception_classes import original_of
+from effactor_interpreters.storage.values.class_names import declared_name
+from effactor_interpreters.storage.values.exception_classes import STORED_VALIDATION, original_of
 from effactor_interpreters.storage.values.forms import form_of
 from effactor_interpreters.storage.values.layouts import (
     Layout,
@@ -59,12 +60,14 @@ class Digester:
         uncovered: Describes each part whose content is missing from the string, such as "a lambda".
         defaulted: The fields omitted because they have their default value, such as "Order.note".
         varying: The names of the types and fields whose encoding differs between calls.
+        unloaded: The stored names of the classes that the string needs, and that are not loaded.
     """
 
     def __init__(self, vocabulary: Vocabulary, *, keeps_defaults: bool = False) -> None:
         self.uncovered: list[str] = []
         self.defaulted: set[str] = set()
         self.varying: list[str] = []
+        self.unloaded: list[str] = []
         self._keeps_defaults = keeps_defaults
         self._vocabulary = vocabulary
         self._shared_names = vocabulary.shared.names_by_id
@@ -110,9 +113,7 @@ class Digester:
         if cls in {set, frozenset}:
             return f"{cls.__name__}({','.join(sorted(map(self.text, value)))})"
         if cls is Omitted:
-            if value.__member__ is not None:
-                return f"{value.__omission__.type_name}.{value.__member__.name}"
-            return f"<{value.__omission__.type_name}>"
+            return self._placeholder(value)
         form = form_of(cls)
         if form is not None:
             return f"{form.tag}({self.text(form.simplify(value))})"
@@ -124,6 +125,15 @@ class Digester:
                 return f"<{self._name(cls)}>"
             return f"{self._name(cls)}({encoded})"
         return self._instance(value)
+
+    def _placeholder(self, value: Omitted) -> str:
+        type_name = value.__omission__.type_name
+        part = value.__unloaded__
+        if part is not None and isinstance(part.data, str):
+            return f"{type_name}.{part.data}"
+        if part is not None:
+            self.unloaded.append(part.class_name)
+        return f"<{type_name}>"
 
     def _instance(self, value: Any) -> str:
         cls = class_of(value)
@@ -193,6 +203,8 @@ class Digester:
             field_values = [("args", (error.message, list(error.exceptions)))]
         elif models.is_validation_error(layout.cls):
             field_values = [("errors", error.errors(include_url=False))]
+        elif STORED_VALIDATION in vars(error):
+            self.unloaded.append(declared_name(layout.cls))
         argument_ids = set(map(id, error.args))
         for name, content in take_apart(error).attributes.items():
             if name not in layout.fields and id(content) not in argument_ids:

@@ -51,6 +51,9 @@ _last_written: Final[WeakValueDictionary[str, type[BaseException]]] = WeakValueD
 _ORIGINAL: Final = "__effactor_original__"
 # `read_substitute` sets this attribute on an exception, and `StoredRepr` reads it.
 STORED_REPR: Final = "__effactor_repr__"
+# `read_substitute` keeps the data of `"!validation"` in this attribute, because a substitute for
+# pydantic's `ValidationError` cannot use it. `ExceptionWriter` stores it again.
+STORED_VALIDATION: Final = "__effactor_validation__"
 
 _BASES_WITHOUT_MEANING: Final[tuple[object, ...]] = (object, Generic, ABC)
 
@@ -103,7 +106,7 @@ def original_of(cls: type[Any]) -> StoredClass | None:
 def bases_of(cls: type[Any], classes: ClassNames, *, with_mixins: bool) -> tuple[StoredBase, ...]:
     """Describe the bases of *cls*. A base that has no name is replaced by its own bases.
 
-    *with_mixins* includes the bases that are no exceptions.
+    *with_mixins* includes the public bases that are no exceptions.
     """
     original = original_of(cls)
     if original is not None:
@@ -114,7 +117,9 @@ def bases_of(cls: type[Any], classes: ClassNames, *, with_mixins: bool) -> tuple
         if base in _BASES_WITHOUT_MEANING or not is_wanted:
             continue
         name = classes.stored_name(base)
-        if name is None:
+        # No workflow tests for a private mixin, such as the file wrapper of urllib's `HTTPError`.
+        is_private_mixin = base.__name__.startswith("_") and not issubclass(base, BaseException)
+        if name is None or is_private_mixin:
             bases += bases_of(base, classes, with_mixins=with_mixins)
         elif is_always_found(name):
             bases.append(StoredBase(name, ()))

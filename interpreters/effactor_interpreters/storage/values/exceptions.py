@@ -9,7 +9,8 @@ Besides the keys that `objects` describes, an exception's JSON object has these:
 - `"!text"`: the text, if `__str__` needs a part that was omitted.
 - `"!class"`: what a substitute needs if the class's module is not loaded: the `"bases"`; the
   `"fields"`, each as `[name, is hidden, is compared]`; and the `"str"` and the `"repr"`, unless a
-  builtin class makes them. A builtin exception, or one of effactor, has no such key.
+  builtin class makes them from builtin values. A builtin exception, or one of effactor, has no such
+  key.
 - `"!unnamed"`: the bases and the text, if no module has the class: see `exception_classes`.
 - `"!validation"`: the settings, the errors and a summary of pydantic's `ValidationError`.
 """
@@ -34,7 +35,11 @@ from effactor._internal.quoting import class_of, error_text, quoted, text_of, wi
 from effactor_interpreters.storage.values import exception_classes, models
 from effactor_interpreters.storage.values.class_names import declared_name, is_always_found
 from effactor_interpreters.storage.values.display import text_of_data
-from effactor_interpreters.storage.values.exception_classes import STORED_REPR, StoredClass
+from effactor_interpreters.storage.values.exception_classes import (
+    STORED_REPR,
+    STORED_VALIDATION,
+    StoredClass,
+)
 from effactor_interpreters.storage.values.layouts import Layout, layout_of
 from effactor_interpreters.storage.values.objects import (
     checked_attribute,
@@ -45,7 +50,7 @@ from effactor_interpreters.storage.values.omitted import (
     Omission,
     Omitted,
     OmittedError,
-    StoredMember,
+    UnloadedPart,
 )
 from effactor_interpreters.storage.values.refusal import (
     MissingClass,
@@ -65,9 +70,6 @@ _LIBRARY_MODULE: Final = re.compile(r"(effactor(_interpreters)?|asyncio|concurre
 _RAISED_AT: Final = "Raised at (most recent call last):"
 _NOTED_FRAMES: Final = 5
 _LONGEST_TEXT: Final = 10_000  # the maximum length of a stored exception message or note
-# `read_substitute` keeps the data of `"!validation"` in this attribute, because a substitute for
-# pydantic's `ValidationError` cannot use it. `ExceptionWriter` stores it again.
-_STORED_VALIDATION: Final = "__effactor_validation__"
 
 
 @final
@@ -102,8 +104,8 @@ class ExceptionWriter:
         has_omissions = self._writer.omitted_count > omitted_before
         if models.is_validation_error(cls):
             self._write_validation(self._error)
-        elif _STORED_VALIDATION in vars(self._error):
-            self._state["!validation"] = vars(self._error)[_STORED_VALIDATION]
+        elif STORED_VALIDATION in vars(self._error):
+            self._state["!validation"] = vars(self._error)[STORED_VALIDATION]
         elif has_omissions or isinstance(self._error, StoredText):
             # Read the data back, to see whether the exception's message survives.
             restored = cast("BaseException", self._writer.reader.read(data))
@@ -128,9 +130,11 @@ class ExceptionWriter:
             description["fields"] = [
                 [field.name, field.is_hidden, field.is_compared] for field in fields
             ]
-        if not _has_builtin_method(self._error, "__str__"):
+        # A placeholder for an argument would change the texts that a builtin class makes.
+        has_objects = any(map(_object_in, expect_list(self._state.get("!args", []))))
+        if has_objects or not _has_builtin_method(self._error, "__str__"):
             description["str"] = _text(self._error)
-        if not _has_builtin_method(self._error, "__repr__"):
+        if has_objects or not _has_builtin_method(self._error, "__repr__"):
             description["repr"] = quoted(self._error, _LONGEST_TEXT)
         self._state["!class"] = self._writer.write(description)
 
@@ -170,9 +174,6 @@ class ExceptionWriter:
         for name, content in attributes.items():
             if id(content) in self._argument_indices:
                 self._state[f"={name}"] = self._argument_indices[id(content)]
-            elif self._original is not None and is_named and _is_member_placeholder(content):
-                # `_part` would omit the member, which cannot be read outside of its exception.
-                self._state[f".{name}"] = self._writer.write(content)
             else:
                 self._state[f".{name}"] = self._part(content, name)
 
@@ -220,6 +221,9 @@ class ExceptionWriter:
 
     def _part(self, part: object, path: str, *, is_hidden: bool = False) -> object:
         """Encode an argument or attribute, or a placeholder if it cannot be stored."""
+        if self._original is not None and self._original.is_named and _is_unloaded(part):
+            # `try_to_write` would omit this part, which only a substitute can read back.
+            return self._writer.write(part)
         shared = self._writer.vocabulary.shared
         if type(part) is str and id(part) not in shared.names_by_id:
             # Replace the repr of any shared object by its name. A message can contain one, as in
@@ -260,8 +264,8 @@ def _text(error: BaseException) -> str:
     return without_addresses(text_of(error)[:_LONGEST_TEXT])
 
 
-def _is_member_placeholder(part: object) -> bool:
-    return type(part) is Omitted and part.__member__ is not None
+def _is_unloaded(part: object) -> bool:
+    return type(part) is Omitted and part.__unloaded__ is not None
 
 
 def _has_builtin_method(error: BaseException, name: str) -> bool:
@@ -339,34 +343,53 @@ def read_substitute(name: str, state: dict[str, object], reader: ValueReader) ->
     )
     cls = exception_classes.substitute_for(stored, reader.vocabulary.classes)
     text = expect(description["str"], str) if "str" in description else None
-    placeholders = {
-        key: _placeholder_for_member(data, f"{cls.__name__}{key}", reader)
-        for key, data in state.items()
-        if key.startswith(".")
-    }
+    placeholders = _placeholders(state, cls.__name__, reader)
     error = read_exception(cls, state | placeholders, reader, text=text)
     if stored.has_own_repr:
         vars(error)[STORED_REPR] = expect(description["repr"], str)
     if "!validation" in state:
-        vars(error)[_STORED_VALIDATION] = state["!validation"]
+        vars(error)[STORED_VALIDATION] = state["!validation"]
     return error
 
 
-def _placeholder_for_member(data: Any, path: str, reader: ValueReader) -> object:
-    """Return a placeholder if *data* is a member of an enum that is not loaded, or else *data*.
+def _placeholders(state: dict[str, object], owner: str, reader: ValueReader) -> dict[str, object]:
+    """Return the arguments and attributes in *state*, with a placeholder for each unloaded one."""
+    parts = {
+        key: _placeholder_if_unloaded(data, f"{owner}{key}", reader)
+        for key, data in state.items()
+        if key.startswith(".")
+    }
+    if "!args" in state:
+        parts["!args"] = [
+            _placeholder_if_unloaded(data, f"{owner}.args[{index}]", reader)
+            for index, data in enumerate(expect_list(state["!args"]))
+        ]
+    return parts
 
-    Libraries often give their exceptions a code from an enum of their own. The workflow cannot use
-    that member, because its value is not stored, but it can still retry or pass on the exception.
+
+def _placeholder_if_unloaded(data: object, path: str, reader: ValueReader) -> object:
+    """Return a placeholder if *data* is an object whose module is not loaded, or else *data*.
+
+    Libraries often give their exceptions a code or a connection of their own. The workflow cannot
+    use that part, but it can still retry, or fail with the exception.
     """
+    part = _object_in(data)
+    if part is None or reader.vocabulary.classes.find_if_loaded(part.class_name) is not None:
+        return data
+    type_name = re.split("[:.=]", part.class_name)[-1]
+    return Omitted(Omission(path, type_name, text_of_data(data)), unloaded=part)
+
+
+def _object_in(data: Any) -> UnloadedPart | None:
+    """Split *data* if it is a stored object or a member of an enum, but no exception."""
     if class_of(data) is not dict or len(data) != 1:
-        return data
-    [(tag, name)] = data.items()
-    is_member = tag.startswith("$") and ":" in tag and type(name) is str
-    if not is_member or reader.vocabulary.classes.find_if_loaded(tag[1:]) is not None:
-        return data
-    type_name = re.split("[:.=]", tag)[-1]
-    omission = Omission(path, type_name, f"{type_name}.{name}")
-    return Omitted(omission, member=StoredMember(tag[1:], name))
+        return None
+    [(tag, content)] = data.items()
+    if not tag.startswith("$") or ":" not in tag:
+        return None
+    if class_of(content) is dict and ("!args" in content or "!exceptions" in content):
+        return None
+    return UnloadedPart(tag[1:], content)
 
 
 def _read_field(data: object) -> DeclaredField:

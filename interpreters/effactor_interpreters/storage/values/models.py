@@ -180,9 +180,10 @@ def _validator(cls: Any, name: str) -> Any:
 def is_validation_error(cls: Any) -> bool:
     """Return whether *cls* is pydantic's `ValidationError`.
 
-    It needs special handling, because its state is not kept in attributes.
+    It needs special handling, because its state is not kept in attributes. A substitute for the
+    class has its name but not its methods, and does not count.
     """
-    return "ValidationError" in _bases_in_pydantic(cls)
+    return "ValidationError" in _bases_in_pydantic(cls) and hasattr(cls, "from_exception_data")
 
 
 def validation_error_of(cls: Any, settings: list[object], lines: Iterable[object]) -> BaseException:

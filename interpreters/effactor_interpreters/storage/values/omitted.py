@@ -19,11 +19,11 @@ class Omission(NamedTuple):
     class_name: str | None = None  # the stored name of the part's class, if it has one
 
 
-class StoredMember(NamedTuple):
-    """A member of an enum whose module is not loaded, by the stored names of both."""
+class UnloadedPart(NamedTuple):
+    """A part of a substitute whose class is in a module that is not loaded either."""
 
-    enum: str
-    name: str
+    class_name: str
+    data: object  # the name of an enum's member, or the stored state of an object
 
 
 @final
@@ -33,20 +33,20 @@ class Omitted:
     Any other use raises `NotStored`, rather than giving a wrong result.
     """
 
-    __slots__ = ("__class_of_part__", "__member__", "__omission__")
+    __slots__ = ("__class_of_part__", "__omission__", "__unloaded__")
 
     def __init__(
         self,
         omission: Omission,
         cls: type[object] | None = None,
         *,
-        member: StoredMember | None = None,
+        unloaded: UnloadedPart | None = None,
     ) -> None:
         # Use dunder names, so that these cannot be mistaken for attributes of the original value.
         self.__omission__: Omission = omission
         self.__class_of_part__: type[object] = cls or Omitted
-        # If this is set, the placeholder is stored and hashed as that member.
-        self.__member__: StoredMember | None = member
+        # If this is set, the placeholder is stored as that part.
+        self.__unloaded__: UnloadedPart | None = unloaded
 
     if not TYPE_CHECKING:
 

@@ -149,8 +149,8 @@ class ValueWriter:
             return self._write_items(value)
         if cls is dict and all(map(self._is_json_key, value)):
             return self._write_entries(value)
-        if cls is Omitted and value.__member__ is not None:
-            return {f"${value.__member__.enum}": value.__member__.name}
+        if cls is Omitted and value.__unloaded__ is not None:
+            return {f"${value.__unloaded__.class_name}": value.__unloaded__.data}
         form = form_of(cls)
         if form is not None:
             return self._write_form(value, form)
