@@ -15,7 +15,7 @@ from lives import Engine, as_main, let_fail, process, simulated, waits
 
 from effactor import Do, fail, free_call, free_run, free_signal, free_sleep, program
 from effactor.errors import Failed
-from effactor.programs import Again, first_success, free_log, scoped
+from effactor.programs import Again, acquire_release, bracket, first_success, free_log, scoped
 
 if TYPE_CHECKING:
     from collections.abc import Generator
@@ -228,9 +228,21 @@ async def refund() -> None:
     pass
 
 
+def with_cleanup(kind: str, work: Any, cleanup: Any) -> Any:
+    acquire = free_log("info", "acquire")
+    if kind == "bracket":
+        return bracket(acquire, lambda _: work, lambda _: cleanup)
+    if kind == "acquire_release":
+        return scoped(acquire_release(acquire, lambda _: cleanup).then(work))
+    if kind == "on_error":
+        return work.then(fail("refused")).on_error(cleanup)
+    return work.ensure(cleanup)
+
+
+@pytest.mark.parametrize("kind", ["ensure", "on_error", "bracket", "acquire_release"])
 @pytest.mark.parametrize("guarded", [free_call(refund), free_log("info", "next"), fail("refused")])
 @simulated
-async def test_a_prediction_runs_no_cleanup(guarded: Program[Any, Any, Any]) -> None:
+async def test_a_prediction_runs_no_cleanup(guarded: Program[Any, Any, Any], kind: str) -> None:
     cleanups: list[object] = []
 
     @program
@@ -238,7 +250,7 @@ async def test_a_prediction_runs_no_cleanup(guarded: Program[Any, Any, Any]) -> 
         with suppress(KeyError):
             yield from STEP.on_error(free_call(refund))
         cleanup = free_log("info", "clean").map(cleanups.append).then(free_call(refund))
-        yield from guarded.ensure(cleanup).attempt()
+        yield from with_cleanup(kind, guarded, cleanup).attempt()
 
     with warnings_and_errors() as log:
         async with process(main) as durable:

@@ -212,6 +212,18 @@ async def test_the_signals_behind_a_stopped_round_are_logged_once_and_counted(
     assert lines_about_waiting(caplog) == ([line] if left else [])
 
 
+@simulated
+async def test_signals_that_later_rounds_have_read_are_counted_no_more() -> None:
+    async with process(*JOBS) as durable:
+        await send(durable, gated(), 0, 1)
+        await asyncio.sleep(5)
+        await durable.terminate("r")
+        assert (await engine_of(durable).signals_without_round())["gated"] == 1
+        await durable.signal("r", "go", start=gated())
+        await durable.result("r")
+        assert (await engine_of(durable).signals_without_round())["gated"] == 0
+
+
 @pytest.mark.parametrize(("reads", "left"), [(True, []), (False, [1, 2])])
 @simulated
 async def test_a_read_before_an_again_counts(reads: bool, left: list[int]) -> None:
