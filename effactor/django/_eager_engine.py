@@ -1,7 +1,7 @@
 """`EagerEngine`: the real engine, with its runs in memory, which works only during a test's calls.
 
 It lives on a `VirtualLoop` in another thread. It hands each blocking step to the thread that waits
-in a call of `durable`, so the step has the test's connection. It uses one private name of asgiref.
+in a call of `durable`, so the step has the test's connection. It uses private names of asgiref.
 
 Invariants:
 
@@ -23,14 +23,14 @@ from __future__ import annotations
 import asyncio
 import math
 from collections import deque
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Generator
 from concurrent.futures import Executor, Future
-from contextlib import AsyncExitStack
+from contextlib import AsyncExitStack, contextmanager
 from dataclasses import dataclass
 from functools import partial
 from typing import Any, Final, NamedTuple, ParamSpec, TypeVar, final
 
-from asgiref.sync import AsyncToSync
+from asgiref.sync import AsyncToSync, SyncToAsync
 from typing_extensions import override
 
 from effactor._internal.private_names import Defined, PrivateNames, Used
@@ -53,6 +53,7 @@ _ASGIREF: Final = PrivateNames(
     "asgiref",
     Defined("asgiref.sync:AsyncToSync", "loop_thread_executors"),
     Used("asgiref.sync:SyncToAsync", "loop_thread_executors"),
+    Defined("asgiref.sync:SyncToAsync", "threadlocal"),
 )
 
 # The limits of one call, so that an endless workflow does not hang a test.
@@ -68,6 +69,25 @@ class Job(NamedTuple):
 
     function: Callable[[], object]
     future: Future[Any]
+    is_of_async_step: bool
+
+
+@contextmanager
+def keeping_loop_of_thread() -> Generator[None]:
+    """Let this thread's `async_to_sync` use the same loop after the block as before it.
+
+    `sync_to_async` leaves its loop behind in the thread, and `async_to_sync` later runs coroutines
+    there. An async view of the test would then hang on our loop, whose clock stands still. This can
+    go once `SyncToAsync.thread_handler` restores what it sets:
+    https://github.com/django/asgiref/blob/3.8.1/asgiref/sync.py
+    """
+    state = vars(SyncToAsync.threadlocal)
+    before = state.copy()
+    try:
+        yield
+    finally:
+        state.clear()
+        state.update(before)
 
 
 @final
@@ -97,14 +117,17 @@ class Caller:
 class _Jobs(Executor):
     """Queues the jobs until a caller performs them."""
 
-    def __init__(self) -> None:
+    def __init__(self, world: VirtualWorld) -> None:
+        self._world = world
         self._queue: deque[Job] = deque()
         self._is_shut_down = False
 
     @override
     def submit(self, fn: Callable[P, A], /, *args: P.args, **kwargs: P.kwargs) -> Future[A]:
         future: Future[A] = Future()
-        self._queue.append(Job(partial(fn, *args, **kwargs), future))
+        self._queue.append(
+            Job(partial(fn, *args, **kwargs), future, self._world.is_in_async_step())
+        )
         if self._is_shut_down:
             future.cancel()
         return future
@@ -131,8 +154,8 @@ class EagerEngine:
         loop = asyncio.get_running_loop()
         assert isinstance(loop, VirtualLoop)
         self._loop = loop
-        self._jobs = _Jobs()
         self._world = VirtualWorld(loop, time)
+        self._jobs = _Jobs(self._world)
         self._system = ActorSystem(dispatchers={"free_thread": self._jobs}, world=self._world)
         self._durable = Durable(self._system, "the test", workflows, grace_period=0)
         self._exits = AsyncExitStack()
@@ -266,7 +289,10 @@ class EagerEngine:
                 "atomic block, or use worker() in a test that commits"
             )
         caller.steps += 1
-        await asyncio.wrap_future(caller.perform(self._jobs.take()))
+        job = self._jobs.take()
+        # Through `async_to_sync`, the job of an `async def` step may wait for a timer of this loop.
+        with self._loop.passing_time(passes=job.is_of_async_step):
+            await asyncio.wrap_future(caller.perform(job))
 
     # ------------------------------------------------------------ what the runs wait for
 

@@ -5,10 +5,11 @@ The pytest plugin imports this module in each session, so it imports nothing els
 
 from __future__ import annotations
 
+import threading
 from contextlib import contextmanager
 from contextvars import ContextVar
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 from warnings import warn
 
 if TYPE_CHECKING:
@@ -61,6 +62,13 @@ class Remarks:
             if complaint.report is not None:
                 complaint.report()
 
+
+class _EagerStep(threading.local):
+    is_running: bool = False
+
+
+eager_step: Final = _EagerStep()
+"""Django's eager worker says here whether this thread performs a step. `--races` reads it, too."""
 
 _remarks: ContextVar[Remarks | None] = ContextVar("remarks", default=None)
 """The pytest plugin sets this variable for each test, and the functions below add to it."""

@@ -210,6 +210,27 @@ def test_views_that_start_and_signal_runs_are_raced(project: Project, postgres_u
     assert "2 pairs raced: 1 data, 1 ok (2 of 2 operations)" in output
 
 
+@pytest.mark.campaign
+def test_views_are_raced_without_the_steps_of_an_eager_worker(
+    project: Project, postgres_url: str
+) -> None:
+    project.use(postgres(postgres_url))
+    server, _, name = postgres_url.rpartition("/")
+    output = run_tests(project, "of_eager_views.py", f"--races={server}/test_{name}")
+    assert kinds_in(output, only="twice") == {
+        "POST /orders/{order} twice": "ok",
+        "POST /orders/{order}/add/{cents} twice": "ok",
+    }
+
+
+@pytest.mark.process
+def test_on_sqlite_a_view_is_raced_unless_only_its_eager_steps_write(project: Project) -> None:
+    project.use(SQLITE)
+    output = run_tests(project, "of_eager_views.py", "--races", status=1)
+    assert re.search(r"\nerror +POST /orders/{order} twice", output)  # the database is locked
+    assert "1 pair raced: 1 error, 1 not raced" in output
+
+
 def test_views_that_leave_requests_are_compared_by_what_their_requests_do(
     project: Project, postgres_url: str
 ) -> None:

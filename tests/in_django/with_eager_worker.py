@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any
 from unittest import mock
 
 import pytest
-from asgiref.sync import sync_to_async
+from asgiref.sync import async_to_sync, sync_to_async
 from django.conf import settings as project_settings
 from django.core import mail
 from django.core.management import call_command
@@ -29,6 +29,7 @@ from effactor.errors import NotStored, RunStuck, Undecodable, Unencodable
 from effactor.interpreters import crash_sweep
 from effactor.programs import Call, Sleep, every, free_now
 from effactor.schedules import spaced
+from effactor_interpreters.live.virtual_loop import VirtualLoop
 from effactor_interpreters.storage.values import Values
 from shop import workflows
 
@@ -351,6 +352,28 @@ def test_the_async_orm_sees_the_rows_of_the_test() -> None:
 
 
 @eagerly
+def test_async_code_of_the_test_does_not_inherit_the_loop_of_an_async_step() -> None:
+    async def running_loop() -> asyncio.AbstractEventLoop:
+        return asyncio.get_running_loop()
+
+    start(partial(free_call, count_orders))
+    assert not isinstance(async_to_sync(running_loop)(), VirtualLoop)  # a sleep would hang there
+
+
+@eagerly
+def test_blocking_code_of_an_async_step_may_wait_for_a_coroutine() -> None:
+    async def sleep() -> str:
+        await asyncio.sleep(0.001)
+        return "awake"
+
+    async def step() -> str:
+        return await sync_to_async(async_to_sync(sleep))()
+
+    start(partial(free_call, step))
+    assert durable.result("r") == "awake"
+
+
+@eagerly
 def test_steps_run_in_order_in_the_thread_of_the_test() -> None:
     calls: list[tuple[int, int]] = []
 
@@ -656,6 +679,8 @@ class InATestCase(TestCase):
         assert (await Order.objects.aget()).paid == 1
         with pytest.raises(RuntimeError, match="sync_to_async"):
             durable.runs()
+        with pytest.raises(RuntimeError, match="enter it in a plain def"), worker(eager=True):
+            pass
 
 
 class WithAStartInSetUpTestData(TestCase):

@@ -9,7 +9,8 @@ import asyncio
 import heapq
 import math
 import selectors
-from collections.abc import Callable
+from collections.abc import Callable, Generator
+from contextlib import contextmanager
 from contextvars import Context
 from typing import Final, TypeVarTuple, final
 
@@ -36,6 +37,7 @@ class _Selector(selectors.DefaultSelector):
     Attributes:
         clock: The seconds that have passed for the loop.
         waits_for_real: Whether to wait for the next timer, as an ordinary loop does.
+        passes_time: Whether to do so, too, while nobody waits for `idle`.
         idle: Resolved when the loop is idle. With `waits_for_real`, that is after one wait.
     """
 
@@ -43,13 +45,14 @@ class _Selector(selectors.DefaultSelector):
         super().__init__()
         self.clock = 0.0
         self.waits_for_real = False
+        self.passes_time = False
         self.idle: asyncio.Future[None] | None = None
 
     @override
     def select(self, timeout: float | None = None) -> list[tuple[selectors.SelectorKey, int]]:
         if timeout == 0:
             return super().select(0)
-        if self.waits_for_real:
+        if self.waits_for_real or (self.passes_time and self.idle is None):
             events = super().select(timeout)
             if timeout is not None and not events:
                 self.clock += timeout
@@ -70,7 +73,7 @@ class _Selector(selectors.DefaultSelector):
 
 @final
 class VirtualLoop(asyncio.SelectorEventLoop):
-    """An event loop on which no time passes, except in `skip` and `wait_for_real`."""
+    """An event loop on which time passes only in `skip`, `wait_for_real` and `passing_time`."""
 
     def __init__(self) -> None:
         _ASYNCIO.check()
@@ -119,6 +122,16 @@ class VirtualLoop(asyncio.SelectorEventLoop):
             await self.until_idle()
         finally:
             self._virtual.waits_for_real = False
+
+    @contextmanager
+    def passing_time(self, *, passes: bool) -> Generator[None]:
+        """Say whether real time passes during the block, except in `until_idle`."""
+        before = self._virtual.passes_time
+        self._virtual.passes_time = passes
+        try:
+            yield
+        finally:
+            self._virtual.passes_time = before
 
     def wake(self) -> None:
         """End the wait of `until_idle` or `wait_for_real`, although the loop may be busy."""

@@ -67,6 +67,10 @@ class VirtualWorld(LiveWorld, StepHooks):
         """Return whether an `async def` step runs, apart from those that wait for this call."""
         return bool(self._async_steps.difference(_async_steps_around.get()))
 
+    def is_in_async_step(self) -> bool:
+        """Return whether the calling task belongs to an `async def` step that still runs."""
+        return not self._async_steps.isdisjoint(_async_steps_around.get())
+
     @override
     def database(self, path: str) -> SqliteDatabase:
         return _InMemory(path)

@@ -96,6 +96,7 @@ from effactor_interpreters.testing.races.statement_orders import (
     StatementOrders,
     Turn,
 )
+from effactor_interpreters.testing.races.statements import bare_name
 from effactor_interpreters.testing.server_options import without_passwords
 
 if TYPE_CHECKING:
@@ -556,7 +557,7 @@ class _PairSearch:
         if not models:
             raise self._mismatch(index, runs[0])
         made = {change for each in alone for change in changes_between(each.before, each.after)}
-        missing = [_own_changes_beyond(model.operation.changes, made) for model in models]
+        missing = [_own_changes_beyond(model, made) for model in models]
         if all(missing):
             text = f"it changed {', '.join(missing[0])} in its test, and not when it was sent again"
             raise self._mismatch(index, runs[0], text)
@@ -698,6 +699,11 @@ class _PairSearch:
         return self._runs.call_in_fork(explain)
 
 
-def _own_changes_beyond(changes: Iterable[Change], others: Collection[Change]) -> list[str]:
-    """Describe the *changes* of the service's own tables that are not among *others*."""
-    return [each.text for each in changes if each not in others and not each.is_of_durable_runs]
+def _own_changes_beyond(model: RecordedRequest, made: Collection[Change]) -> list[str]:
+    """Describe the changes of the service's own tables that *model* has, and *made* lacks."""
+    changes = [each for each in model.operation.changes if not each.is_of_durable_runs]
+    # No eager worker performs steps for a request that is sent again. But if that request does
+    # nothing else that we can see, its race would prove nothing.
+    if made:
+        changes = [each for each in changes if bare_name(each.table) not in model.tables_of_steps]
+    return [each.text for each in changes if each not in made]

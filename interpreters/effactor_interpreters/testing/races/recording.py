@@ -18,6 +18,7 @@ from pathlib import Path
 from typing import Final, NamedTuple, TypeAlias
 
 from effactor._internal.quoting import error_text
+from effactor_interpreters.current_test import eager_step
 from effactor_interpreters.simulation.choices.servers import ServerUrl
 from effactor_interpreters.simulation.internals.patches import Patches
 from effactor_interpreters.testing.races import django_support
@@ -115,6 +116,7 @@ class RecordedRequest:
         target: The changed row that the URL identifies, or None if there is none.
         statements: The SQL that the request ran through `sqlite3` or an ORM.
         test: The id of the test that sent the request.
+        tables_of_steps: The tables that the steps of an eager worker wrote during the request.
     """
 
     sent: SentRequest
@@ -125,6 +127,7 @@ class RecordedRequest:
     mock_answers: Inherited[MockAnswers] = field(default_factory=lambda: Inherited({}))
     test: str = ""
     after: State = field(default_factory=lambda: State({}, {}), repr=False)
+    tables_of_steps: frozenset[str] = frozenset()
 
     @property
     def user(self) -> str:
@@ -273,6 +276,7 @@ class Recorder:
                 frozenset(request.statements),
                 request.mock_answers,
                 after=State(request.snapshots_after, request.images_after),
+                tables_of_steps=frozenset(request.tables_of_steps),
             )
         )
 
@@ -309,6 +313,7 @@ class _OpenRequest:
         self.watching: ExitStack = self.closing.enter_context(ExitStack())
         self.on_recorded: OnRecorded  # set by `Recorder.begin`, unless recording has failed
         self.statements: set[str] = set()
+        self.tables_of_steps: set[str] = set()
         self.mock_answers: Inherited[MockAnswers] = Inherited({})
         self.username: str = ""
         self.with_foreign_keys: set[str] = set()
@@ -331,8 +336,13 @@ class _OpenRequest:
         patches = Patches()
         self.watching.callback(patches.undo)
         watch_mocks(patches, partial(save_answers, self.mock_answers.value))
-        django_support.watch_statements(patches, self.statements.add)
+        django_support.watch_statements(patches, self._on_statement)
         django_support.intercept_users(patches, self._on_user)
+
+    def _on_statement(self, sql: str) -> None:
+        self.statements.add(sql)
+        if eager_step.is_running:
+            self.tables_of_steps |= written_tables(sql)
 
     def _on_user(self, user: object) -> object:
         self.username = django_support.username_of(user)
