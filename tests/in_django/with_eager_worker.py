@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any
 from unittest import mock
 
 import pytest
-from asgiref.sync import async_to_sync, sync_to_async
+from asgiref.sync import AsyncToSync, async_to_sync, sync_to_async
 from django.conf import settings as project_settings
 from django.core import mail
 from django.core.management import call_command
@@ -286,9 +286,25 @@ def test_the_callbacks_of_a_step_run_before_the_next_step(decorate: Any) -> None
 def test_a_callback_that_raises_fails_its_plain_step(*, robust: bool, state: str) -> None:
     def step() -> None:
         transaction.on_commit(bug, robust=robust)
+        transaction.on_commit(later)
 
-    start(lambda: free_thread(step).refine(KeyError))
+    later = mock.Mock()
+    with TestCase.captureOnCommitCallbacks() as left_for_test:
+        start(lambda: free_thread(step).refine(KeyError))
     assert states() == {"r": state}
+    assert later.called == robust
+    assert left_for_test == []
+
+
+@eagerly
+@in_both_kinds_of_tests
+def test_the_callback_of_a_step_may_query_although_a_later_query_of_the_step_fails() -> None:
+    def step() -> None:
+        transaction.on_commit(partial(Order.objects.update, paid=5))
+        Order.objects.create(id=1)
+
+    start(lambda: free_thread(step).refine(IntegrityError))
+    assert paid() == 5
 
 
 @eagerly
@@ -560,6 +576,25 @@ def test_pytest_fail_in_a_step_reaches_the_test() -> None:
         result_of(step)
 
 
+def test_a_query_of_an_interrupted_async_step_does_not_delay_the_end_of_the_test() -> None:
+    events: list[str] = []
+
+    async def interrupted() -> None:
+        try:
+            await asyncio.Event().wait()
+        finally:
+            with suppress(asyncio.CancelledError):
+                await count_orders()
+            events.append("ended")
+
+    def step() -> None:
+        pytest.fail("in a step")
+
+    with pytest.raises(pytest.fail.Exception), worker(eager=True):
+        start(lambda: gather([free_call(interrupted), free_thread(step)]))
+    assert events == ["ended"]
+
+
 def test_a_result_that_a_worker_could_not_store_is_refused() -> None:
     with pytest.raises(AssertionError, match="cannot be stored"), worker(eager=True):
         start(partial(free_thread, threading.Lock))
@@ -571,6 +606,7 @@ def test_a_worker_costs_nothing_before_the_first_call_and_starts_one_engine(
     original = transaction.Atomic.__exit__
     engine = mock.patch("effactor.django._eager.EagerEngine", wraps=_eager_engine.EagerEngine)
     threads = set(threading.enumerate())
+    executors = AsyncToSync.loop_thread_executors.copy()
     with engine as engines, worker(eager=True):
         with django_assert_num_queries(2), transaction.atomic():
             pass
@@ -581,6 +617,7 @@ def test_a_worker_costs_nothing_before_the_first_call_and_starts_one_engine(
         assert engines.call_count == 1
         new_threads = set(threading.enumerate()) - threads
     assert transaction.Atomic.__exit__ is original
+    assert AsyncToSync.loop_thread_executors == executors
     for thread in new_threads:
         thread.join(60)
         assert not thread.is_alive()
