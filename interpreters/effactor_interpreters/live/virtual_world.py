@@ -46,13 +46,16 @@ class VirtualWorld(LiveWorld, StepHooks):
 
     def __init__(self, loop: VirtualLoop, time: float) -> None:
         super().__init__()
-        self.clock = loop.time
-        self.now = lambda: datetime.fromtimestamp(self._epoch + loop.time(), UTC)
-        self.begun_async_steps = 0
+        self.clock: Callable[[], float] = loop.time
+        self.now: Callable[[], datetime] = self._time_of_day
+        self.begun_async_steps: int = 0
         self._virtual_loop = loop
         self._epoch = time  # the time of day at which the loop's clock was 0
         self._time_of_test = time
         self._async_steps: set[object] = set()
+
+    def _time_of_day(self) -> datetime:
+        return datetime.fromtimestamp(self._epoch + self._virtual_loop.time(), UTC)
 
     def follow(self, time: float) -> None:
         """Move the time of day as far as the test's clock has moved, also backwards."""
