@@ -7,8 +7,10 @@ side, in the same three processes.
 from __future__ import annotations
 
 import asyncio
+import sys
 from contextlib import asynccontextmanager, suppress
 from functools import partial
+from types import ModuleType
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 import pytest
@@ -24,10 +26,14 @@ from stuck_orders import (
     Depot,
     Dispatcher,
     Weigh,
+    book,
+    call_of,
     hold_queue,
     is_broken,
     order,
+    parent,
     print_book,
+    retired_order,
     unlisted,
     wait_for_ever,
     weigh,
@@ -37,9 +43,12 @@ from waiting import until
 from effactor import Do, free_call, free_run, free_signal, program, pure
 from effactor.errors import RunStuck, Unencodable
 from effactor.programs import Again
+from effactor_interpreters.durable.pages.actions import read_previews
+from effactor_interpreters.durable.pages.one_run import read_record
 from effactor_interpreters.durable.programs import Programs
 from effactor_interpreters.durable.run_steps import PermitStep
 from effactor_interpreters.durable.sql.crash_isolation import MAX_ATTRIBUTED_CRASHES
+from effactor_interpreters.durable.sql.engine import SqlEngine
 from effactor_interpreters.durable.steps import DurableStep, origin_of
 from effactor_interpreters.storage.transactions import execute
 from effactor_interpreters.storage.values import Values
@@ -48,7 +57,7 @@ if TYPE_CHECKING:
     from collections.abc import AsyncGenerator, Awaitable, Callable
     from pathlib import Path
 
-    from stuck_orders import Release
+    from stuck_orders import Place, Release
     from temporal_node import TemporalNode
 
     from effactor.interpreters import Durable
@@ -56,6 +65,7 @@ if TYPE_CHECKING:
 VERBS: Final = ("resume", "fail", "cancel")
 SHIPPED: Final = ["charge", "ship"]
 REFUNDED: Final = ["charge", "refund"]
+SUSPENDED_IN_STEP: Final = ("crashes", "cleanup-crashes", "no-handler")
 
 
 def documented_rows() -> dict[str, dict[str, str]]:
@@ -97,14 +107,15 @@ def cells_of(name: str) -> list[Cell]:
 @asynccontextmanager
 async def deployed(engine: Engine, release: Release) -> AsyncGenerator[Durable]:
     SHOP.release = release
-    programs: list[Any] = [order, print_book, hold_queue, wait_for_ever]
+    programs: list[Any] = [order, parent, print_book, hold_queue, wait_for_ever]
     actors: list[Any] = [Account, Dispatcher]
     handlers: dict[type[Any], Any] = {}
     with pytest.MonkeyPatch.context() as patch:
         if release == "broken":
             patch.delattr(stuck_orders, "Voucher")
+            patch.delattr(stuck_orders, "SoldOutError")
         else:
-            programs.append(unlisted)
+            programs += [unlisted, retired_order]
             actors.append(partial(Depot, "Oslo"))
             handlers[Weigh] = weigh
         async with engine.process(*programs, actors=actors, handlers=handlers) as durable:
@@ -117,23 +128,51 @@ async def state_at_rest(durable: Durable, run: str) -> str:
     return (await durable.status(run)).state
 
 
+async def start(durable: Durable, cell: Cell) -> None:
+    call = call_of(cell.name, cell.run)
+    if SHOP.place == "child":
+        await durable.start(parent(cell.name, cell.run), id=f"parent of {cell.run}")
+    elif SHOP.place == "round":
+        await durable.signal(cell.run, "job", start=call)
+    else:
+        await durable.start(call, id=cell.run)
+    await until(lambda: bool(SHOP.books[cell.run]))
+
+
+async def cancel(durable: Durable, run: str) -> bool:
+    """A child is cancelled through its parent, which has to answer for it."""
+    return await durable.cancel(f"parent of {run}" if SHOP.place == "child" else run)
+
+
+async def check_preview(durable: Durable, cell: Cell) -> None:
+    """The command and the page must announce what each verb does."""
+    if not isinstance(durable._engine, SqlEngine):
+        return
+    database = engine_of(durable).database
+    record = await read_record(database, cell.run)
+    for verb in VERBS:
+        [preview] = await read_previews(database, verb, [record])
+        assert bool(preview.refusal) == (cell.expected(verb) == "refused"), preview
+        assert preview.has_to_wait == (cell.expected(verb) == "waits"), preview
+
+
 async def start_earlier(durable: Durable, cell: Cell) -> None:
     async def is_ready() -> bool:
         if cell.name == "checkpoint":
             return bool(SHOP.attempts[f"{cell.run} has a checkpoint"])
-        if cell.name in {"crashes", "no-handler"}:
+        if cell.name in SUSPENDED_IN_STEP:
             return bool(SHOP.attempts[cell.run])
         return "signal 'deployed'" in (await durable.status(cell.run)).waits
 
     if CAUSES[cell.name].is_from_earlier:
-        await durable.start(order(cell.name, cell.run), id=cell.run)
+        await start(durable, cell)
         await until(is_ready, interval=0.2)
 
 
 async def get_stuck(durable: Durable, cell: Cell) -> None:
     if not CAUSES[cell.name].is_from_earlier:
-        await durable.start(order(cell.name, cell.run), id=cell.run)
-    elif cell.name != "crashes":  # a signal would give that run another chance
+        await start(durable, cell)
+    elif cell.name not in {*SUSPENDED_IN_STEP, "checkpoint", "unusable-signal"}:
         await durable.signal(cell.run, "deployed")
 
     async def is_stuck() -> bool:
@@ -149,17 +188,23 @@ async def use_verb(durable: Durable, cell: Cell) -> None:
     run = cell.run
     attempts = SHOP.attempts[run]
     if cell.verb == "fix":
+        await check_preview(durable, cell)
         for verb in VERBS:
             if cell.expected(verb) == "refused":
                 with pytest.raises(ValueError, match=f"{verb}: the run '{run}' .*stuck"):
                     await getattr(durable, verb)(run)
         return
     if cell.expected() == "waits":
-        with pytest.raises(RunStuck, match="cancellation is stored, but has to wait") as raised:
-            await durable.cancel(run)
-        assert CAUSES[cell.name].reason in raised.value.reason
+        for _ in range(2):
+            with pytest.raises(RunStuck, match="cancellation is stored, but has to wait") as raised:
+                await cancel(durable, run)
+            assert CAUSES[cell.name].reason in raised.value.reason
+            await state_at_rest(durable, f"parent of {run}" if SHOP.place == "child" else run)
         return
-    assert await getattr(durable, cell.verb)(run) is (True if cell.verb == "cancel" else None)
+    if cell.verb == "cancel":
+        assert await cancel(durable, run)
+    else:
+        await getattr(durable, cell.verb)(run)
     if cell.expected() == "repeats the step":
         await until(lambda: SHOP.attempts[run] > attempts)
         assert await state_at_rest(durable, run) == "stuck"
@@ -176,10 +221,11 @@ async def use_verb(durable: Durable, cell: Cell) -> None:
         "drops the message": ("succeeded", SHIPPED),
     }
     assert (state, SHOP.books[run]) == ends[cell.expected()]
+    assert not await durable.cancel(run)
 
 
 def is_left_stuck(cell: Cell) -> bool:
-    return cell.verb in {"resume", "fix"} or cell.expected() == "waits"
+    return cell.verb == "fix" or cell.expected() in {"waits", "repeats the step"}
 
 
 async def check_still_stuck(durable: Durable, cell: Cell) -> None:
@@ -228,15 +274,19 @@ async def side_by_side(
     assert not wrong, "\n".join([phase.__name__, *wrong])
 
 
-async def check_cells(engine: Engine, names: list[str]) -> None:
-    SHOP.reset()
+async def check_cells(engine: Engine, names: list[str], place: Place = "alone") -> None:
+    SHOP.reset(place)
     cells = [cell for name in names for cell in cells_of(name)]
     async with deployed(engine, "earlier") as durable:
         await side_by_side(start_earlier, durable, cells)
-    if "crashes" in names:
-        sql = "UPDATE effactor_runs SET strikes = $1 WHERE id LIKE 'crashes.%'"
-        async with engine.outsider() as web:
-            await engine_of(web).database.write(lambda: execute(sql, MAX_ATTRIBUTED_CRASHES))
+    async with engine.outsider() as web:
+        for cell in cells:
+            if cell.name == "unusable-signal":
+                await web.signal(cell.run, "deployed", stuck_orders.Voucher())
+            if "crashes" in cell.name:
+                sql = "UPDATE effactor_runs SET strikes = $1 WHERE id = $2"
+                strike = partial(execute, sql, MAX_ATTRIBUTED_CRASHES, cell.run)
+                await engine_of(web).database.write(strike)
     async with deployed(engine, "broken") as durable:
         await ticking(durable.run(hold_queue(), id="holder"))
         for phase in (get_stuck, use_verb, check_still_stuck):
@@ -273,6 +323,14 @@ async def test_each_verb_does_what_the_reference_says(name: str) -> None:
     await check_cells(Engine("shop.db", {}), [name])
 
 
+@pytest.mark.campaign
+@pytest.mark.parametrize("place", ["child", "fork", "round"])
+@pytest.mark.parametrize("name", ON_SQL)
+@simulated
+async def test_each_verb_does_so_in_other_places(name: str, place: Place) -> None:
+    await check_cells(Engine("shop.db", {}), [name], place)
+
+
 @in_batches(ON_SQL)
 async def test_each_verb_does_so_on_postgres(names: list[str], postgres_url: str) -> None:
     await check_cells(Engine(postgres_url, {}), names)
@@ -301,6 +359,49 @@ def test_each_verb_does_so_on_temporal(
     monkeypatch.setattr(worker, "LARGEST_PAYLOAD", 8_000)
     engine = Engine(temporal_server.url_in_new_namespace(), {"store": tmp_path / "shop.db"})
     asyncio.run(check_cells(engine, names))
+
+
+def import_late_error() -> Any:
+    if "late_library" not in sys.modules:
+        module = sys.modules["late_library"] = ModuleType("late_library")
+        vars(module)["Late"] = type("Late", (OSError,), {"__module__": "late_library"})
+    return sys.modules["late_library"].Late
+
+
+async def raise_late_error() -> None:
+    raise import_late_error()
+
+
+@program
+def sell_with_late_import() -> Do[None, Any, Any]:
+    yield from free_call(book, "r", "charge")
+    try:
+        yield from free_call(raise_late_error).refine(OSError)
+    except OSError as error:
+        yield from free_signal("go")
+        yield from free_call(book, "r", "ship" if isinstance(error, import_late_error()) else "?")
+    yield from free_signal("delivered")
+
+
+@pytest.mark.parametrize("verb", ["resume", "cancel"])
+@simulated
+async def test_a_run_that_is_stuck_at_a_late_import_can_be_resumed_or_cancelled(verb: str) -> None:
+    SHOP.reset()
+    main = as_main(sell_with_late_import().on_error(free_call(book, "r", "refund")))
+    engine = Engine("shop.db", {}, id="r")
+    await engine.suspend(main)
+    del sys.modules["late_library"]
+    async with engine.process(main) as durable:
+        await durable.signal("r", "go")
+        with pytest.raises(RunStuck, match="late_library was imported"):
+            await durable.result("r")
+        with pytest.raises(ValueError, match="not at an exception"):
+            await durable.fail("r")
+        await getattr(durable, verb)("r")
+        await durable.signal("r", "delivered")
+        state = await state_at_rest(durable, "r")
+    expected = ("succeeded", "ship") if verb == "resume" else ("cancelled", "refund")
+    assert (state, SHOP.books["r"][-1]) == expected
 
 
 # ---------------------------------------------------------------- the check of a child's call

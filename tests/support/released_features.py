@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 from unittest.mock import patch
 
 import msgspec
+from lives import waits
 from released_runs import Charge, DeclinedError, Item, Quote, raise_at_first
 from returns.io import IO, IOFailure, IOSuccess
 from sqlalchemy import NullPool, create_engine
@@ -443,7 +444,8 @@ async def _first_deployment(stores: Stores) -> None:
             ):
                 await _until(durable, run, "'go'")
             await durable.start(limited(), id="in line")
-            await _until(durable, "in line", "single")
+            # Not the step "take a permit of ...": if the next worker takes it, no signal is sent.
+            await waits(durable, "in line", "permit of Limit 'single'")
             await _until_effects("the author has worked")
             if stores.is_temporal:
                 return

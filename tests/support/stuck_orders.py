@@ -30,6 +30,7 @@ from effactor import (
     virtual,
 )
 from effactor.coordination import Limit, Queue
+from effactor.errors import RunSuspended
 from effactor.programs import Again, checkpoint
 
 if TYPE_CHECKING:
@@ -41,6 +42,7 @@ if TYPE_CHECKING:
     Part = Callable[[str], AnyProgram]
 
 Release = Literal["earlier", "broken", "fixed"]
+Place = Literal["alone", "child", "fork", "round"]
 TOO_LARGE: Final = "x" * (2**20 + 1)
 SHARED_QUEUE: Final = Queue[int]()
 
@@ -50,10 +52,12 @@ class Shop:
     """The deployed release, and by run id what has happened outside of effactor."""
 
     release: Release = "earlier"
+    place: Place = "alone"
     books: defaultdict[str, list[str]] = field(default_factory=lambda: defaultdict(list))
     attempts: Counter[str] = field(default_factory=Counter[str])
 
-    def reset(self) -> None:
+    def reset(self, place: Place = "alone") -> None:
+        self.place = place
         self.release = "earlier"
         self.books.clear()
         self.attempts.clear()
@@ -91,6 +95,27 @@ async def call_carrier(run: str) -> None:
 async def call_scanner(run: str) -> None:
     """The test lets the worker die in this step."""
     await call_carrier(run)
+
+
+def leave(run: str) -> None:
+    """From an `async def`, that would be an exception like any other."""
+    SHOP.attempts[run] += 1
+    if is_broken():
+        raise GeneratorExit
+
+
+async def await_suspended_run(run: str) -> None:
+    SHOP.attempts[run] += 1
+    if is_broken():
+        raise RunSuspended("of another Durable")
+
+
+class SoldOutError(Exception):
+    """The release "broken" lacks this class."""
+
+
+async def reserve() -> None:
+    raise SoldOutError
 
 
 async def get_receipt(run: str) -> object:
@@ -214,6 +239,31 @@ def raised_again(run: str) -> Do[None]:
             raise
 
 
+@program
+def packing_in_finally(run: str) -> Do[None]:
+    try:
+        yield from free_call(pack, run)
+    finally:
+        yield from free_call(pack, run)
+
+
+@program
+def erratic_bug(run: str) -> Do[None]:
+    yield from free_call(pack, run)
+    SHOP.attempts[run] += 1
+    if is_broken() and SHOP.attempts[run] % 2:
+        raise KeyError("only outside of the copy")
+
+
+@program
+def erratic(run: str) -> Do[None]:
+    """Only a replay of a copy can tell whether this block catches the exception."""
+    try:
+        yield from erratic_bug(run).ensure(free_call(pack, run))
+    except KeyError:
+        yield from free_call(pack, run)
+
+
 def two_steps_in_retry(run: str) -> AnyProgram:
     first = free_call(pack, run)
     second = free_call(pack, run)
@@ -281,9 +331,9 @@ _STEP: Final = "A step has raised"
 _CODE: Final = "The workflow's own code"
 _CLEANUP_CODE: Final = "A cleanup's own code"
 _NO_OUTCOME: Final = "A step's outcome"
-_NO_OUTCOME_IN_CLEANUP: Final = "The same in a cleanup or a tell;"
+_NO_OUTCOME_IN_CLEANUP: Final = "The same in a cleanup, a tell or `uninterruptible`;"
 _NO_STATE: Final = "A step cannot load"
-_NO_STATE_IN_CLEANUP: Final = "The same in a cleanup or a tell."
+_NO_STATE_IN_CLEANUP: Final = "The same in a cleanup, a tell or `uninterruptible`."
 _MISFIT: Final = "The code does not fit"
 _END: Final = "The run's result"
 _LIMITS: Final = "The run starts more"
@@ -300,6 +350,9 @@ CAUSES: Final[dict[str, Cause]] = {
     "bug": Cause(_CODE, "KeyError", bug),
     "raised-again": Cause(_CODE, "has caught that", raised_again),
     "steps-in-retry": Cause(_CODE, "a retry repeats one step", two_steps_in_retry),
+    "step-in-finally": Cause(
+        _CODE, "finally", lambda run: packing_in_finally(run) if is_broken() else nothing(run)
+    ),
     "large-child": Cause(_CODE, "1 MiB", lambda _: free_run(large_call())),
     "large-start": Cause(_CODE, "1 MiB", lambda _: free_start(large_call())),
     "unstorable-child": Cause(
@@ -307,9 +360,9 @@ CAUSES: Final[dict[str, Cause]] = {
     ),
     "unlisted-child": Cause(_CODE, _UNLISTED, lambda _: free_run(unlisted())),
     "unlisted-start": Cause(_CODE, _UNLISTED, lambda _: free_start(unlisted())),
-    "cleanup-step": Cause("A step of a cleanup", "no carrier", refunding=raising_step),
+    "cleanup-step": Cause("A step of a cleanup has", "no carrier", refunding=raising_step),
     "cleanup-failure": Cause(
-        "A step of a cleanup",
+        "A step of a cleanup has",
         "no carrier",
         refunding=lambda run: raising_step(run).refine(ConnectionError),
     ),
@@ -329,6 +382,11 @@ CAUSES: Final[dict[str, Cause]] = {
     "cleanup-unstorable": Cause(
         _NO_OUTCOME_IN_CLEANUP, "in a cleanup, the step", refunding=unstorable_step
     ),
+    "uninterruptible": Cause(
+        _NO_OUTCOME_IN_CLEANUP,
+        "has had its effect",
+        lambda run: unstorable_step(run).uninterruptible(),
+    ),
     "tell-no-actor": Cause(
         _NO_OUTCOME_IN_CLEANUP, "actors=", lambda run: free_tell(virtual(Depot, run), run)
     ),
@@ -344,6 +402,11 @@ CAUSES: Final[dict[str, Cause]] = {
         "cannot be read",
         lambda run: free_call(redeem_voucher, run),
         is_from_earlier=True,
+    ),
+    "generator-exit": Cause(_NO_STATE, "GeneratorExit", lambda run: free_call(leave, run)),
+    "suspended": Cause(_NO_STATE, "RunSuspended", lambda run: free_call(await_suspended_run, run)),
+    "cleanup-generator-exit": Cause(
+        _NO_STATE_IN_CLEANUP, "GeneratorExit", refunding=lambda run: free_call(leave, run)
     ),
     "cleanup-state": Cause(
         _NO_STATE_IN_CLEANUP, "load_state", refunding=unloadable, is_from_earlier=True
@@ -361,6 +424,25 @@ CAUSES: Final[dict[str, Cause]] = {
         lambda _: after_deploy(free_call(issue_voucher), pure(None)),
         is_from_earlier=True,
     ),
+    "removed-exception": Cause(
+        _MISFIT,
+        "SoldOutError",
+        lambda _: after_deploy(free_call(reserve).refine(Exception).exit(), pure(None)),
+        is_from_earlier=True,
+    ),
+    "removed-program": Cause(
+        _MISFIT,
+        "retired_order",
+        lambda _: after_deploy(pure(None), pure(None)),
+        is_from_earlier=True,
+    ),
+    "unusable-signal": Cause(
+        _MISFIT,
+        "Voucher",
+        lambda _: after_deploy(pure(None), pure(None)),
+        is_from_earlier=True,
+    ),
+    "erratic": Cause(_MISFIT, "does not raise the exception", erratic),
     "discarded": Cause(_MISFIT, "does not run it", discarding),
     "shared-queue": Cause(
         _MISFIT, "cannot share", lambda _: (SHARED_QUEUE if is_broken() else Queue[int]()).put(1)
@@ -377,6 +459,19 @@ CAUSES: Final[dict[str, Cause]] = {
         raising_step,
         is_from_earlier=True,
         engine="sql",
+    ),
+    "cleanup-crashes": Cause(
+        "A step of a cleanup keeps crashing its worker, on SQL",
+        "has ended 10 times",
+        refunding=raising_step,
+        is_from_earlier=True,
+        engine="sql",
+    ),
+    "cleanup-losses": Cause(
+        "The same on Temporal",
+        "lost 5 times",
+        refunding=lambda run: free_call(call_scanner, run),
+        engine="temporal",
     ),
     "losses": Cause(
         _CRASHES, "lost 5 times", lambda run: free_call(call_scanner, run), engine="temporal"
@@ -401,7 +496,33 @@ def refund(name: str, run: str) -> Do[None, Any, Any]:
 
 
 @program
+def beside_healthy_fork(selling: AnyProgram) -> Do[None, Any, Any]:
+    healthy = yield from free_call(asyncio.sleep, 99 * DAY).fork()
+    seller = yield from selling.fork()
+    yield from seller.join()
+    yield from healthy.interrupt()
+
+
+@program
 def order(name: str, run: str) -> Do[Any, Any, Any]:
-    yield from sell(name, run).on_error(refund(name, run))
+    selling = sell(name, run).on_error(refund(name, run))
+    if SHOP.place == "round":
+        yield from free_signal("job")
+    yield from (beside_healthy_fork(selling) if SHOP.place == "fork" else selling)
     result = CAUSES[name].result
     return None if result is None else result()
+
+
+@program
+def retired_order(name: str, run: str) -> Do[Any, Any, Any]:
+    """The release "broken" does not list this program."""
+    return (yield from order(name, run))
+
+
+def call_of(name: str, run: str) -> AnyProgram:
+    return (retired_order if name == "removed-program" else order)(name, run)
+
+
+@program
+def parent(name: str, run: str) -> Do[Any, Any, Any]:
+    return (yield from free_run(call_of(name, run), id=run))

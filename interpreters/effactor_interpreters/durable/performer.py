@@ -137,6 +137,7 @@ class Performer:
             raise asyncio.CancelledError
         trace = continued_with_links(self._system.carrier, step.trace)
         work = KeyedWork(step.key, self._values.digest, checkpoints)
+        task = asyncio.current_task()
         try:
             with KeyScope(work).entered(), using_values(trace):
                 outcome = await self._run(step)
@@ -152,6 +153,13 @@ class Performer:
             # `StepCheckpoints` raised this `CancelledError` to abort the step. Raise the real
             # reason instead.
             raise checkpoints.error from None
+        except GeneratorExit:
+            # Either Python is closing this coroutine, or the user's step has raised
+            # `GeneratorExit`. Only in the second case are we running in the step's own task.
+            if task is None or task is not asyncio.current_task(task.get_loop()):
+                raise
+            reason = f"the step `{step.text}` has raised GeneratorExit; raise another exception"
+            raise StepStuck(reason) from None
         finally:
             checkpoints.has_ended = True
             # The shutdown has timed out, and the step's thread may still be running. Wait for the

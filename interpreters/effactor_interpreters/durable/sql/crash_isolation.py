@@ -35,7 +35,7 @@ SUSPECT_CRASHES: Final = 3
 MAX_ATTRIBUTED_CRASHES: Final = 7
 KILLS_ITS_PROCESS: Final = (
     f"its process has ended {SUSPECT_CRASHES + MAX_ATTRIBUTED_CRASHES} times without progress "
-    "of this run, which may be the cause; fix that, then resume the run, or terminate it"
+    "of this run, which may be the cause; fix that, then resume the run, or cancel or terminate it"
 )
 
 # The runs that most likely caused the crashes are split into at most this many groups.

@@ -291,7 +291,7 @@ class Decider:
             raise machine.stuck_at(
                 step,
                 f"its worker was lost {_MAX_LOSSES} times during the step `{step.text}`, which may "
-                "be the cause; fix that, then resume the run, or terminate it",
+                "be the cause; fix that, then resume the run, or cancel or terminate it",
                 is_resumable=True,
             )
 
