@@ -43,12 +43,15 @@ from waiting import until
 from effactor import Do, free_call, free_run, free_signal, program, pure
 from effactor.errors import RunStuck, Unencodable
 from effactor.programs import Again
+from effactor_interpreters.durable.damage import StoredDifference
+from effactor_interpreters.durable.held_exceptions import CodeMismatch
 from effactor_interpreters.durable.pages.actions import read_previews
 from effactor_interpreters.durable.pages.one_run import read_record
 from effactor_interpreters.durable.programs import Programs
 from effactor_interpreters.durable.run_steps import PermitStep
 from effactor_interpreters.durable.sql.crash_isolation import MAX_ATTRIBUTED_CRASHES
 from effactor_interpreters.durable.sql.engine import SqlEngine
+from effactor_interpreters.durable.sql.run_ownership import _with_mismatch
 from effactor_interpreters.durable.steps import DurableStep, origin_of
 from effactor_interpreters.storage.transactions import execute
 from effactor_interpreters.storage.values import Values
@@ -359,6 +362,13 @@ def test_each_verb_does_so_on_temporal(
     monkeypatch.setattr(worker, "LARGEST_PAYLOAD", 8_000)
     engine = Engine(temporal_server.url_in_new_namespace(), {"store": tmp_path / "shop.db"})
     asyncio.run(check_cells(engine, names))
+
+
+@pytest.mark.parametrize(("living", "verbs"), [({"old", "new"}, "cancel"), ({"new"}, "")])
+def test_a_verb_acts_as_long_as_one_worker_would_obey_it(living: set[str], verbs: str) -> None:
+    at_step = StoredDifference(misfit="no outcome", misfit_by="old", verbs="cancel")
+    stored = _with_mismatch(at_step.dumps(), CodeMismatch("r", "does not fit"), "new", living)
+    assert stored.verbs == verbs
 
 
 def import_late_error() -> Any:
