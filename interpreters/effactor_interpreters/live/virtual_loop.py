@@ -30,6 +30,10 @@ _ASYNCIO: Final = PrivateNames(
 _RESOLUTION: Final = 1e-6  # seconds, as in a `datetime`
 
 
+def _resolution_at(clock: float) -> float:
+    return max(_RESOLUTION, math.ulp(clock))
+
+
 @final
 class _Selector(selectors.DefaultSelector):
     """Keeps the clock. The loop is idle when it asks its selector to wait.
@@ -51,6 +55,11 @@ class _Selector(selectors.DefaultSelector):
     @override
     def select(self, timeout: float | None = None) -> list[tuple[selectors.SelectorKey, int]]:
         if timeout == 0:
+            return super().select(0)
+        if timeout is not None and timeout <= 2 * _resolution_at(self.clock):
+            # asyncio may fire this timer although the clock has not reached it, so the loop is not
+            # idle. Such a gap is a rounding error of a skip, and we close it.
+            self.clock += timeout
             return super().select(0)
         if self.waits_for_real or (self.passes_time and self.idle is None):
             events = super().select(timeout)
@@ -108,7 +117,7 @@ class VirtualLoop(asyncio.SelectorEventLoop):
     def skip(self, seconds: float) -> None:
         """Move the clock forward."""
         self._virtual.clock += seconds
-        self._clock_resolution = max(_RESOLUTION, math.ulp(self.time()))
+        self._clock_resolution = _resolution_at(self.time())
 
     async def until_idle(self) -> None:
         """Wait until the loop has nothing to do, or until `wake`. One task may wait at a time."""
