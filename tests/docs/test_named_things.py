@@ -45,36 +45,38 @@ EXCEPTIONS: Final = {
     "the user's code, in an example": """
         Account.balance Agent3 Box ClassName Get Look Payments.charge Shop.charge
         Transfer.account_id Transfer.cents balance billing.Cards.charge billing.charge charge
-        checkout pay1 pay2 self.balance shop.Order shop.Shop.serve shop.carts.Cart steps.extend
-        stock table.column wallet.balance
+        checkout docs league_team pay1 pay2 self.balance shop.Order shop.Shop.serve shop.carts.Cart
+        steps.extend stock table.column team_id teams test_settings.py wallet.balance
     """,
     "of a library that this test cannot import": """
         Agent.run AsyncToSync.executors AwareDatetime BuildContext.is_final Consumer.position
-        DoesNotExist Engine.raw_connection HTTPStatusError.response HttpUrl INSTALLED_APPS
-        Meter.create_observable_gauge NoArgsIsHelpError Producer.close PydanticSerializationError
-        QuerySet RayActorError RootModel TestCase _HASH_CACHE_FIELD _bind_params_regex
-        _class_setstate _deliver_cancellation _django_db_helper _do_commit
-        _lookup_module_and_qualname _make_skeleton_class _serialize_secret _usage_attribution aget
-        aiterator any_causes_overload_ambiguity assume async_to_sync asyncpg.create_pool attr.ib
-        autospec close_old_connections config.cache construct_yaml_int control.py core.py
-        done_reason dual_schema_id_deserializer force_authenticate found.captured_kwargs
-        item._excinfo item.setup lib mail.outbox message_history model_construct num_gpus
-        numpy.float64 orDie parametrize pgcode process_view ray.init ray.shutdown rename
-        reproduce_failure request.auser request.node reset_isolation_level resources run_sync
-        runtime_env session.begin sqlite_sequence stale_possible_simple_keys start_blocking_portal
-        stop_reason try_issubclass
+        DoesNotExist Engine.raw_connection Flask.__call__ HTTPStatusError.response HttpUrl
+        INSTALLED_APPS Meter.create_observable_gauge MoreQuietAction NoArgsIsHelpError
+        Producer.close PydanticSerializationError QuerySet RayActorError RootModel TestCase
+        _HASH_CACHE_FIELD _bind_params_regex _class_setstate _deliver_cancellation _django_db_helper
+        _do_commit _get_module_attributes _lookup_module_and_qualname _make_skeleton_class
+        _serialize_secret _usage_attribution aget aiterator any_causes_overload_ambiguity
+        assertNumQueries assume async_to_sync asyncpg.connect attr.ib autospec close_old_connections
+        config.cache construct_yaml_int control.py core.py done_reason dual_schema_id_deserializer
+        force_authenticate found.captured_kwargs gettext_lazy item._excinfo item.setup lib
+        mail.outbox message_history model_construct num_gpus numpy.float64 orDie parametrize pgcode
+        process_view ray.init ray.shutdown rename reproduce_failure request.auser request.node
+        reset_isolation_level resources reverse_lazy robust run_sync runtime_env session.begin
+        sqlite_sequence stale_possible_simple_keys start_blocking_portal stop_reason try_issubclass
+        wsgi_app
     """,
     "in the upstream source to which a comment links": """
-        HasAnyType SET_LOCKTAG_INT64 Struct_vectorcall _isOverlappingOverload exit_actor py_new
-        pysqlite_connection_init_impl setup_profile sqlite3BeginTransaction transformUnionSubtype
-        visit_callable_type
+        HasAnyType SET_LOCKTAG_INT64 Struct_vectorcall _isOverlappingOverload _load_unlocked
+        _run_once exit_actor preprocess_limit py_new pysqlite_connection_init_impl setup_profile
+        simplify_EXISTS_query sqlite3BeginTransaction transformUnionSubtype visit_callable_type
     """,
     "of Python or `returns`, outside the scopes above": """
         Condition._waiters Condition.acquire ContainerN ContainerN.left_identity_law Fold.collect
-        RLock._acquire_restore RLock.acquire RLock.locked _Framer.write_large_bytes
-        _GatheringFuture._children _MockIter.obj __missing__ _convert_future_exc _ensure_future
-        asyncio.Lock._locked check_all_laws chmod datetime.min object_hook pointfree result_to_maybe
-        set_trace_callback subgroup sys.monitoring
+        HTTPError Popen.returncode RLock._acquire_restore RLock.acquire RLock.locked StringIO
+        _Framer.write_large_bytes _GatheringFuture._children _MockIter.obj __missing__
+        _convert_future_exc _ensure_future asyncio.Lock._locked check_all_laws chmod
+        datetime.fromtimestamp datetime.min object_hook pointfree result_to_maybe set_trace_callback
+        subgroup sys.monitoring
     """,
     "an attribute of a span, whose prefix the code adds": """
         effactor.attempt effactor.run effactor.seconds_waited effactor.sender effactor.step
@@ -82,11 +84,11 @@ EXCEPTIONS: Final = {
     "no name in Python": """
         COPY DataclassInfo_post_decode Date LogAppendTime NO_COLOR PR_SET_PDEATHSIG
         Py_TPFLAGS_IMMUTABLETYPE api.example.com application_id assert_same_process c_headers_to_py
-        cfl_exception_fetch classid coalesce deadlock_detected deadlock_timeout effactor_rounds
-        effactor_runs effactor_runs_queued manage.py maxEdges maxTextSize nextval objid objsubid p2
-        pg_locks proc rd_kafka_ListOffsets_response_merge rd_kafka_txn_require_states0
-        reportInvalidTypeVarUse rest_for_one search_path to_regclass traceparent
-        validateOffsetCommit yes
+        cfl_exception_fetch classid coalesce deadlock_detected deadlock_timeout
+        effactor_inbox_internal effactor_rounds effactor_runs effactor_runs_queued manage.py
+        maxEdges maxTextSize nextval objid objsubid p2 pg_locks proc
+        rd_kafka_ListOffsets_response_merge rd_kafka_txn_require_states0 reportInvalidTypeVarUse
+        rest_for_one search_path to_regclass traceparent validateOffsetCommit yes
     """,
 }
 """Names that are not in the library's code, by the reason why a text may use them."""
