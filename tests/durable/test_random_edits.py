@@ -5,8 +5,9 @@ from __future__ import annotations
 import asyncio
 from collections import Counter
 from contextlib import suppress
+from dataclasses import replace
 from functools import partial
-from typing import NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 import pytest
 from effort import scaled
@@ -27,10 +28,62 @@ from random_workflows import (
 from effactor.errors import RunStuck
 from effactor.interpreters import Durable, simulate
 
+if TYPE_CHECKING:
+    from effactor import Do
+
 pytestmark = pytest.mark.search
 
 DEPLOY_TIMES = st.integers(0, 12).map(lambda seconds: seconds + 0.25)
 ENOUGH_SIGNALS = 40
+
+
+class WatchedOutside(Outside):
+    """A world that also sees which parts of the workflow have begun, and which have returned."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._begun: list[Node] = []
+        self._returned: set[Node] = set()
+
+    def part(self, node: Node, given: str) -> Do[str, Any]:
+        self._begun.append(node)
+        result = yield from super().part(node, given)
+        self._returned.add(node)
+        return result
+
+    def unwound(self) -> list[Node]:
+        """Return each `ensure` whose body has raised, and has thereby started the cleanup."""
+        ensures = [node for node in self._begun if node.kind == "ensure"]
+        cleaning = [node for node in ensures if node.parts[1] in self._begun]
+        return [node for node in cleaning if node.parts[0] not in self._returned]
+
+    def has_passed_point(self, node: Node) -> bool:
+        """Return whether *node* has started a step, a wait, a fork, a timeout or an `ensure`."""
+        if node.kind in {"sequence", "saga", "log", "raise"}:
+            return any(map(self.has_passed_point, node.parts))
+        return node in self._begun
+
+
+def with_stored_bugs(new: Node, before: WatchedOutside) -> Node:
+    """Return the new code, with the old body in each `ensure` that was unwound before the deploy.
+
+    A bug that has started a cleanup is stored, and fixed code raises it at the same point: see
+    "A bug starts a cleanup" in docs/reference/durable-guarantees.md.
+    """
+    edited = replace(new, parts=tuple(with_stored_bugs(part, before) for part in new.parts))
+    if new.kind != "ensure":
+        return edited
+    for old in before.unwound():
+        body, cleanup = old.parts
+        # An edit may have changed the label. Then we know the `ensure` by its cleanup.
+        if new.label != old.label and cleanup not in new.parts:
+            continue
+        # A bug's place is counted in points, so it moves with the points that come before it.
+        is_swapped = new.parts[0] == cleanup or new.parts[1] == body
+        if is_swapped and before.has_passed_point(body):
+            return edited
+        return replace(edited, parts=(body, edited.parts[1]))
+    return edited
 
 
 async def finish(durable: Durable) -> object:
@@ -42,13 +95,14 @@ async def finish(durable: Durable) -> object:
 
 async def deploy(old: Node, new: Node, at: float) -> str:
     """Deploy under a run; check it against the new code without a replay; return its fate."""
-    outside = Outside()
+    outside = WatchedOutside()
     main = as_main(outside.program(old))
     async with process(main) as durable:
         await durable.start(main(), id="r")
         await asyncio.sleep(at)
         if (await durable.status("r")).state != "running":
             return "ended before"
+        reference = with_stored_bugs(new, outside)
     calls_before = outside.calls
     main = as_main(outside.program(new))
     async with outsider(main) as other:
@@ -63,7 +117,7 @@ async def deploy(old: Node, new: Node, at: float) -> str:
     assert named == {}
 
     fresh = Outside()
-    main = as_main(fresh.program(new))
+    main = as_main(fresh.program(reference))
     async with process(main, path="fresh.db") as durable:
         await durable.start(main(), id="r")
         assert result == await finish(durable)
@@ -78,9 +132,7 @@ def fate_of(old: Node, new: Node, at: float) -> str:
     ended = simulate(scenario, jitter=0, max_delay=0)
     if ended.error is not None:
         raise ended.error
-    fate = str(ended.value)
-    event(fate)
-    return fate
+    return str(ended.value)
 
 
 @settings(max_examples=scaled(60), deadline=None)
@@ -91,13 +143,41 @@ def test_after_any_edit_a_run_is_right_or_stuck_and_named_by_check(
     new = data.draw(edits_of(old, CHANGES))
     if data.draw(st.booleans()):
         new = data.draw(edits_of(new, CHANGES + TUNINGS))
-    fate_of(old, new, at)
+    event(fate_of(old, new, at))
+
+
+BUG = Node("raise", "bug")
+
+
+@pytest.mark.parametrize(
+    "edited",
+    [Node("log"), Node("sequence", parts=(Node("step", "inserted"), BUG))],
+    ids=["bug removed", "step inserted before the bug"],
+)
+@pytest.mark.parametrize("at", [0.25, 1.25], ids=["before the bug", "during the cleanup"])
+def test_an_edit_of_a_bug_counts_only_until_the_bug_starts_a_cleanup(
+    edited: Node, at: float
+) -> None:
+    def workflow(body: Node) -> Node:
+        guarded = Node("ensure", "guarded", parts=(body, Node("step", "cleanup")))
+        return Node("sequence", parts=(Node("step", "first"), guarded, Node("step", "last")))
+
+    assert fate_of(workflow(BUG), workflow(edited), at) == "right"
+
+
+def test_a_stored_bug_is_not_raised_in_a_cleanup_that_has_become_the_body() -> None:
+    body = Node("ensure", "inner", parts=(BUG, Node("log")))
+    cleanup = Node("step", "cleanup")
+    old = Node("ensure", "outer", parts=(body, cleanup))
+    assert fate_of(old, replace(old, parts=(cleanup, body)), 0.25) == "right"
 
 
 @settings(max_examples=scaled(30), deadline=None)
 @given(steady_workflows() | looping_workflows(has_equal_branches=False), DEPLOY_TIMES, st.data())
 def test_after_a_tuning_a_run_continues(old: Node, at: float, data: st.DataObject) -> None:
-    assert fate_of(old, data.draw(edits_of(old, TUNINGS)), at) != "stuck"
+    fate = fate_of(old, data.draw(edits_of(old, TUNINGS)), at)
+    event(fate)
+    assert fate != "stuck"
 
 
 class Deployment(NamedTuple):
