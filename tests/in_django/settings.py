@@ -18,3 +18,5 @@ ROOT_URLCONF = "shop.views"
 ALLOWED_HOSTS = ["*"]
 SECRET_KEY = "of a test"  # noqa: S105
 USE_TZ = True
+# Django 6.1 warns of a mail without this setting, and earlier releases ignore it.
+MAILERS = {"default": {"BACKEND": "django.core.mail.backends.locmem.EmailBackend"}}
