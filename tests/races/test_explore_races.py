@@ -22,7 +22,7 @@ from typing import Any, NamedTuple
 import pytest
 import redis
 
-from effactor import Actor, ActorRef, Do, free_ask, program
+from effactor import Actor, ActorRef, Do, free_ask, free_tell, program
 from effactor.errors import NotComparable, RaceFound
 from effactor.interpreters import Simulation, Verdict, explore_races
 
@@ -77,6 +77,25 @@ def test_a_failure_is_shrunk_replays_and_has_a_page() -> None:
     assert f'explore_races(..., token="{failure.token}")' in str(failure)
     assert race_of(race_on_stock(buy(), buy(), token=failure.token)).kind == "data"
     assert "The nearest run that passes" in failure.html()
+
+
+@program
+def buy_without_waiting() -> Do[str, Any]:
+    if (yield from free_ask(STOCK, "count")) == 0:
+        return "too late"
+    yield from free_tell(STOCK, "take")
+    return "bought"
+
+
+@pytest.mark.parametrize("buyer", [buy, buy_without_waiting])
+def test_a_race_of_programs_in_the_default_order_has_its_cause(buyer: Callable[[], Any]) -> None:
+    failure = race_on_stock(buyer(), buyer()).failure
+    assert failure is not None
+    assert not failure.deviations
+    name = buyer.__name__
+    cause = f"'count' from {name}#2 came between 'count' and 'take' from {name}#1"
+    assert f"  cause:   {cause}\n" in failure.explain(200)
+    assert race_on_stock(buyer(), buyer(), token=failure.passing_token).ok
 
 
 def test_operations_of_one_message_pass() -> None:

@@ -184,8 +184,12 @@ def _explain_at_depth(
     tracker = original.tracker
     workflows = {point.workflow for point in tracker.points}
     if len(workflows) * original.run.steps <= _MAX_RUN_SIZE:
-        orders = (tuple(tracker.order_of_effects(by_first=each)) for each in (False, True))
-        for order in dict.fromkeys(orders):
+        orders = (
+            tracker.order_of_effects(),
+            tracker.order_of_effects(by_first=True),
+            tracker.order_of_events(),
+        )
+        for order in dict.fromkeys(map(tuple, orders)):
             experiments = _Experiments(original, order, run)
             if experiments.repeats_failure:
                 return experiments.explain()

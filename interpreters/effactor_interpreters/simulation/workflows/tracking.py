@@ -251,6 +251,17 @@ class WorkflowTracker:
                 if by_first:
                     placed.add(step.point)
             order[step.point] = None
+        return self._with_pending(order)
+
+    def order_of_events(self) -> list[YieldPoint]:
+        """Return the yield points as they happened, and then those that were still to come.
+
+        A message takes its place in the mailbox when it is sent, but the trace shows it only when
+        it arrives. So `order_of_effects` can put its sender too late, which this order does not.
+        """
+        return self._with_pending(dict.fromkeys(step.point for step in self.steps))
+
+    def _with_pending(self, order: Iterable[YieldPoint]) -> list[YieldPoint]:
         pending = [each.point for each in self._pending.values() if not each.is_optional]
         return [*order, *filter(None, pending)]
 
