@@ -72,6 +72,8 @@ def _like_autocommit_on(connection: Wrapper) -> Generator[None]:
     with ExitStack() as stack:  # it calls these back in reverse order
         if connection.vendor == "postgresql":
             stack.enter_context(connection.execute_wrapper(_execute_in_savepoint))
+        # After a failed write, Django refuses each query until this flag is cleared. The step may
+        # set it, and so may its callbacks, so we clear it both before and after them.
         stack.callback(connection.set_rollback, False)  # noqa: FBT003
         stack.callback(run_commit_callbacks, connection, earlier)
         stack.callback(connection.set_rollback, False)  # noqa: FBT003
