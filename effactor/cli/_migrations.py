@@ -2,17 +2,17 @@
 
 from __future__ import annotations
 
-from textwrap import dedent
-
 import click
 
 from effactor.cli._console import WrongInput, document
 from effactor_interpreters.durable.transactions.records import COLUMNS, TABLE
-from effactor_interpreters.storage.postgres_migrations import script_for_any_store
+from effactor_interpreters.storage.postgres_migrations import (
+    script_for_any_store,
+    script_to_create_table,
+)
 from effactor_interpreters.storage.postgres_schema import (
     DEFAULT_SCHEMA,
     SCHEMA_NAME,
-    create_table_sql,
 )
 from effactor_interpreters.storage.schema import this_release
 
@@ -37,7 +37,6 @@ def migrations(schema: str) -> None:
             "--schema must be a name of up to 63 letters, digits, underscores and hyphens, such as "
             "billing_runs"
         )
-    records_table = dedent(create_table_sql(schema, TABLE, COLUMNS)).strip()
     lines = [
         f"-- The tables of {this_release()}. Do not run this script inside a transaction.",
         "-- Afterwards, give the role of your service its rights:",
@@ -46,6 +45,6 @@ def migrations(schema: str) -> None:
         "",
         script_for_any_store(schema),
         "-- The records of @transaction steps.",
-        f"{records_table};",
+        script_to_create_table(schema, TABLE, COLUMNS).rstrip(),
     ]
     document("\n".join(lines))

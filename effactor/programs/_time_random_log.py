@@ -126,6 +126,9 @@ def free_now() -> Program[datetime]:
 def free_random() -> Program[float]:
     """Return a random number.
 
+    It is no source of secrets: it has only 53 bits, and outside of a durable run, its results
+    reveal its later results. Use `free_uuid` for a value that nobody may guess.
+
     Returns:
         A program that returns a float of at least 0 and below 1. In the simulator it depends on the
         seed.
@@ -135,6 +138,12 @@ def free_random() -> Program[float]:
 
 def free_uuid() -> Program[uuid.UUID]:
     """Return a random UUID (version 4).
+
+    Outside of a simulation and a dry run, it cannot be predicted. In a durable run it follows from
+    a secret of that run, which only those can read who can read the store.
+
+    The UUID itself is displayed like any other value: the status of a run shows it if it is the
+    name of a signal. So an endpoint that takes an approval must still check its caller.
 
     Returns:
         A program that returns it. In the simulator it depends on the seed.

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import json
+import re
 from base64 import b64decode, b64encode
 from contextlib import suppress
 from dataclasses import dataclass, field
@@ -213,6 +214,7 @@ async def test_with_a_codec_no_argument_result_step_or_failure_is_plain(shop: En
             await durable.result(shop.id)
         assert HIDDEN in (await durable.status(shop.id)).reason
     stored = await all_that_temporal_has(client, shop.id)
+    assert not re.search(rb"\b[0-9a-f]{8}-[0-9a-f]{32}\b", stored)  # the run's seed
 
     @program
     def secretive(text: str) -> Do[None]:

@@ -8,15 +8,15 @@ import signal
 import sqlite3
 import subprocess
 import sys
-from contextlib import asynccontextmanager, closing, contextmanager
+from contextlib import asynccontextmanager, closing
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
-from unittest.mock import patch
 
 import pytest
 from click.testing import CliRunner
 from kafka_servers import new_name
+from later_migrations import later_release
 from lives import outsider, process
 from persistent_counter import Counter
 from pgbouncer_node import behind_pgbouncer
@@ -29,14 +29,14 @@ from effactor.cli._migrations import migrations
 from effactor.coordination import Limit
 from effactor.errors import StoreFailed
 from effactor.programs import checkpoint, free_progress
-from effactor_interpreters.storage import postgres_migrations, postgres_schema, schema
+from effactor_interpreters.storage import postgres_migrations, schema
 from effactor_interpreters.storage.postgres import PostgresDatabase
 from effactor_interpreters.storage.sqlite import SqliteDatabase
 from effactor_interpreters.storage.sqlite_files import FileConnection
 from effactor_interpreters.storage.transactions import execute, for_sqlite
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncGenerator, Generator
+    from collections.abc import AsyncGenerator
 
     from effactor.interpreters import Durable
     from effactor_interpreters.storage.database import Database
@@ -52,25 +52,6 @@ TABLE = "CREATE TABLE effactor_notes (note text {BYTEWISE} PRIMARY KEY) {WITHOUT
 USES_ALL = "SELECT color, weight, note FROM effactor_runs, effactor_events, effactor_notes"
 SLEEPERS = "FROM pg_stat_activity WHERE wait_event = 'PgSleep' AND datname = current_database()"
 PACKERS = Limit("packers", 2)
-
-
-def forget_migrations() -> None:
-    schema.all_changes.cache_clear()
-    postgres_schema.in_schema.cache_clear()
-    postgres_schema._table_names.cache_clear()  # pyright: ignore[reportPrivateUsage]
-
-
-@contextmanager
-def later_release(*texts: str) -> Generator[None]:
-    files = schema.migration_files()
-    for text in texts:
-        files[f"{len(files) + 1:04}_later.sql"] = text
-    forget_migrations()
-    try:
-        with patch.object(schema, "migration_files", return_value=files):
-            yield
-    finally:
-        forget_migrations()
 
 
 @pytest.fixture(params=["sqlite", pytest.param("postgres", marks=pytest.mark.process)])

@@ -17,6 +17,7 @@ One run, without I/O:
 * `formats`: which releases of effactor can read a run; `RunTooNew`
 * `requests`: what each operation does in a run, and which operations are refused; how a step's key
   is built; time, random numbers, UUIDs and `free_patched`
+* `seeds`: the public label and the secret of a run, and how a child or the next round gets its own
 * `positions`: how steps and branches are numbered, and which operations get no number
 * `steps`: defines which operations are steps, and compares steps by name and arguments
 * `journal_comparison`: whether changed code still matches the journal, or the run is stuck

@@ -16,6 +16,7 @@ from effactor._internal.quoting import class_of, quoted
 from effactor.programs._program import Block
 from effactor.programs._structure import function_name, is_program, require_program
 from effactor.topics._errors import Unencodable
+from effactor_interpreters.durable.seeds import first_seed
 from effactor_interpreters.storage.django_databases import has_django_app, unless_django_app
 from effactor_interpreters.storage.values.vocabulary import MAX_BYTES
 
@@ -24,6 +25,7 @@ if TYPE_CHECKING:
 
     from effactor.coordination._handle import CoordinationHandle
     from effactor.programs._program import Program
+    from effactor_interpreters.runtime.state.world import World
     from effactor_interpreters.storage.values import Values
 
 
@@ -132,6 +134,12 @@ class Programs:
     def check_has(self, where: str, program: object) -> None:
         """Raise unless *program* is a call of one of the registered programs."""
         self._signature_of(where, program)
+
+    def first_call(
+        self, where: str, program: object, world: World, trace: dict[str, str] | None
+    ) -> ProgramCall:
+        """Check and encode the call of a run that no workflow starts, with a new seed."""
+        return self.call_of(where, program, first_seed(world), trace)
 
     def call_of(
         self,

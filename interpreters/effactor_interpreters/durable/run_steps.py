@@ -48,7 +48,6 @@ removes its tickets from all queues, and notifies its parent.
 
 from __future__ import annotations
 
-from hashlib import blake2b
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast, final
 
 from typing_extensions import override
@@ -63,6 +62,7 @@ from effactor.topics._errors import Unencodable
 from effactor_interpreters.durable.child_ids import default_id
 from effactor_interpreters.durable.events import CHILD_VERB, EXIT_SIGNAL, PERMIT_SIGNAL, PERMIT_STEP
 from effactor_interpreters.durable.performer import StepOutcome
+from effactor_interpreters.durable.seeds import seed_of_child
 from effactor_interpreters.durable.step_errors import StepStuck
 from effactor_interpreters.durable.steps import Identity, identify_program
 from effactor_interpreters.durable.traces import trace_of_child
@@ -83,8 +83,6 @@ TAKE_PERMIT: Final = f"{PERMIT_STEP}take "
 
 RETURN_PERMIT: Final = f"{PERMIT_STEP}return "
 """The prefix of a `ReturnPermit` step's name in the journal."""
-
-_SEED_BYTES: Final = 16
 
 # ------------------------------------------------------------ steps that the engine performs
 
@@ -212,7 +210,8 @@ def check_start(start: StartRun, stored: JournalEntry | None, programs: Programs
     if stored is not None and _is_entry_of(start, stored, programs.values):
         return
     try:
-        _encoded_call(start, programs, key="", trace={})
+        # This call is not stored. Its seed only needs the real length, for the limit on the size.
+        _encoded_call(start, programs, seed_of_child("", ""), trace={})
     except Unencodable:
         raise
     except (TypeError, ValueError) as error:
@@ -230,10 +229,9 @@ def _is_entry_of(start: StartRun, entry: JournalEntry, values: Values) -> bool:
 
 
 def _encoded_call(
-    start: StartRun, programs: Programs, key: str, trace: dict[str, str] | None
+    start: StartRun, programs: Programs, seed: str, trace: dict[str, str] | None
 ) -> ProgramCall:
     where = "free_run" if start.is_awaited else "free_start"
-    seed = blake2b(key.encode(), digest_size=_SEED_BYTES).hexdigest()
     return programs.call_of(where, start.call, seed, trace, is_cleanup=start.is_cleanup)
 
 
@@ -247,8 +245,10 @@ def run_to_start(step: DurableStep, programs: Programs) -> RunToStart:
     """
     start = step.operation
     assert isinstance(start, StartRun)
+    assert step.seed
+    seed = seed_of_child(step.seed, step.key)
     try:
-        call = _encoded_call(start, programs, step.key, trace_of_child(step.trace))
+        call = _encoded_call(start, programs, seed, trace_of_child(step.trace))
     except (TypeError, ValueError) as error:
         raise StepStuck(str(error)) from None
     return RunToStart(start.id or default_id(step.key), call)

@@ -32,7 +32,7 @@ class DurableStep(NamedTuple):
 
     Attributes:
         position: The step's place in the program; see `positions`.
-        key: The idempotency key: the run id, the seed and the position of the first attempt.
+        key: The idempotency key: the run id, the seed's label and the first attempt's position.
         operation: What to perform.
         text: A description for display.
         trace: The tracing headers; empty without tracing.
@@ -40,6 +40,8 @@ class DurableStep(NamedTuple):
         rejected_results: How often the program has retried this call after it had succeeded, for
             example to poll. Each such retry runs the call's checkpoints and transactions again, so
             that it can get a new answer.
+        seed: The seed of the run, from which a child gets its own. It is secret, so it is empty in
+            a Temporal activity, which starts no children.
     """
 
     position: str
@@ -49,6 +51,7 @@ class DurableStep(NamedTuple):
     trace: dict[str, str]
     attempt: int = 1
     rejected_results: int = 0
+    seed: str = ""
 
     def record_name(self, name: str) -> str:
         """Return the name under which this step stores the checkpoint or transaction *name*."""
@@ -67,7 +70,7 @@ def is_call(operation: Any) -> bool:
 
 
 class StepOrigin(NamedTuple):
-    """The run id and the seed prefix that a step's idempotency key contains."""
+    """The run id and the seed's label that a step's idempotency key contains."""
 
     run: str
     seed: str

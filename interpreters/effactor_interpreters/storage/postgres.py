@@ -82,19 +82,26 @@ _POOL_SIZE_OPTION: Final = "pool_size"
 _SCHEMA_OPTION: Final = "schema"
 
 # Query the catalog directly. `to_regclass()` may answer from a cache that was filled before we
-# acquired a lock.
-_FIND_TABLE: Final = "SELECT 1 FROM pg_tables WHERE schemaname = $1 AND tablename = $2"
+# acquired a lock. This statement and `_END_STALLED` run before a migration, perhaps with the rights
+# of an administrator, so they leave no name to `search_path`.
+_FIND_TABLE: Final = """
+    SELECT 1 FROM pg_catalog.pg_tables
+    WHERE schemaname OPERATOR(pg_catalog.=) $1 AND tablename OPERATOR(pg_catalog.=) $2
+"""
 
 # The SQL comment that we put before each statement in our transactions. Other processes use it to
 # recognize an effactor transaction and to read its idle timeout, so that they can terminate the
 # transaction if it stalls.
 _MARK: Final = "/* effactor {milliseconds:.0f} ms */"
 _END_STALLED: Final = r"""
-    SELECT pg_terminate_backend(pid) FROM pg_stat_activity
-    WHERE usename = current_user AND datname = current_database()
-        AND state = 'active' AND wait_event IN ('ClientRead', 'ClientWrite')
-        AND clock_timestamp() - state_change
-            > substring(query FROM '^/\* effactor (\d+ ms) \*/')::interval
+    SELECT pg_catalog.pg_terminate_backend(pid) FROM pg_catalog.pg_stat_activity
+    WHERE usename OPERATOR(pg_catalog.=) current_user
+        AND datname OPERATOR(pg_catalog.=) pg_catalog.current_database()
+        AND state OPERATOR(pg_catalog.=) 'active'
+        AND wait_event OPERATOR(pg_catalog.=) ANY ('{ClientRead,ClientWrite}')
+        AND (pg_catalog.clock_timestamp() OPERATOR(pg_catalog.-) state_change)
+            OPERATOR(pg_catalog.>)
+            pg_catalog.substring(query, '^/\* effactor (\d+ ms) \*/')::pg_catalog.interval
 """
 _CHECKS_PER_IDLE_TIMEOUT: Final = 2
 # The share of the idle timeout after which a transaction may end before a COMMIT reaches it.

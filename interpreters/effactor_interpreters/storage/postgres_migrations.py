@@ -9,6 +9,8 @@ Invariants:
 * A statement is applied only after the one before it, even if psql continues after an error.
 * Other transactions queue behind a statement that waits for its table. So it waits only briefly,
   lets them pass, and tries again.
+* An administrator may run a script, so it resolves names only in `pg_catalog`, and leaves the
+  session's `search_path` as it was. All statements go through `_transaction` for that.
 
 Rejected: one transaction for each migration. It would hold one table while it waits for the next,
 and so deadlock with busy workers, which lock the tables in a different order.
@@ -20,6 +22,7 @@ from textwrap import indent
 from typing import Final
 
 from effactor_interpreters.storage.postgres_schema import (
+    CATALOG_ONLY,
     create_table_sql,
     in_schema,
     migrations_command,
@@ -49,11 +52,35 @@ BEGIN ISOLATION LEVEL READ COMMITTED;
 SET LOCAL statement_timeout = 0;
 SET LOCAL lock_timeout = 0;
 DO $migration$ BEGIN
+    {catalog_only}
     PERFORM pg_advisory_xact_lock(hashtext('effactor migrations of {schema}'));
+{refuse_foreign_code}
 {body}
 END $migration$;
 COMMIT;
 """
+
+# The scripts read and write rows of only these two tables. Code that another role has attached to
+# them would run with our rights, whatever the `search_path`. Triggers, rules, policies, defaults,
+# indexes and statistics all have an automatic dependency on their table, and built-in types have no
+# entry: https://www.postgresql.org/docs/current/catalog-pg-depend.html
+_REFUSE_FOREIGN_CODE: Final = """\
+    IF EXISTS (
+        SELECT FROM pg_class AS class JOIN pg_namespace ON pg_namespace.oid = relnamespace
+        WHERE nspname = '{schema}' AND relname IN ('effactor_format', 'effactor_migrations') AND (
+            relkind <> 'r' OR relchecks > 0 OR relhassubclass OR relispartition OR EXISTS (
+                SELECT FROM pg_depend
+                WHERE refclassid = 'pg_class'::regclass AND refobjid = class.oid AND deptype = 'a'
+                    AND classid NOT IN ('pg_constraint'::regclass, 'pg_publication_rel'::regclass)
+                OR classid = 'pg_class'::regclass AND objid = class.oid
+                    AND refclassid = 'pg_type'::regclass
+            )
+        )
+    ) THEN
+        RAISE 'effactor_format or effactor_migrations in the schema {schema} is not a plain table, '
+            'and could run code with the rights of this role; remove what was added to it, such as '
+            'a trigger, a rule, a default, a check or an index';
+    END IF;"""
 
 _CREATE: Final = """\
     IF EXISTS (SELECT FROM pg_tables WHERE schemaname = '{schema}' AND tablename = '{table}') THEN
@@ -64,12 +91,9 @@ _CREATE: Final = """\
 {statements}"""
 
 _REFUSE_OLD: Final = """\
-DO $$ BEGIN
     IF (SELECT format FROM "{schema}".effactor_format) < {format} THEN
         RAISE 'the store cannot be used: {reason}', (SELECT format FROM "{schema}".effactor_format);
-    END IF;
-END $$;
-"""
+    END IF;"""
 
 # The SQL template that applies a migration. It tries repeatedly to lock the table, usually with a
 # short timeout. Every tenth attempt waits longer than one second, the default `deadlock_timeout`,
@@ -111,6 +135,22 @@ _HAS_CHANGE: Final = (
 )
 
 
+def _transaction(schema: str, body: str) -> str:
+    """Return a script that runs the PL/pgSQL statements *body* in one transaction."""
+    return _TRANSACTION.format(
+        schema=schema,
+        catalog_only=CATALOG_ONLY,
+        refuse_foreign_code=_REFUSE_FOREIGN_CODE.format(schema=schema),
+        body=body,
+    )
+
+
+def script_to_create_table(schema: str, table: str, columns: str) -> str:
+    """Return the script that creates a table which no migration has, unless it exists."""
+    statement = create_table_sql(schema, table, columns).strip()
+    return _transaction(schema, f"    {statement};")
+
+
 def script_to_create(schema: str) -> str:
     """Return the script that creates all tables, unless the store exists."""
     body = _CREATE.format(
@@ -120,7 +160,7 @@ def script_to_create(schema: str) -> str:
         format=latest_format(),
         statements=indent(in_schema(schema, creation_script()), "    "),
     )
-    return _TRANSACTION.format(schema=schema, body=body)
+    return _transaction(schema, body)
 
 
 def script_to_apply(schema: str, change: SchemaChange) -> str:
@@ -138,14 +178,17 @@ def script_to_apply(schema: str, change: SchemaChange) -> str:
         timeout=TABLE_LOCK_TIMEOUT,
         command=migrations_command(schema),
     )
-    return _TRANSACTION.format(schema=schema, body=body)
+    return _transaction(schema, body)
 
 
 def script_for_any_store(schema: str) -> str:
     """Return the script that creates a store, or upgrades an existing one to this release."""
+    refusal = _REFUSE_OLD.format(
+        schema=schema, format=FIRST_STORE_FORMAT, reason=too_old_message("%")
+    )
     parts = [
         f"-- A new store gets all tables at once.\n{script_to_create(schema)}",
-        _REFUSE_OLD.format(schema=schema, format=FIRST_STORE_FORMAT, reason=too_old_message("%")),
+        _transaction(schema, refusal),
     ]
     for change in all_changes():
         if change.migration > 1:  # every existing store was created with migration 1

@@ -3,8 +3,8 @@
 It is separate from the user's schema, so that tools such as Alembic do not propose to drop our
 tables. Every statement names the schema explicitly.
 
-Rejected: setting `search_path`. A pooler does not preserve it, and on a user's connection we would
-have to change and restore it.
+Rejected: finding our tables through `search_path`. A pooler does not preserve it, and on a user's
+connection we would have to change and restore it.
 """
 
 from __future__ import annotations
@@ -20,10 +20,20 @@ DEFAULT_SCHEMA: Final = "effactor"
 SCHEMA_NAME: Final = re.compile(r"[A-Za-z_][A-Za-z0-9_-]{0,62}")
 """Matches schema names that need no escaping inside single or double quotes."""
 
+CATALOG_ONLY: Final = "SET LOCAL search_path = pg_catalog, pg_temp;"
+"""The first statement of each `DO` block that creates or changes tables.
+
+Without it, another role's function or operator could match better than the built-in one, and would
+run with our rights. It stands inside the block, so that it also holds if a tool sends the
+statements one by one, and it ends with the transaction. `pg_temp` comes first unless it is named:
+https://www.postgresql.org/docs/current/sql-createfunction.html#SQL-CREATEFUNCTION-SECURITY
+"""
+
 # We catch "already exists" errors despite the advisory lock, because the catalog checks may use a
 # snapshot from before we acquired the lock.
 _CREATE_TABLE: Final = """
     DO $$ BEGIN
+        {catalog_only}
         IF EXISTS (SELECT FROM pg_tables WHERE schemaname = '{schema}' AND tablename = '{table}')
         THEN
             RETURN;
@@ -57,12 +67,14 @@ def create_table_sql(schema: str, table: str, columns: str) -> str:
     """Return one statement that creates a table and its schema, if they are missing.
 
     Many processes may run it concurrently. It needs no CREATE privilege for objects that already
-    exist.
+    exist. It changes `search_path` until its transaction ends, so give it one of its own.
     """
     advice = (
         f"have the SQL from `{migrations_command(schema)}` applied, or an administrator must run: "
     )
-    return _CREATE_TABLE.format(schema=schema, table=table, columns=columns, advice=advice)
+    return _CREATE_TABLE.format(
+        schema=schema, table=table, columns=columns, advice=advice, catalog_only=CATALOG_ONLY
+    )
 
 
 def migrations_command(schema: str) -> str:

@@ -71,8 +71,8 @@ class RecordKey(NamedTuple):
     """Identifies a record, and the run to which it belongs.
 
     Attributes:
-        seed: A prefix of the run's seed. It changes when the run restarts with `Again`, or when the
-            run id is reused.
+        seed: The label of the run's seed. It changes when the run restarts with `Again`, or when
+            the run id is reused.
     """
 
     key: str

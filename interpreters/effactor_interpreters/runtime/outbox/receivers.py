@@ -41,6 +41,7 @@ if TYPE_CHECKING:
     from effactor.topics._topic import Key
     from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.runtime.state.system import System
+    from effactor_interpreters.runtime.state.world import World
 
 _REMEMBERED_TOPICS: Final = 10_000
 _STORED_OPTIONS: Final = ("id", "correlation_id", "priority", "cancellation")
@@ -53,8 +54,8 @@ class StartEncoder(Protocol):
         """Return the names of the programs."""
         ...
 
-    def call_of(
-        self, where: str, program: Any, seed: str, trace: dict[str, str] | None = None
+    def first_call(
+        self, where: str, program: object, world: World, trace: dict[str, str] | None
     ) -> Sequence[str]:
         """Encode a program call as strings, starting with the program's name.
 
@@ -216,8 +217,8 @@ class Receivers:
         encoder = starter.programs if starter else self._encoders.get(name, self._latest_encoder)
         if encoder is None:
             return None
-        seed = self._system.world.identity()
-        encoded = list(encoder.call_of("free_start", call, seed, self._system.carrier.headers()))
+        trace = self._system.carrier.headers()
+        encoded = list(encoder.first_call("free_start", call, self._system.world, trace))
         start = _StoredStart(run, encoded)
         return self._entry(Need("program", encoded[0]), f"program {name}", run, start)
 

@@ -17,6 +17,7 @@ if TYPE_CHECKING:
     from contextlib import AbstractContextManager
     from datetime import datetime
     from random import Random
+    from uuid import UUID
 
     from effactor.actors._errors import ActorStopped, Deadlock, HandlerFailed
     from effactor.actors._ref import HowToStop
@@ -94,11 +95,19 @@ class World(Protocol):
 
     @property
     def random(self) -> Random:
-        """Source of all random numbers that programs see."""
+        """Source of all random numbers that programs see. It is no source of secrets."""
+        ...
+
+    def uuid(self) -> UUID:
+        """Generate the result of a `free_uuid`."""
         ...
 
     def identity(self) -> str:
         """Generate a unique id of 32 hexadecimal digits."""
+        ...
+
+    def secret(self) -> str:
+        """Generate 32 hexadecimal digits that no id and no random number of a program reveals."""
         ...
 
     # ------------------------------------------------------------ the event loop and threads

@@ -1,0 +1,66 @@
+"""The seed of a run, from which its idempotency keys, random numbers and UUIDs follow.
+
+A seed is a public label and a secret of 128 bits, such as `3fa85f64-9c1e...`. It is stored with the
+run's arguments, so a replay draws the same values.
+
+Invariants:
+
+* Only the label is part of keys and ids. Nothing displays the secret.
+* A secret comes from the operating system, or is a hash of the secret of the run before it: the
+  parent, or the run that returned `Again`. It never follows from an id or a key alone.
+* Each draw is a hash of the whole seed. So a draw reveals neither the seed nor another draw.
+
+Rejected: a new secret from the operating system for a child or after `Again`. A replay must encode
+the same call again, also inside a Temporal workflow.
+"""
+
+from __future__ import annotations
+
+from hashlib import blake2b
+from typing import TYPE_CHECKING, Final
+
+if TYPE_CHECKING:
+    from effactor_interpreters.runtime.state.world import World
+
+DRAW_BITS: Final = 128
+
+_LABEL_DIGITS: Final = 8
+# After `Again` and in a new round, the id is reused, and only the label keeps the keys distinct.
+# With 8 digits, a collision would be likely after 80,000 reuses.
+_LONG_LABEL_DIGITS: Final = 16
+
+
+def first_seed(world: World) -> str:
+    """Return a new seed for a run that is started from outside of a workflow."""
+    return f"{world.identity()[:_LABEL_DIGITS]}-{world.secret()}"
+
+
+def seed_of_round(world: World) -> str:
+    """Return a new seed for a round that a signal starts."""
+    return f"{world.identity()[-_LONG_LABEL_DIGITS:]}-{world.secret()}"
+
+
+def seed_after_again(seed: str) -> str:
+    """Derive the seed with which a run continues after it has returned `Again`."""
+    label = derived(seed, "label after Again").hex()[:_LONG_LABEL_DIGITS]
+    return f"{label}-{derived(seed, 'secret after Again').hex()}"
+
+
+def seed_of_child(parent_seed: str, key: str) -> str:
+    """Derive the seed of the run that the step with the idempotency key *key* starts."""
+    label = _hash(key).hex()[:_LABEL_DIGITS]
+    return f"{label}-{derived(parent_seed, f'secret of child {key}').hex()}"
+
+
+def derived(seed: str, purpose: str) -> bytes:
+    """Return 16 pseudorandom bytes that depend only on *seed* and *purpose*."""
+    return _hash(f"{seed}/{purpose}")
+
+
+def label_of(seed: str) -> str:
+    """Return the public part of *seed*."""
+    return seed.partition("-")[0]
+
+
+def _hash(text: str) -> bytes:
+    return blake2b(text.encode(), digest_size=DRAW_BITS // 8).digest()

@@ -1,0 +1,31 @@
+"""Pretend to be a later release, which has more migrations."""
+
+from __future__ import annotations
+
+from contextlib import contextmanager
+from typing import TYPE_CHECKING
+from unittest.mock import patch
+
+from effactor_interpreters.storage import postgres_schema, schema
+
+if TYPE_CHECKING:
+    from collections.abc import Generator
+
+
+def forget_migrations() -> None:
+    schema.all_changes.cache_clear()
+    postgres_schema.in_schema.cache_clear()
+    postgres_schema._table_names.cache_clear()  # pyright: ignore[reportPrivateUsage]
+
+
+@contextmanager
+def later_release(*texts: str) -> Generator[None]:
+    files = schema.migration_files()
+    for text in texts:
+        files[f"{len(files) + 1:04}_later.sql"] = text
+    forget_migrations()
+    try:
+        with patch.object(schema, "migration_files", return_value=files):
+            yield
+    finally:
+        forget_migrations()
