@@ -239,6 +239,7 @@ def test_a_synchronous_session_in_an_async_endpoint_blocks_the_loop(postgres_url
     engine = sqlalchemy.create_engine(url, pool_size=1, max_overflow=0, pool_timeout=2)
     columns = (
         sqlalchemy.Column("id", sqlalchemy.Text),
+        sqlalchemy.Column("customer", sqlalchemy.Text),
         sqlalchemy.Column("cents", sqlalchemy.Integer),
     )
     orders = sqlalchemy.Table("orders", sqlalchemy.MetaData(), *columns)
@@ -247,6 +248,10 @@ def test_a_synchronous_session_in_an_async_endpoint_blocks_the_loop(postgres_url
         fragment("durable/fastapi.md", "@app.put"),
         app=SimpleNamespace(put=lambda path: lambda endpoint: endpoint),
         DurableDep=Durable,
+        OrderId=str,
+        User=str,
+        PRICE=900,
+        run_of="order/{}".format,
         sync_sessions=sessionmaker(engine),
         fulfil=fulfil,
         insert=sqlalchemy.insert,
@@ -255,7 +260,7 @@ def test_a_synchronous_session_in_an_async_endpoint_blocks_the_loop(postgres_url
 
     async def main() -> list[Any]:
         async with ActorSystem() as system, Durable(system, url, [fulfil]) as durable:
-            requests = [put_order(f"order-{number}", 100, durable) for number in range(2)]
+            requests = [put_order(str(number), "ada", durable) for number in range(2)]
             return await asyncio.gather(*requests, return_exceptions=True)
 
     try:

@@ -8,7 +8,7 @@ from datetime import date
 from typing import Annotated
 
 import httpx
-from fastapi import APIRouter, Depends, FastAPI, HTTPException, Request
+from fastapi import APIRouter, Depends, FastAPI, HTTPException, Path, Request
 from fastapi.responses import JSONResponse
 from pydantic import BaseModel, Field
 from sqlalchemy import func, select
@@ -33,6 +33,9 @@ async def get_backend(request: Request) -> Backend:
 
 
 BackendDep = Annotated[Backend, Depends(get_backend)]
+# A name becomes a part of a run's id and of the gateway's URLs, so it must have no separator.
+Name = Annotated[str, Path(pattern="^[A-Za-z0-9_-]{1,64}$")]
+# Missing: a login. All endpoints but the webhook are for staff only.
 router = APIRouter()
 
 
@@ -42,18 +45,22 @@ class Subscription(BaseModel):
 
 
 @router.put("/customers/{name}")
-async def put_customer(name: str, plan: Subscription) -> None:
+async def put_customer(name: Name, plan: Subscription) -> None:
     async with sessions.begin() as session:
         await session.merge(Customer(name=name, renews_on=plan.renews_on, cents=plan.cents))
 
 
 @router.post("/webhooks")
 async def post_webhook(webhook: Webhook, backend: BackendDep) -> None:
+    # Missing: a limit on the body, and a check of the gateway's signature. As it stands, anybody
+    # can report an invoice as paid. See docs/durable/webhooks-and-deadlines.md.
     await deliver(backend.durable, webhook)
 
 
 async def deliver(durable: Durable, webhook: Webhook) -> None:
     charge = webhook.charge
+    if not charge.invoice.startswith("invoice/"):
+        return  # a webhook must not reach another kind of run
     with suppress(LookupError):  # the run has its outcome already, and has ended
         await durable.signal(
             charge.invoice, outcome_signal(charge), webhook.outcome, key=webhook.id

@@ -136,6 +136,21 @@ def test_a_late_webhook_does_not_answer_for_the_next_attempt(url: str) -> None:
     in_the_simulator(scenario, url)
 
 
+@pytest.mark.search
+def test_a_client_cannot_name_another_kind_of_run(url: str) -> None:
+    charge = {"invoice": "nightly", "attempt": 1, "customer": "ada", "cents": 900}
+    webhook = {"id": "event-1", "charge": charge, "outcome": "paid"}
+
+    async def scenario() -> None:
+        async with replica(FakeGateway({})) as client:
+            await client.post("/webhooks", json=webhook)
+            assert (await client.get("/runs/nightly")).json()["unread_signals"] == []
+            response = await client.put("/customers/ada%3F", json={"renews_on": 1, "cents": 900})
+            assert response.status_code == 422
+
+    in_the_simulator(scenario, url)
+
+
 def test_after_a_bug_and_its_repair_each_customer_has_paid_once(
     url: str, capsys: pytest.CaptureFixture[str]
 ) -> None:

@@ -26,7 +26,7 @@ UNTIL_ANSWERED = exponential(1, factor=4, cap=300, jitter=0.2).while_(is_unanswe
 class Order:
     id: Name
     seat: Name
-    card: str
+    card: str  # a token from the provider, never the card's number
 
 
 @program

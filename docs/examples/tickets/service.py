@@ -42,6 +42,8 @@ async def get_backend(
 
 
 BackendDep = Annotated[Backend, Depends(get_backend)]
+# Missing: a login, and a check that an order belongs to the caller. As it stands, anybody can
+# hold every seat, and see which order has a seat.
 router = APIRouter()
 
 
@@ -59,7 +61,7 @@ async def put_hold(seat: Name, order: Name, backend: BackendDep) -> Claim:
 async def post_order(order: Order, backend: BackendDep, response: Response) -> str:
     try:
         async with asyncio.timeout(10):
-            await backend.durable.run(buy(backend.payments, order), id=order.id)
+            await backend.durable.run(buy(backend.payments, order), id=f"order-{order.id}")
     except TimeoutError:  # the run continues, and the same request joins it
         response.status_code = 202
         return "pending"

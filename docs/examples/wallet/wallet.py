@@ -41,6 +41,7 @@ Session = Annotated[AsyncSession, Depends(new_session)]
 @app.post("/wallets/{wallet_id}/payments")
 async def pay(wallet_id: int, amount: int, session: Session) -> int:
     """Take an amount out of a wallet, and return what is left."""
+    # Missing: a login, and a check that the wallet belongs to the caller.
     if amount <= 0:
         raise HTTPException(422, "the amount must be positive")
     wallet = await session.get(Wallet, wallet_id, with_for_update=app.state.locks_rows)

@@ -10,7 +10,10 @@ from django_wallet.models import Wallet
 @transaction.atomic
 def pay(request: HttpRequest, wallet_id: int) -> JsonResponse:
     """Take an amount out of a wallet, and return what is left."""
+    # Missing: a login, a check that the wallet belongs to the caller, and @require_POST.
     amount = int(request.GET["amount"])
+    if amount <= 0:
+        return JsonResponse({"detail": "the amount must be positive"}, status=422)
     wallets = Wallet.objects.select_for_update() if settings.LOCKS_ROWS else Wallet.objects
     wallet = get_object_or_404(wallets, id=wallet_id)
     if wallet.balance < amount:

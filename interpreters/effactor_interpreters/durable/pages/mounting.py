@@ -22,6 +22,7 @@ def ui(
     """Make the page of `effactor ui`, to mount in FastAPI or Starlette. It needs the extra `ui`.
 
     The dependencies of a FastAPI app do not apply to what it mounts, so *allow* is the only guard.
+    The page shows the runs of all your customers: admit only staff, not everybody who is logged in.
     Each action is logged by `effactor.ui` as a warning, with the name of its user.
 
     Args:
