@@ -2,6 +2,7 @@
 
 * `arguments`: checks of counts, durations and types; "did you mean"; the error for a missing extra
 * `quoting`: how a value is shortened and redacted in errors, logs and reports; passwords in URLs
+* `shown_errors`: removes secrets from tracebacks; the loggers of effactor
 * `output_encoding`: escapes the characters of a trace or report that stdout cannot encode
 * `annotated_text`: strings that also keep the values from which they were formatted
 * `errors`: `EffactorError`, the base class of the errors of all packages

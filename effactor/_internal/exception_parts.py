@@ -14,7 +14,10 @@ Rejected: `__reduce__`. It calls the constructor with `args`, which few construc
 
 from __future__ import annotations
 
+import re
+from collections.abc import Mapping
 from functools import lru_cache
+from itertools import islice
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from typing_extensions import override
@@ -32,9 +35,14 @@ from effactor._internal.declared import declared_fields
 from effactor._internal.quoting import class_of
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
+    from collections.abc import Sequence
 
 _TEXT_ATTRIBUTE: Final = "__stored_text__"
+_CREDENTIAL: Final = re.compile(
+    r"(?i)(passw(or)?d|secret|token|api.?key|authorization|credentials?|cookie)$"
+)
+_MAX_LEVELS: Final = 4  # how deep we look for credentials
+_MAX_ITEMS: Final = 100  # how many items of a container we inspect for credentials
 
 
 class ExceptionParts(NamedTuple):
@@ -73,6 +81,47 @@ def _attributes_of(error: BaseException) -> dict[str, object]:
     declared = {name: getattr(error, name) for name in fields if hasattr(error, name)}
     others = undeclared_attributes(error, fields, slots_of(cls))
     return declared | {name: value for name, value in others.items() if can_be_attribute(name, cls)}
+
+
+def is_private_connection(name: str, content: object) -> bool:
+    """Return whether an undeclared attribute of an exception must not leave this process.
+
+    Drivers keep their connection in a private attribute, as psycopg does in `_pgconn`. The user has
+    not asked us to store its password, and cannot hide it. Other private attributes are kept,
+    because properties such as aiohttp's `host` read them.
+    """
+    return name.startswith("_") and has_credentials({name: content})
+
+
+def has_credentials(value: Any, levels: int = _MAX_LEVELS) -> bool:
+    """Return whether a field or key in *value* has a name such as `password`, and is not None."""
+    cls = class_of(value)
+    # A nested exception is taken apart itself, and then loses only its own connection.
+    if levels == 0 or issubclass(cls, BaseException):
+        return False
+    try:
+        parts = _named_parts(value)
+    except Exception:  # a property or a mapping of a library may raise anything
+        return True
+    for name, part in parts:
+        if isinstance(name, str) and part is not None and _CREDENTIAL.search(name):
+            return True
+        if has_credentials(part, levels - 1):
+            return True
+    return False
+
+
+def _named_parts(value: Any) -> list[tuple[object, object]]:
+    """List the first fields or items of *value*, each with its name, key or index."""
+    cls = class_of(value)
+    declared = declared_fields(cls)
+    if declared is not None:
+        return [(field.name, getattr(value, field.name, None)) for field in declared]
+    if issubclass(cls, Mapping):
+        return list(islice(value.items(), _MAX_ITEMS))
+    if issubclass(cls, list | tuple):
+        return list(enumerate(value[:_MAX_ITEMS]))
+    return []
 
 
 def put_together(parts: ExceptionParts, *, text: str | None = None) -> BaseException:

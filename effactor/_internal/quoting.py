@@ -1,7 +1,8 @@
 """Quote values in errors, log lines and reports: short, redacted, and safe for a terminal.
 
 A message may hold a megabyte, or have a repr that raises. Fields that its class hides from its repr
-stay hidden. As in the standard library's `reprlib`, only the start of a large value is written.
+stay hidden, and so do the arguments of a `partial` and the password in a URL. As in the standard
+library's `reprlib`, only the start of a large value is written.
 
 The exception is a run with `redact=`: then the whole value is written, redacted, and only then
 shortened. A shortened text could end in a part of a secret, which no pattern would match.
@@ -15,7 +16,7 @@ from collections.abc import Callable, Generator, Iterable, Mapping
 from contextlib import contextmanager
 from contextvars import ContextVar
 from functools import lru_cache, partial
-from itertools import chain, islice
+from itertools import islice
 from types import BuiltinMethodType, MethodType, NoneType, WrapperDescriptorType
 from typing import Any, Final, TypeAlias, cast
 
@@ -128,7 +129,8 @@ def _shared_name(value: object) -> str | None:
     return None if shared is None else shared.names_by_id.get(id(value))
 
 
-def _without_shared(text: str) -> str:
+def without_shared(text: str) -> str:
+    """Replace the repr of each shared object in *text* with `<name>`."""
     shared = _shared.get()
     return text if shared is None else shared.replaced_in(text)
 
@@ -152,6 +154,12 @@ _MAX_SORTED_ITEMS: Final = 1_000  # we neither sort nor show the items of a larg
 _MAX_BITS: Final = 10_000
 
 _CREDENTIALS: Final = re.compile(r"://[^/\s:@]*:[^/\s]*@")
+# The repr of aiohttp's `ClientResponseError` has all headers of the request. See `__repr__` in:
+# https://github.com/aio-libs/aiohttp/blob/v3.12.0/aiohttp/client_exceptions.py
+_AUTHORIZATION: Final = re.compile(r"([Aa]uthorization': ')[^']+")
+# We look this far beyond the end of a shortened text, because a password is recognized only by the
+# `@` after it. A token that serves as a password can have thousands of characters.
+_LONGEST_CREDENTIALS: Final = 4_000
 _ADDRESS: Final = re.compile(r" at 0x[0-9A-Fa-f]+")
 
 
@@ -241,7 +249,7 @@ def _content_text(content: object, width: int) -> str:
     if issubclass(cls, BaseException):
         return text_of(cast("BaseException", content))
     if issubclass(cls, str):
-        return _without_shared(cast("str", content))
+        return without_shared(cast("str", content))
     return quoted(content, width)
 
 
@@ -256,7 +264,7 @@ def text_of(error: BaseException) -> str:
             written = _write_safely(str, part)
             if written:
                 text = text.replace(written, f"<{name}>")
-    return redacted(_without_shared(text))
+    return redacted(without_shared(text))
 
 
 def one_line(text: str, width: int) -> str:
@@ -265,17 +273,20 @@ def one_line(text: str, width: int) -> str:
     Credentials in URLs are hidden, unprintable characters become spaces, and a truncated line ends
     in `...`.
     """
-    line = redacted(text)[: width + 1]  # truncate early, because the text may be huge
-    if "://" in line:
-        line = without_credentials(line)
+    start = redacted(text)[: width + _LONGEST_CREDENTIALS]  # the text may be huge
+    line = without_credentials(start)[: width + 1]
     if not line.isprintable():  # this check is much faster than `printable`
         line = printable(line).replace("\n", " ")
     return line if len(line) <= width else f"{line[: width - 3]}..."
 
 
 def without_credentials(text: str) -> str:
-    """Hide the user name and password in each URL in *text*."""
-    return _CREDENTIALS.sub("://***@", text)
+    """Hide the user name and password in each URL in *text*, and quoted `Authorization` headers."""
+    if "://" in text:
+        text = _CREDENTIALS.sub("://***@", text)
+    if "uthorization'" in text:
+        text = _AUTHORIZATION.sub(r"\1***", text)
+    return text
 
 
 def without_addresses(text: str) -> str:
@@ -370,7 +381,7 @@ def _write_safely(write: Callable[..., str], value: object, *arguments: int) -> 
 def _other(value: object, room: int, level: int) -> str:
     fields = repr_fields(value)
     if fields is None:
-        return with_public_modules(without_addresses(_without_shared(repr(value))))
+        return with_public_modules(without_addresses(without_shared(repr(value))))
     name = type(value).__qualname__
     room -= len(name)
     texts = (f"{field}={_write(content, room, level)}" for field, content in fields)
@@ -390,17 +401,17 @@ def _method(value: MethodType | BuiltinMethodType, room: int, level: int) -> str
 
 
 def _partial(value: partial[object], room: int, level: int) -> str:
-    room -= len("functools.partial")
-    positional = (_write(argument, room, level) for argument in (value.func, *value.args))
-    named = (f"{name}={_write(argument, room, level)}" for name, argument in value.keywords.items())
-    return f"functools.partial({_join_up_to(chain(positional, named), room)})"
+    # A partial is how an actor gets its settings, such as the API key in an agent's `deps`.
+    arguments = ", ..." if value.args or value.keywords else ""
+    return f"functools.partial({_write(value.func, room, level)}{arguments})"
 
 
 def _text(value: str | bytes | bytearray, room: int, _level: int) -> str:
     if type(value) is str:
         # A string may contain the repr of an object that we must show only by name, as in
         # `f"{gateway} is down"`.
-        value = _without_shared(value)
+        value = without_shared(value)
+        value = without_credentials(value[: room + _LONGEST_CREDENTIALS])
     return repr(value[:room])
 
 

@@ -52,7 +52,7 @@ class AskEphemeral(Operation[R_co, E_co]):
 
     @override
     def describe(self) -> str:
-        return f"ask a new {structure.function_name(self.actor)} {quoted(self.message)}"
+        return f"ask a new {structure.factory_name(self.actor)} {quoted(self.message)}"
 
 
 # These overloads overlap on purpose. Type checkers use the first match, so the overload for

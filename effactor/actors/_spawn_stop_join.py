@@ -84,7 +84,7 @@ class Spawn(Operation[R_co]):
     @override
     def describe(self) -> str:
         as_name = "" if self.name is None else f" as {quoted(self.name)}"
-        return f"spawn {structure.function_name(self.actor)}{as_name}"
+        return f"spawn {structure.factory_name(self.actor)}{as_name}"
 
 
 @final

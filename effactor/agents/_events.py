@@ -10,19 +10,19 @@ In a durable run, chunks and progress also go to the run's progress log, which n
 
 from __future__ import annotations
 
-import logging
 from collections.abc import Callable, Coroutine
 from contextvars import ContextVar
 from functools import partial
 from itertools import count
 from typing import Any, Final, TypeAlias, final
 
+from effactor._internal.shown_errors import get_logger
 from effactor.actors._task_events import StreamEvent, TaskEvent, TaskEventType
 from effactor.programs._step_keys import current_scope
 from effactor.topics._errors import Unencodable
 from effactor_interpreters.runtime.interface.handler_support import MessageInHandler, Outlet
 
-_LOG: Final = logging.getLogger("effactor.durable")
+_LOG: Final = get_logger("effactor.durable")
 
 _new_tuple: Final = tuple[Any, ...].__new__
 """Builds a named tuple from a tuple of its fields, twice as fast as the named tuple's constructor.

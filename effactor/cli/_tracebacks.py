@@ -12,6 +12,7 @@ from typing import Final
 
 import click
 
+from effactor._internal.shown_errors import without_secrets
 from effactor.errors import EffactorError
 from effactor_interpreters.fibers.source_lines import OWN_FOLDERS, is_user_file
 
@@ -30,7 +31,7 @@ def users_traceback(error: BaseException) -> str:
     If there are no user frames, the exception is probably a bug in effactor, so we keep all frames.
     That does not apply to an `EffactorError`, which is raised on purpose.
     """
-    traceback = TracebackException.from_exception(error)
+    traceback = TracebackException.from_exception(without_secrets(error))
     stacks = [exception.stack for exception in _with_inner_exceptions(traceback)]
     has_users_frame = any(not _is_library(frame.filename) for stack in stacks for frame in stack)
     if has_users_frame or isinstance(error, EffactorError):

@@ -429,6 +429,13 @@ def function_name(function: object) -> str:
     return str(name).replace("<locals>.", "")
 
 
+def factory_name(factory: object) -> str:
+    """Return the name of the class or function that creates an actor, even behind a `partial`."""
+    while isinstance(factory, functools.partial):
+        factory = factory.func
+    return function_name(factory)
+
+
 def defined_at(function: object) -> str:
     """Return where a function is defined, as in ` (shop.py:12)`, or "" if it is not the user's."""
     source = inspect.unwrap(function_behind(function))

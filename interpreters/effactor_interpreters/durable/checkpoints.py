@@ -21,11 +21,11 @@ Invariants:
 from __future__ import annotations
 
 import asyncio
-import logging
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, NoReturn, Protocol, TypeVar, final
 
 from effactor._internal.quoting import quoted
+from effactor._internal.shown_errors import get_logger
 from effactor.programs._step_keys import CheckpointId, ProgressAttempt
 from effactor.topics._errors import Undecodable, Unencodable
 from effactor_interpreters.durable.step_errors import OutcomeUnstorable, StepStuck
@@ -44,7 +44,7 @@ if TYPE_CHECKING:
 
 A = TypeVar("A")
 
-_LOG: Final = logging.getLogger("effactor.durable")
+_LOG: Final = get_logger("effactor.durable")
 # The maximum size of an encoded checkpoint. It is higher than the limit for a step's result,
 # because checkpoints are never sent through Temporal.
 _MAX_BYTES: Final = 64 << 20

@@ -11,10 +11,10 @@ from datetime import datetime
 from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, Protocol, final
 
 from effactor._internal.quoting import quoted
+from effactor._internal.shown_errors import without_secrets
 from effactor.actors._errors import AskFailed
 from effactor.programs._signals import is_reserved
 from effactor.topics._errors import Undecodable
-from effactor_interpreters.durable.logged_errors import without_secrets
 from effactor_interpreters.durable.metrics import RunMetrics, run_metrics_of
 from effactor_interpreters.durable.performer import LOG
 from effactor_interpreters.durable.plain_json import StoredValue

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import logging
 import math
 from collections.abc import Mapping
 from inspect import signature
@@ -11,6 +10,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast, final
 
 from effactor._internal.arguments import check_callable, check_type
 from effactor._internal.quoting import class_of, error_text
+from effactor._internal.shown_errors import get_logger
 from effactor.actors._errors import HandlerFailed, MailboxFull
 from effactor.actors._ref import Ask, Tell, binding_of
 from effactor.actors._sending import AskEphemeral
@@ -52,7 +52,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.system.actor_system import ActorSystem
     from effactor_interpreters.storage.values import Values
 
-LOG: Final = logging.getLogger("effactor.durable")
+LOG: Final = get_logger("effactor.durable")
 _LONGEST_CHAIN: Final = 20  # how many exception causes we follow; the chain may be a cycle
 
 

@@ -7,12 +7,12 @@ log, describe only the most recent time.
 
 from __future__ import annotations
 
-import logging
 from traceback import extract_tb
 from typing import TYPE_CHECKING, Final
 
 from typing_extensions import override
 
+from effactor._internal.shown_errors import get_logger
 from effactor.programs._errors import Failed
 from effactor_interpreters.fibers.source_lines import OWN_FOLDERS
 
@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.fibers.fiber import Fiber
 
 
-LOG: Final = logging.getLogger("effactor.program")
+LOG: Final = get_logger("effactor.program")
 
 
 def log_lost_error(fiber: Fiber, what: str, error: object) -> None:

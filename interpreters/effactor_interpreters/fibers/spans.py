@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, Self, TypeAlias, final
 
 from effactor._internal.arguments import import_optional
 from effactor._internal.quoting import error_text
+from effactor._internal.shown_errors import without_secrets
 from effactor.actors._errors import AskFailed
 from effactor.programs._errors import Timeout
 from effactor_interpreters.fibers.outcomes import DEFECT, FAILURE, INTERRUPT, SUCCESS
@@ -131,7 +132,7 @@ class CurrentSpan:
         if kind in {FAILURE, DEFECT} and self._span.is_recording():
             self._span.set_attribute("error.type", type(error).__name__)
             if isinstance(error, BaseException):
-                self._span.record_exception(error)
+                self._span.record_exception(without_secrets(error))
             if kind == DEFECT or isinstance(error, AskFailed | Timeout):
                 self._span.set_status(self._api.StatusCode.ERROR, error_text(error))
         self._span.end()

@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from effactor._internal.exception_parts import ExceptionParts, fill_in, put_together, take_apart
 from effactor._internal.quoting import class_of, error_text, quoted, text_of
+from effactor._internal.shown_errors import without_secrets
 from effactor_interpreters.fibers.exception_notes import note
 from effactor_interpreters.storage.values.omitted import Omission, Omitted, OmittedError
 
@@ -77,7 +78,7 @@ def copy_error(error: BaseException, copier: Copier) -> CopiedError:
 def _traceback_of(error: BaseException) -> str:
     if error.__traceback__ is None:
         return ""
-    report = traceback.TracebackException.from_exception(error)
+    report = traceback.TracebackException.from_exception(without_secrets(error))
     vars(report)["__notes__"] = None  # omit the notes here, because they are sent separately
     return "".join(report.format()).rstrip()
 

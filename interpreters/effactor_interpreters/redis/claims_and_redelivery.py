@@ -11,11 +11,11 @@ https://github.com/redis/redis-doc/blob/1044224477fceacc5af56a636b0a7495d19e533c
 
 from __future__ import annotations
 
-import logging
 import re
 import time
 from typing import Any, Final, NamedTuple, final
 
+from effactor._internal.shown_errors import get_logger
 from effactor_interpreters.redis.connection import Command, CommandRefused, Connection
 from effactor_interpreters.redis.keys_and_entries import (
     BLOCK_MILLISECONDS,
@@ -29,7 +29,7 @@ from effactor_interpreters.redis.keys_and_entries import (
 )
 from effactor_interpreters.redis.server import Entry, StoredReply
 
-_log = logging.getLogger("effactor.redis")
+_log = get_logger("effactor.redis")
 
 
 GROUP: Final = "actors"

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import logging
 from collections import deque
 from contextvars import Context
 from functools import partial
@@ -12,6 +11,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeAlias, cast, final
 
 from typing_extensions import override
 
+from effactor._internal.shown_errors import get_logger
 from effactor.actors._addresses import remote_address
 from effactor.actors._errors import AskLost, MailboxFull
 from effactor.programs._errors import Failed
@@ -41,7 +41,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.state.replies import Reply
     from effactor_interpreters.runtime.state.system import System
 
-_log = logging.getLogger("effactor.redis")
+_log = get_logger("effactor.redis")
 
 Connect: TypeAlias = "Callable[[str, Settings | None, str], Server]"
 """A function that creates a `Server` from a URL, optional settings, and the client's name."""

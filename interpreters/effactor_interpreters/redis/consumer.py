@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import asyncio
-import logging
 from asyncio import FIRST_COMPLETED
 from contextlib import ExitStack
 from math import inf
 from typing import TYPE_CHECKING, Final, final
 
 from effactor._internal.quoting import error_text, quoted
+from effactor._internal.shown_errors import get_logger
 from effactor.actors._errors import ActorStopped, AskLost, MessageDropped, Unhandled
 from effactor.actors._message import is_declared
 from effactor.topics._codecs import Encoded
@@ -45,7 +45,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.redis.server import Entry, Reader, StoredReply
     from effactor_interpreters.runtime.state.cell import Cell
 
-_log = logging.getLogger("effactor.redis")
+_log = get_logger("effactor.redis")
 
 _LONGEST_RENEWAL_INTERVAL: Final = 1.0
 _FIRST_PAUSE: Final = 0.1

@@ -9,9 +9,15 @@ from functools import cache
 from importlib import import_module
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeAlias, TypedDict, cast
 
-from effactor._internal.exception_parts import ExceptionParts, put_together, take_apart
+from effactor._internal.exception_parts import (
+    ExceptionParts,
+    is_private_connection,
+    put_together,
+    take_apart,
+)
 from effactor._internal.module_names import module_of
 from effactor._internal.quoting import class_of, error_text, quoted, text_of
+from effactor._internal.shown_errors import without_secrets
 from effactor.actors._envelope import SendOptions
 from effactor.actors._errors import AskFailed
 from effactor.actors._message import declaration_of
@@ -185,7 +191,7 @@ def read_value(message: object, reply: StoredReply, others: Codec) -> object:
 
 def write_error(message: object, error: BaseException, codec: Codec) -> bytes:
     """Encode an exception with its class names, arguments, attributes and traceback."""
-    text = _escape_surrogates("".join(traceback.format_exception(error)))
+    text = _escape_surrogates("".join(traceback.format_exception(without_secrets(error))))
     try:
         described = _described(message, error, codec)
     except Exception:  # inspecting a user-defined exception can raise anything
@@ -225,7 +231,11 @@ def _described(
         group = cast("BaseExceptionGroup[BaseException]", error)
         args = group.args[:1]
         members = [_described(message, member, codec, depth) for member in group.exceptions]
-    attributes = take_apart(error).attributes
+    attributes = {
+        name: value
+        for name, value in take_apart(error).attributes.items()
+        if not is_private_connection(name, value)
+    }
     return {
         "types": [_name(kind) for kind in type(error).__mro__ if issubclass(kind, Exception)],
         "args": [write_part(argument) for argument in args],

@@ -18,13 +18,14 @@ from typing import TYPE_CHECKING, Final, Literal, NamedTuple, final
 from confluent_kafka import KafkaError, KafkaException
 
 from effactor._internal.quoting import one_line
+from effactor._internal.shown_errors import get_logger
 
 if TYPE_CHECKING:
     from collections.abc import Generator, Iterable
 
     from effactor_interpreters.brokers.kafka.settings import KafkaSettings
 
-log: Final = logging.getLogger("effactor.kafka")
+log: Final = get_logger("effactor.kafka")
 
 _SECRET_SETTING: Final = re.compile(r"password|secret|passphrase|jaas|key\.pem|bearer\.config")
 _MINUTE: Final = 60

@@ -12,7 +12,6 @@ from __future__ import annotations
 
 import asyncio
 import inspect
-import logging
 from collections.abc import Awaitable, Callable
 from functools import partial
 from hashlib import blake2b
@@ -27,6 +26,7 @@ from starlette.responses import HTMLResponse, RedirectResponse, Response
 from starlette.routing import Route
 
 from effactor._internal.quoting import Redact, quoted, redact_with, redacted
+from effactor._internal.shown_errors import get_logger
 from effactor_interpreters.durable.formats import (
     RunTooNew,
 )
@@ -67,7 +67,7 @@ HEADERS: Final = {
     "Referrer-Policy": "same-origin",
     "X-Content-Type-Options": "nosniff",
 }
-_LOG: Final = logging.getLogger("effactor.ui")
+_LOG: Final = get_logger("effactor.ui")
 _LONGEST_FORM: Final = 4 << 20  # the maximum size of a submitted form, in bytes
 _LISTED_OF_CAUSE: Final = 100
 _LISTED_FAILED_ROUNDS: Final = 50  # how many run ids with failed rounds the list shows

@@ -10,11 +10,11 @@ charge completes.
 from __future__ import annotations
 
 import asyncio
-import logging
 from asyncio import CancelledError, iscoroutine, isfuture
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final, final
 
+from effactor._internal.shown_errors import get_logger
 from effactor.programs._exits import Interrupted
 from effactor_interpreters.fibers.attempts import keep_key
 from effactor_interpreters.fibers.outcomes import OperationFailed
@@ -29,7 +29,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.fibers.fiber import Fiber
     from effactor_interpreters.fibers.timer_handle import TimerHandle
 
-_LOG = logging.getLogger("effactor.program")
+_LOG = get_logger("effactor.program")
 _LONG_WAIT: Final = 10.0  # log an error if a cancelled task runs for this many more seconds
 
 

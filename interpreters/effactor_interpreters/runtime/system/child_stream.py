@@ -10,7 +10,7 @@ from effactor.actors._errors import AskTimeout
 from effactor.actors._ref import ActorRef, HowToStop, Join, Stop, binding_of
 from effactor.programs._operation import Operation
 from effactor.programs._program import Always, Ensure, FlatMap, Program, Pure
-from effactor.programs._structure import function_name
+from effactor.programs._structure import factory_name
 from effactor.streams._iterated import Iterated
 from effactor_interpreters.runtime.actors.ephemeral_ask import create_ephemeral, start_ephemeral
 from effactor_interpreters.runtime.asking.reply_consumers import (
@@ -42,7 +42,7 @@ class StartChild(Operation[None, Any]):
 
     @override
     def describe(self) -> str:
-        return f"spawn {function_name(self.actor)} for one message"
+        return f"spawn {factory_name(self.actor)} for one message"
 
 
 def start_child(operation: StartChild, fiber: Fiber) -> object:

@@ -28,6 +28,8 @@ from effactor._internal.exception_parts import (
     ExceptionParts,
     StoredText,
     fill_in,
+    has_credentials,
+    is_private_connection,
     put_together,
     take_apart,
 )
@@ -174,6 +176,8 @@ class ExceptionWriter:
         for name, content in attributes.items():
             if id(content) in self._argument_indices:
                 self._state[f"={name}"] = self._argument_indices[id(content)]
+            elif is_private_connection(name, content):
+                self._state[f".{name}"] = self._omitted(content, name, is_hidden=True)
             else:
                 self._state[f".{name}"] = self._part(content, name)
 
@@ -250,10 +254,11 @@ class ExceptionWriter:
             and part is arguments[0]
             and type(self._error).__str__ is BaseException.__str__
         )
+        is_secret = is_hidden or has_credentials(part)
         omission = Omission(
             path=f"{type(self._error).__name__}.{path}",
             type_name=type(part).__name__,
-            description="<hidden>" if is_hidden else quoted(part),
+            description="<hidden>" if is_secret else quoted(part),
             text=_text(self._error) if is_the_text else None,
             class_name=self._writer.vocabulary.classes.stored_name(type(part)),
         )
@@ -295,15 +300,6 @@ def _where_raised(error: BaseException) -> list[str]:
 
 def _frame_line(file: str, number: int | None, function: str) -> str:
     return f'  File "{file}", line {number}, in {function}'
-
-
-def notes_with_frames(error: BaseException) -> list[str]:
-    """Return the "Raised at" notes of a decoded exception. They have no values, only places."""
-    notes: object = vars(error).get("__notes__")
-    if not isinstance(notes, list):
-        return []
-    texts = [note for note in cast("list[object]", notes) if isinstance(note, str)]
-    return [note for note in texts if note.startswith(f"{_RAISED_AT}\n")]
 
 
 def repeats_frames(note: object, stack: traceback.StackSummary) -> bool:

@@ -1,0 +1,502 @@
+"""No log, status, page, report, span or command shows a secret, however a workflow fails."""
+
+from __future__ import annotations
+
+import asyncio
+import html
+import json
+import random
+import re
+import sqlite3
+import traceback
+from contextlib import asynccontextmanager, closing
+from dataclasses import dataclass
+from functools import partial
+from typing import TYPE_CHECKING, Any
+
+import aiohttp
+import httpx
+import marked_secrets
+import psycopg
+import pytest
+from effort import SEED
+from every_engine import on_engines
+from lives import Engine, waits
+from marked_secrets import (
+    DURABLE_FAILURES,
+    FAILURES,
+    GATEWAY,
+    HOLDERS,
+    MARK,
+    PROGRAMS,
+    SHARED,
+    WRAPPERS,
+    Account,
+    Card,
+    Crash,
+    Keep,
+    Login,
+    Shown,
+    Vault,
+    charging,
+    echo,
+    excerpt_with_mark,
+    failing,
+    waiting,
+    watching,
+)
+from meters import Meters
+from multidict import CIMultiDict, CIMultiDictProxy
+from pydantic_ai import Agent
+from pydantic_ai.models.function import FunctionModel
+from shell import Shell
+from traced import Traced
+from typing_extensions import override
+from ui_clients import mounted
+from waiting import until
+from yarl import URL
+
+from effactor import Actor, ActorSystem, Do, free_ask, free_call, free_signal, free_spawn, program
+from effactor._internal.quoting import error_text, quoted
+from effactor.agents import PydanticAgent
+from effactor.errors import NotStored
+from effactor.flow import agent, to_json, to_mermaid
+from effactor.interpreters import (
+    Durable,
+    KafkaBroker,
+    RedisMailbox,
+    RedisRegistryStore,
+    crash_sweep,
+    dry_run,
+    explore,
+    simulate,
+    trace_messages,
+)
+from effactor_interpreters.storage.values import Values
+
+if TYPE_CHECKING:
+    from collections.abc import AsyncGenerator, Callable
+    from pathlib import Path
+
+    from effactor import Program
+    from effactor.interpreters import Trace
+
+EVERY_HOLDER = list(HOLDERS.values())
+
+
+@asynccontextmanager
+async def observed(shown: Shown, name: str = "shop") -> AsyncGenerator[ActorSystem]:
+    """Give a system, and then add its spans, metrics and dead letters."""
+    traced = Traced()
+    meters = Meters()
+    async with ActorSystem(name) as system:
+        trace_messages(system, traced.provider, meter_provider=meters.provider)
+        yield system
+        shown.add("metrics", meters.reader.get_metrics_data())
+        shown.add("dead letters", *system.dead_letters)
+    shown.add("span", *(span.to_json() for span in traced.spans))
+
+
+@asynccontextmanager
+async def worker(shown: Shown, engine: Engine, programs: list[Any]) -> AsyncGenerator[Durable]:
+    options: dict[str, Any] = {"actors": [Vault], "shared": SHARED, **engine.options}
+    async with (
+        observed(shown) as system,
+        Durable(system, engine.where, programs, grace_period=0, **options) as durable,
+    ):
+        yield durable
+
+
+async def add_statuses(shown: Shown, durable: Durable, *runs: str) -> None:
+    for run in runs:
+        status = await durable.status(run)
+        shown.add("status", status, status.traceback)
+    shown.add("check", await durable.check())
+
+
+async def add_pages(shown: Shown, durable: Durable) -> None:
+    """Add each page of the dashboard that its links reach, but no filtered list."""
+    pages = ["./", "actors", "limits", "replicas"]
+    async with mounted(durable) as client:
+        for page in pages:  # the list grows
+            text = html.unescape((await client.get(page)).text)
+            shown.add(f"page {page.partition('?')[0]}", text)
+            links = re.findall(r'href="((?:run|cause|actors|fail|signal)\?[^"#]*)', text)
+            pages += [link for link in dict.fromkeys(links) if link not in pages]
+    for status in await durable.runs():
+        history = await durable.history(status.id)
+        shown.add("history", history, history._repr_html_())  # pyright: ignore[reportPrivateUsage]
+
+
+def add_commands(shown: Shown, shell: Shell, database: str, runs: list[str]) -> None:
+    code = ["marked_secrets:PROGRAMS", "--shared", "marked_secrets:SHARED"]
+    commands = [["list", database], ["check", database, *code]]
+    for run in runs:
+        commands += [["show", database, run], ["result", database, run]]
+    commands += [[*command, "--json"] for command in commands]
+    commands += [["show", database, run, "--format", "mermaid"] for run in runs]
+    commands += [["progress", database, "progress", *flags] for flags in ([], ["--json"])]
+    for command in commands:
+        said = shell.effactor("runs", *command)
+        shown.add(f"command {command[0]} {'--json' in command}", said.out, said.err)
+
+
+def add_trace(shown: Shown, place: str, trace: Trace) -> None:
+    shown.add(place, trace, trace.to_mermaid(), trace.to_json(), trace.to_html(), *trace)
+
+
+async def fail_durably(
+    shown: Shown, engine: Engine, value: object, *, has_pages: bool
+) -> list[str]:
+    """Let one run fail in each way, and look at it before and after an operator ends it."""
+    calls: dict[str, Any] = {name: failing(name, value) for name in DURABLE_FAILURES}
+    calls["shared method"] = charging(GATEWAY, value)
+    async with worker(shown, engine, PROGRAMS) as durable:
+        for run, call in calls.items():
+            with shown.raised(f"run {run}"):
+                await durable.run(call, id=run)
+        await durable.start(waiting(value), id="waiting")
+        for name in "any", "number", "unread":
+            await durable.signal("waiting", name, value)
+
+        async def has_set_aside() -> bool:
+            return "set aside" in str((await durable.status("waiting")).waits)
+
+        await until(has_set_aside)
+        await add_statuses(shown, durable, "waiting", *calls)
+        if has_pages:
+            await add_pages(shown, durable)
+        with shown.raised("another call"):
+            await durable.start(waiting([value]), id="waiting")
+        await durable.fail("defect with a hidden field")
+        await durable.cancel("defect")
+        for run in "defect with a hidden field", "defect":
+            with shown.raised("result"):
+                await durable.result(run)
+            await add_statuses(shown, durable, run)
+    return ["waiting", *calls]
+
+
+@pytest.mark.search
+@pytest.mark.parametrize("value", [EVERY_HOLDER, GATEWAY], ids=["fields", "shared"])
+def test_no_view_of_durable_runs_shows_a_secret(
+    value: object, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    shown = durable_views(value, tmp_path, capsys)
+    assert shown.leaks() == {}
+    # The search would also pass if these places showed no values at all.
+    for place in "log", "status", "page run", "page cause", "history", "command show", "span":
+        assert shown.has(place, "ada"), place
+
+
+def durable_views(value: object, folder: Path, capsys: pytest.CaptureFixture[str]) -> Shown:
+    database = str(folder / "shop.db")
+    with watching() as shown:
+        runs = asyncio.run(fail_durably(shown, Engine(database, {}), value, has_pages=True))
+        add_commands(shown, Shell(folder, capsys), database, runs)
+    return shown
+
+
+@on_engines("temporal")
+async def test_no_view_of_runs_on_temporal_shows_a_secret(engine: Engine) -> None:
+    with watching() as shown:
+        await fail_durably(shown, engine, [GATEWAY, *EVERY_HOLDER], has_pages=False)
+    assert shown.leaks() == {}
+
+
+def add_reports(shown: Shown, make: Callable[[], Program[Any, Any, Any]]) -> None:
+    """Run a program without `Durable`, and add the reports of the simulator and of a dry run."""
+
+    async def scenario() -> None:
+        async with observed(shown) as system:
+            await system.run(make())
+        raise AssertionError("the report is wanted")
+
+    shown.add("program", make())
+    with shown.raised("dry run"):
+        add_trace(shown, "dry run", dry_run(make()))
+    run = simulate(scenario)
+    shown.add("simulation", run)
+    add_trace(shown, "simulation", run.trace)
+    failure = explore(scenario, 1).failure
+    assert failure is not None
+    shown.add("failure", failure, failure.explain(), failure.diagram())
+    shown.add("failure page", html.unescape(failure.html()))
+
+
+@pytest.mark.search
+@pytest.mark.parametrize("failure", FAILURES)
+def test_no_report_of_the_simulator_shows_a_secret(failure: str) -> None:
+    with watching() as shown:
+        add_reports(shown, partial(FAILURES[failure], EVERY_HOLDER))
+    assert shown.leaks() == {}
+
+
+@pytest.mark.search
+@pytest.mark.parametrize("failure", ["result", "defect with a hidden field", "actor crashes"])
+def test_no_report_of_the_crash_sweep_shows_a_secret(failure: str) -> None:
+    def check(*_: object) -> None:
+        raise AssertionError("the report is wanted")
+
+    call = failing(failure, [GATEWAY, *EVERY_HOLDER])
+    with watching() as shown:
+        verdict = crash_sweep(call, check, actors=[Vault], shared=SHARED)
+        assert verdict.failure is not None
+        shown.add("sweep", verdict, verdict.failure, html.unescape(verdict.failure.html()))
+    assert shown.leaks() == {}
+
+
+@pytest.mark.campaign
+@pytest.mark.parametrize("number", range(10))
+def test_no_view_shows_a_secret_that_is_nested_at_random(
+    number: int, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    chance = random.Random(f"{SEED} {number}")
+    holder = chance.choice([GATEWAY, *EVERY_HOLDER])
+    value = holder
+    for wrap in chance.choices(WRAPPERS, k=chance.randrange(4)):
+        value = wrap(value)
+    assert durable_views(value, tmp_path, capsys).leaks() == {}
+    if holder is not GATEWAY:
+        with watching() as shown:
+            for make in FAILURES.values():
+                add_reports(shown, partial(make, value))
+        assert shown.leaks() == {}
+
+
+def change_the_code(monkeypatch: pytest.MonkeyPatch, database: str) -> None:
+    async def other_step(value: object) -> None:
+        pass
+
+    monkeypatch.setattr(marked_secrets, "echo", other_step)
+
+
+def edit_rows(old: str, new: str, _: pytest.MonkeyPatch, database: str) -> None:
+    with closing(sqlite3.connect(database)) as connection, connection:
+        for table in "events", "inbox":
+            connection.execute(f"UPDATE {table} SET body = replace(body, ?, ?)", (old, new))  # noqa: S608
+
+
+CHANGES: dict[str, Callable[[pytest.MonkeyPatch, str], None]] = {
+    "changed code": change_the_code,
+    "missing import": partial(edit_rows, "$marked_secrets:Card", "$not_imported:Card"),
+    "missing class": partial(edit_rows, ":Card", ":Gone"),
+    "removed field": partial(edit_rows, '"number":', '"former":'),
+    "damaged row": partial(edit_rows, '"ada",', '"ada"'),
+}
+
+
+@pytest.mark.search
+@pytest.mark.parametrize("change", CHANGES)
+def test_a_run_that_no_longer_fits_shows_no_secret(
+    change: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    database = str(tmp_path / "shop.db")
+    engine = Engine(database, {})
+
+    async def two_lives() -> None:
+        async with worker(shown, engine, PROGRAMS) as durable:
+            await durable.start(waiting(EVERY_HOLDER), id="r")
+            await durable.signal("r", "unread", EVERY_HOLDER)
+            await waits(durable, "r", "signal 'any'")
+        CHANGES[change](monkeypatch, database)
+        async with worker(shown, engine, PROGRAMS) as durable:
+            await durable.signal("r", "any", EVERY_HOLDER)
+            with shown.raised("result"):
+                await durable.result("r")
+            await add_statuses(shown, durable, "r")
+            await add_pages(shown, durable)
+
+    with watching() as shown:
+        asyncio.run(two_lives())
+        add_commands(shown, Shell(tmp_path, capsys), database, ["r"])
+    assert shown.has("status", "stuck")
+    assert shown.leaks() == {}
+
+
+@pytest.mark.search
+@pytest.mark.parametrize("is_plain", [True, False])
+def test_only_a_signal_that_is_sent_as_plain_json_is_displayed_as_it_was_sent(
+    *, is_plain: bool, tmp_path: Path
+) -> None:
+    @program
+    def paying() -> Do[None]:
+        yield from free_call(echo, (yield from free_signal("paid", Login)))
+
+    value = {"holder": "ada", "word": MARK} if is_plain else Login("ada", MARK)
+
+    async def pay() -> None:
+        async with worker(shown, Engine(tmp_path / "shop.db", {}), [paying]) as durable:
+            await durable.start(paying(), id="r")
+            await durable.signal("r", "paid", Account(holder="ada", iban=MARK))  # does not fit
+            await durable.signal("r", "unread", value)
+            await durable.signal("r", "paid", value)
+            await durable.result("r")
+            await add_statuses(shown, durable, "r")
+            await add_pages(shown, durable)
+
+    with watching() as shown:
+        asyncio.run(pay())
+    assert shown.has("page run", MARK) == is_plain
+    assert bool(shown.leaks()) == is_plain
+
+
+@dataclass
+class Deps:
+    api_key: str
+
+
+async def outage(messages: object, info: object) -> Any:
+    raise ConnectionError("the model is down")
+
+
+class Forecaster(PydanticAgent[str, str]):
+    agent = Agent(FunctionModel(outage), deps_type=Deps)
+
+
+class Till(Actor[Keep | Crash]):
+    def __init__(self, key: str, *, is_broken: bool = False) -> None:
+        if is_broken:
+            raise OSError("no connection")
+
+    @override
+    async def on_receive(self, message: Keep | Crash) -> None:
+        raise OSError("no connection")
+
+
+def make_till(key: str) -> Till:
+    return Till(key)
+
+
+FORECAST: Any = agent(partial(Forecaster, deps=Deps(MARK)))
+MADE_BY_PARTIALS: dict[str, Callable[[], Any]] = {
+    "agent": lambda: FORECAST.to_program("Oslo"),
+    "class": lambda: free_ask(partial(Till, MARK), Crash(1)),
+    "function": lambda: free_ask(partial(make_till, key=MARK), Crash(1)),
+    "constructor raises": lambda: free_ask(partial(Till, MARK, is_broken=True), Crash(1)),
+    "wrong arguments": lambda: free_ask(partial(Till, MARK, MARK), Crash(1)),  # type: ignore[misc]  # pyright: ignore[reportCallIssue]
+    "spawn": lambda: free_spawn(partial(Till, MARK)),
+}
+
+
+@pytest.mark.search
+@pytest.mark.parametrize("kind", MADE_BY_PARTIALS)
+def test_the_arguments_of_a_partial_that_makes_an_actor_are_not_shown(kind: str) -> None:
+    @program
+    def main() -> Do[Any, Any, Any]:
+        return (yield from MADE_BY_PARTIALS[kind]())
+
+    async def run_durably() -> None:
+        async with worker(shown, Engine("shop.db", {}), [main]) as durable:
+            with shown.raised("run"):
+                await durable.run(main(), id="r")
+            await add_statuses(shown, durable, "r")
+            shown.add("history", await durable.history("r"))
+
+    with watching() as shown:
+        assert simulate(run_durably).error is None
+        add_reports(shown, MADE_BY_PARTIALS[kind])
+    assert shown.leaks() == {}
+
+
+def test_no_drawing_of_a_flow_shows_the_deps_of_an_agent() -> None:
+    with watching() as shown:
+        shown.add("flow", FORECAST, FORECAST.retry(2), to_mermaid(FORECAST))
+        with shown.raised("document"):
+            shown.add("document", to_json(FORECAST))
+    assert shown.leaks() == {}
+
+
+NOBODY_LISTENS = "127.0.0.1:1"
+SERVERS: dict[str, Callable[[ActorSystem], object]] = {
+    "postgres": lambda system: Durable(system, f"postgresql://ada:{MARK}@{NOBODY_LISTENS}/a", []),
+    "postgres query": lambda system: Durable(
+        system, f"postgresql://{NOBODY_LISTENS}/a?user=ada&password={MARK}", []
+    ),
+    "postgres damaged": lambda system: Durable(system, f"postgresql://ada:{MARK}%zz@[/a", []),
+    "temporal": lambda system: Durable(system, f"temporal://ada:{MARK}@{NOBODY_LISTENS}/a/b", []),
+    "unknown scheme": lambda system: Durable(system, f"mysql://ada:{MARK}@{NOBODY_LISTENS}/a", []),
+    "redis": lambda _: RedisMailbox(f"redis://ada:{MARK}@{NOBODY_LISTENS}"),
+    "registry": lambda _: RedisRegistryStore(f"redis://ada:{MARK}@{NOBODY_LISTENS}"),
+    "kafka": lambda _: KafkaBroker(f"kafka://ada:{MARK}@{NOBODY_LISTENS}"),
+}
+
+
+@pytest.mark.process
+@pytest.mark.parametrize("server", SERVERS)
+async def test_the_password_of_a_server_that_is_away_is_not_shown(server: str) -> None:
+    with watching() as shown:
+        async with observed(shown) as system:
+            try:
+                client = SERVERS[server](system)
+                shown.add("client", client)
+                if isinstance(client, Durable):
+                    await client.status("r")
+            except Exception as error:
+                shown.add("error", error, "".join(traceback.format_exception(error)))
+    assert shown.leaks() == {}
+
+
+def test_a_password_is_hidden_wherever_a_text_is_cut_off() -> None:
+    url = f"postgresql://ada:{MARK}@db/shop"
+    for width in range(10, 70):
+        assert excerpt_with_mark(quoted([url], width) + error_text(OSError(url), width)) is None
+
+
+def error_of_psycopg() -> psycopg.OperationalError:
+    with pytest.raises(psycopg.OperationalError) as caught:
+        psycopg.connect(f"postgresql://ada:{MARK}@{NOBODY_LISTENS}/a")
+    return caught.value
+
+
+def error_of_httpx() -> Exception:
+    request = httpx.Request("GET", f"http://ada:{MARK}@shop", headers={"Authorization": MARK})
+    return httpx.HTTPStatusError("401", request=request, response=httpx.Response(401))
+
+
+def error_of_aiohttp() -> aiohttp.ClientResponseError:
+    headers = CIMultiDictProxy(CIMultiDict(Authorization=f"Bearer {MARK}"))
+    request = aiohttp.RequestInfo(URL("http://shop"), "GET", headers, URL("http://shop"))
+    return aiohttp.ClientResponseError(request, (), status=401)
+
+
+@pytest.mark.process
+@pytest.mark.parametrize("make", [error_of_psycopg, error_of_httpx, error_of_aiohttp])
+def test_the_connection_in_the_error_of_a_driver_is_not_stored(make: Callable[[], Any]) -> None:
+    wrapper = RuntimeError("the step has failed")
+    wrapper.__cause__ = make()
+    for error in make(), wrapper:
+        assert excerpt_with_mark(Values().dumps(error)) is None
+
+
+@dataclass
+class Address:
+    host: str
+    password: str | None
+
+
+class DriverError(Exception):
+    def __init__(self, address: Address, login: Card) -> None:
+        super().__init__("refused")
+        self._address = address
+        self.login = login
+        self.code = 28
+
+
+def test_only_a_private_attribute_with_a_password_is_left_out_of_a_stored_exception() -> None:
+    def round_trip(password: str | None) -> Any:
+        error = DriverError(Address("db", password), Card("ada", "1234"))
+        return Values().loads(Values().dumps(error))
+
+    assert vars(round_trip(None))["_address"] == Address("db", None)
+    restored = round_trip(MARK)
+    assert restored.code == 28
+    assert restored.login == Card("ada", "1234")
+    with pytest.raises(NotStored, match=r"DriverError\._address"):
+        _ = vars(restored)["_address"].host
+
+
+@pytest.mark.parametrize("offset", range(3))
+def test_the_search_finds_the_mark_in_a_stored_value(offset: int) -> None:
+    assert excerpt_with_mark(Values().dumps(bytes(offset) + MARK.encode()))
+    assert excerpt_with_mark(json.dumps(MARK.encode().hex()))
