@@ -124,15 +124,39 @@ def quote_by_name(shared: SharedObjects) -> Generator[None]:
         _shared.reset(token)
 
 
+_shared_in_process: Final[list[SharedObjects]] = []
+"""The shared objects of each open `Durable`. A run can hand one to an actor or a span, which do not
+have the context variables of that run.
+"""
+
+
+@contextmanager
+def quote_by_name_everywhere(shared: SharedObjects) -> Generator[None]:
+    """Like `quote_by_name`, for all tasks and threads of this process."""
+    _shared_in_process.append(shared)
+    try:
+        yield
+    finally:
+        _shared_in_process.remove(shared)
+
+
+def _all_shared() -> tuple[SharedObjects, ...]:
+    own = _shared.get()
+    return tuple(_shared_in_process) if own is None else (own, *_shared_in_process)
+
+
 def _shared_name(value: object) -> str | None:
-    shared = _shared.get()
-    return None if shared is None else shared.names_by_id.get(id(value))
+    for shared in _all_shared():
+        if id(value) in shared.names_by_id:
+            return shared.names_by_id[id(value)]
+    return None
 
 
 def without_shared(text: str) -> str:
     """Replace the repr of each shared object in *text* with `<name>`."""
-    shared = _shared.get()
-    return text if shared is None else shared.replaced_in(text)
+    for shared in _all_shared():
+        text = shared.replaced_in(text)
+    return text
 
 
 def printable(text: str) -> str:
@@ -256,7 +280,7 @@ def _content_text(content: object, width: int) -> str:
 def text_of(error: BaseException) -> str:
     """Return `str(error)`, redacted but not shortened, or `<Type>` if `str` raises."""
     text = _write_safely(str, error)
-    if _shared.get() is not None:
+    if _all_shared():
         for part in (*error.args, *vars(error).values()):
             name = _shared_name(part)
             if name is None:
@@ -308,8 +332,10 @@ def repr_fields(value: object) -> list[tuple[str, Any]] | None:
 
     This works for dataclasses, attrs, pydantic, msgspec and named tuples. Return None for other
     classes, or if a field cannot be read. Also return None for a hand-written repr, because we
-    cannot know which fields it hides.
+    cannot know which fields it hides, and for a shared object, of which only the name is shown.
     """
+    if _shared_name(value) is not None:
+        return None
     try:
         names = names_in_repr(class_of(value))
         if names is None:

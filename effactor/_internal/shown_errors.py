@@ -42,7 +42,7 @@ def without_secrets(error: BaseException) -> BaseException:
     """Return *error*, or a redacted copy if it would print a secret.
 
     A secret is a hidden field, a shared object, or the password in a URL. The copy has the same
-    class name and traceback. Shared objects are recognized only inside `quote_by_name`.
+    class name and traceback.
     """
     if any(map(_shows_secret, _chain_of(error))):
         return _substitute(error, _MAX_DEPTH)

@@ -26,7 +26,7 @@ from returns.primitives.container import BaseContainer
 from effactor._internal.annotated_text import AnnotatedText
 from effactor._internal.canonical import canonical
 from effactor._internal.declared import content_of
-from effactor._internal.fields import shown_fields
+from effactor._internal.fields import fields, shown_fields
 from effactor._internal.quoting import class_of, one_line
 from effactor.programs._names import format_value
 from effactor.traces._record import describe_record, factory_name
@@ -54,9 +54,14 @@ def to_json(trace: Trace) -> str:
     Returns:
         An object with `records` and `outcome`, its keys sorted.
     """
-    records = [jsonable(record)["fields"] for record in trace.records]
+    records = [_fields_of_record(record) for record in trace.records]
     document = {"records": records, "outcome": jsonable(trace.outcome)}
     return json.dumps(document, indent=2, sort_keys=True, allow_nan=False)
+
+
+def _fields_of_record(record: TraceRecord) -> dict[str, object]:
+    path = (id(record),)
+    return {name: jsonable(content, path) for name, content in fields(record) or ()}
 
 
 def jsonable(value: Any, path: tuple[int, ...] = ()) -> Any:
@@ -85,9 +90,9 @@ def jsonable(value: Any, path: tuple[int, ...] = ()) -> Any:
     if len(path) >= _MAX_JSON_DEPTH or id(value) in path:
         return "..."
     path = (*path, id(value))
-    fields = shown_fields(value)
-    if fields is not None:
-        inside = {name: jsonable(content, path) for name, content in fields}
+    shown = shown_fields(value)
+    if shown is not None:
+        inside = {name: jsonable(content, path) for name, content in shown}
         return {"type": cls.__qualname__, "fields": inside}
     if issubclass(cls, BaseContainer):  # such as Success and Failure
         return {"type": cls.__qualname__, "fields": {"value": jsonable(content_of(value), path)}}

@@ -6,7 +6,9 @@ from dataclasses import dataclass, field
 from functools import partial
 from typing import Any, Final, Literal, NamedTuple
 
-from effactor._internal.quoting import class_of
+from typing_extensions import override
+
+from effactor._internal.quoting import class_of, quoted
 from effactor.programs._exits import Died, Exit, FailedWith, Interrupted, Succeeded
 from effactor.programs._names import format_value
 from effactor.programs._operation import Operation
@@ -92,6 +94,15 @@ class TraceRecord:
     # The concurrent branches that enclose this event, outermost first. Diagrams use them to
     # distinguish two consecutive `gather` calls, whose events have equal `within` fields.
     branches: tuple[Branch, ...] = field(default=(), repr=False, compare=False)  #: :meta private:
+
+    @override
+    def __repr__(self) -> str:
+        # The subject may be a `partial`, whose own repr would show the secrets of an actor.
+        return (
+            f"TraceRecord(step={self.step}, kind={self.kind!r}, source={self.source!r}, "
+            f"target={self.target!r}, subject={quoted(self.subject)}, time={self.time!r}, "
+            f"within={self.within!r})"
+        )
 
 
 _SENTENCES: Final[dict[Kind, str]] = {

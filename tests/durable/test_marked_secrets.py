@@ -197,11 +197,26 @@ def durable_views(value: object, folder: Path, capsys: pytest.CaptureFixture[str
     return shown
 
 
-@on_engines("temporal")
-async def test_no_view_of_runs_on_temporal_shows_a_secret(engine: Engine) -> None:
+@pytest.mark.campaign
+@on_engines("postgres", "temporal")
+async def test_no_view_of_runs_on_a_server_shows_a_secret(engine: Engine) -> None:
     with watching() as shown:
         await fail_durably(shown, engine, [GATEWAY, *EVERY_HOLDER], has_pages=False)
     assert shown.leaks() == {}
+
+
+@pytest.mark.search
+async def test_a_persistent_actor_stores_only_the_name_of_a_shared_object(tmp_path: Path) -> None:
+    engine = Engine(tmp_path / "shop.db", {})
+    for run in "first", "after a restart":
+        async with worker(Shown(), engine, PROGRAMS) as durable:
+            assert await durable.run(failing("actor keeps", GATEWAY), id=run) is GATEWAY
+    assert not any(MARK.encode() in file.read_bytes() for file in files_in(tmp_path))
+    assert MARK in quoted(GATEWAY)  # a closed `Durable` leaves no names behind
+
+
+def files_in(folder: Path) -> list[Path]:
+    return list(folder.iterdir())
 
 
 def add_reports(shown: Shown, make: Callable[[], Program[Any, Any, Any]]) -> None:

@@ -145,7 +145,7 @@ class _FlowWriter:
             name = self._names.name_of(value)
             advice = "add it to the registry, Registry(module, name=object)"
         if name is None:
-            what = getattr(value, "__qualname__", None) or repr(value)
+            what = getattr(value, "__qualname__", None) or quoted(value)
             self._report(place, f"{what} has no name that a file can use; {advice}")
             return ""
         return name

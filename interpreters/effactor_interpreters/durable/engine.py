@@ -6,11 +6,13 @@ import asyncio
 import logging
 import re
 from collections.abc import Awaitable, Callable, Iterator, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, fields, replace
 from datetime import datetime
 from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, Protocol, final
 
-from effactor._internal.quoting import quoted
+from typing_extensions import override
+
+from effactor._internal.quoting import quoted, without_shared
 from effactor._internal.shown_errors import without_secrets
 from effactor.actors._errors import AskFailed
 from effactor.programs._signals import is_reserved
@@ -107,6 +109,12 @@ class RunStatus:
     failed_rounds: int = 0
     last_failure: str = ""
     last_failure_at: datetime | None = None
+
+    @override
+    def __repr__(self) -> str:
+        # The progress may hold a shared object, whose own repr would show its secrets.
+        parts = [f"{field.name}={getattr(self, field.name)!r}" for field in fields(self)]
+        return without_shared(f"RunStatus({', '.join(parts)})")
 
 
 @final

@@ -225,7 +225,7 @@ class Receivers:
     def _entry(
         self, need: Need, receiver_name: str, entry_id: str, parts: Sequence[object]
     ) -> NewEntry:
-        body = encoding_of(self._system).values.dumps(list(parts))
+        body = encoding_of(self._system).values_of_actors.dumps(list(parts))
         return NewEntry(receiver_name, json.dumps(need), entry_id, body)
 
     # ------------------------------------------------------------ finding receivers
@@ -289,7 +289,7 @@ class Receivers:
         Return only once the message has been handled or stored on a server, or the run has been
         stored.
         """
-        parts = encoding_of(self._system).values.loads(body)
+        parts = encoding_of(self._system).values_of_actors.loads(body)
         if need.kind == "program":
             starter = self._starter(need.name)
             assert starter is not None  # the caller has just checked `meets(need)`
@@ -348,7 +348,7 @@ class Receivers:
         message: object = body
         target = need.name
         try:
-            parts = encoding_of(self._system).values.loads(body)
+            parts = encoding_of(self._system).values_of_actors.loads(body)
         except Undecodable:
             parts = None
         if parts is not None and need.kind in {"topic", "program"}:

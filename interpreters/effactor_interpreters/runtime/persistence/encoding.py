@@ -43,3 +43,20 @@ class Encoding(Part):
         from effactor_interpreters.storage import values
 
         return values.Values(self.renames, conversions=self.codec.conversions)
+
+    @cached_property
+    def values_of_actors(self) -> Values:
+        """The serializer for the states, replies and outboxes of persistent actors."""
+        return self.values
+
+    def share_with_actors(self, shared: Mapping[str, object]) -> None:
+        """Let persistent actors store the objects in `Durable(shared=...)` by name, as runs do.
+
+        Builtin values stay data. Python reuses one object for equal string literals, so a state
+        could come to depend on `shared=` by accident, and it outlives every run.
+        """
+        objects = {
+            name: value for name, value in shared.items() if type(value).__module__ != "builtins"
+        }
+        if objects:
+            self.values_of_actors = self.values_of_actors.with_shared(objects)

@@ -79,7 +79,7 @@ class Persistence(Middleware):
     def __init__(self, cell: Cell, store: Store, deliverer: Deliverer) -> None:
         self.shared: SharedCommit | None = None
         self._cell = cell
-        self._values = encoding_of(cell.system).values
+        self._values = encoding_of(cell.system).values_of_actors
         self._deliverer = deliverer
         self._record = ActorRecord(_stored_name(cell), store, deliverer)
         self._object = ObjectState(cell, self._values)

@@ -170,7 +170,9 @@ class Subject:
         # None counts as passing, because a check that only uses `assert` returns None.
         if answer is not None and not is_true(f"{SWEEP}: check{defined_at(self.check)}", answer):
             runs = "the runs" if type(outcome) is dict else "the run"
-            raise AssertionError(f"check returned {answer!r}; {runs} ended with {outcome!r}")
+            raise AssertionError(
+                f"check returned {quoted(answer)}; {runs} ended with {quoted(outcome, 1000)}"
+            )
 
 
 async def _call(function: Callable[..., Any] | None, first: object, system: ActorSystem) -> object:
