@@ -34,6 +34,7 @@ from marked_secrets import (
     Account,
     Card,
     Crash,
+    Denied,
     Keep,
     Login,
     Shown,
@@ -56,6 +57,8 @@ from ui_clients import mounted
 from waiting import until
 from yarl import URL
 
+from effactor.topics import Codec
+from effactor_interpreters.redis.encoding import write_error
 from effactor import Actor, ActorSystem, Do, free_ask, free_call, free_signal, free_spawn, program
 from effactor._internal.quoting import error_text, quoted
 from effactor.agents import PydanticAgent
@@ -114,10 +117,10 @@ async def add_statuses(shown: Shown, durable: Durable, *runs: str) -> None:
     shown.add("check", await durable.check())
 
 
-async def add_pages(shown: Shown, durable: Durable) -> None:
+async def add_pages(shown: Shown, durable: Durable, redact: str | None = None) -> None:
     """Add each page of the dashboard that its links reach, but no filtered list."""
     pages = ["./", "actors", "limits", "replicas"]
-    async with mounted(durable) as client:
+    async with mounted(durable, redact=redact) as client:
         for page in pages:  # the list grows
             text = html.unescape((await client.get(page)).text)
             shown.add(f"page {page.partition('?')[0]}", text)
@@ -217,6 +220,18 @@ async def test_a_persistent_actor_stores_only_the_name_of_a_shared_object(tmp_pa
 
 def files_in(folder: Path) -> list[Path]:
     return list(folder.iterdir())
+
+
+@pytest.mark.search
+async def test_no_page_shows_what_redact_matches(tmp_path: Path) -> None:
+    shown = Shown()
+    async with worker(Shown(), Engine(tmp_path / "shop.db", {}), PROGRAMS) as durable:
+        for failure in DURABLE_FAILURES:
+            with shown.raised("run"):
+                await durable.run(failing(failure, MARK), id=failure)
+        await add_pages(shown, durable, redact=MARK)
+    assert shown.has("page run", "[redacted]")
+    assert [place for place in shown.leaks() if place.startswith("page")] == []
 
 
 def add_reports(shown: Shown, make: Callable[[], Program[Any, Any, Any]]) -> None:
@@ -482,6 +497,12 @@ def test_the_connection_in_the_error_of_a_driver_is_not_stored(make: Callable[[]
     wrapper.__cause__ = make()
     for error in make(), wrapper:
         assert excerpt_with_mark(Values().dumps(error)) is None
+
+
+def test_the_connection_in_an_error_is_not_sent_through_redis() -> None:
+    error = DriverError(Address("db", MARK), Card("ada", "1234"))
+    error.__cause__ = Denied("ada", MARK)
+    assert excerpt_with_mark(write_error(Keep(1), error, Codec()).decode()) is None
 
 
 @dataclass

@@ -122,7 +122,7 @@ HOLDERS: dict[str, object] = {
     "containers": {"a": [(GATEWAY,)]},
     "dataclass": Login(GATEWAY, ""),
     "method": GATEWAY.charge,
-    "partial": partial(Login, GATEWAY.charge, password=GATEWAY),
+    "partial": partial[Any](GATEWAY.charge, GATEWAY, password=GATEWAY),
     "own repr": SimpleNamespace(gateway=GATEWAY),
     "exception": ValueError("down", GATEWAY),
     "own text": KeyError(GATEWAY),

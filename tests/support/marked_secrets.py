@@ -35,6 +35,9 @@ from effactor import (
     free_signal,
     free_sleep,
     free_tell,
+    free_spawn,
+    free_stop,
+    free_join,
     gather,
     handler,
     program,
@@ -286,6 +289,22 @@ def child(value: object) -> Do[None]:
     yield from free_call(deny, value)
 
 
+class Clerk(Actor[Keep | Crash]):
+    @override
+    async def on_receive(self, message: Keep | Crash) -> None:
+        await deny(message)
+
+
+@program
+def tell_a_stopped_actor(value: object) -> Do[None, Any]:
+    clerk = yield from free_spawn(Clerk)
+    yield from free_tell(clerk, Crash(value))
+    yield from free_stop(clerk)
+    yield from free_join(clerk)
+    yield from free_tell(clerk, Keep(value))
+    yield from free_ask(clerk, Keep(value))
+
+
 def _vault(name: str) -> Any:
     return virtual(Vault, name)
 
@@ -313,6 +332,7 @@ FAILURES: dict[str, Callable[[Any], Program[Any, Any, Any]]] = {
     "actor crashes at a tell": lambda value: free_tell(_vault("c"), Crash(value)),
     "actor keeps": lambda value: free_ask(_vault("d"), Keep(value)),
     "unstorable state": lambda value: free_ask(_vault("e"), Spoil(value)),
+    "dead letter": tell_a_stopped_actor,
     "unknown message": lambda value: free_ask(_vault("f"), Box(value)),
 }
 DURABLE_FAILURES: dict[str, Callable[[Any], Program[Any, Any, Any]]] = {
