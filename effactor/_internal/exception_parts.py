@@ -120,7 +120,8 @@ def _named_parts(value: Any) -> list[tuple[object, object]]:
     if issubclass(cls, Mapping):
         return list(islice(value.items(), _MAX_ITEMS))
     if issubclass(cls, list | tuple):
-        return list(enumerate(value[:_MAX_ITEMS]))
+        items: Sequence[object] = value[:_MAX_ITEMS]
+        return list(enumerate(items))
     return []
 
 

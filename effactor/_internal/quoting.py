@@ -278,7 +278,12 @@ def _content_text(content: object, width: int) -> str:
 
 
 def text_of(error: BaseException) -> str:
-    """Return `str(error)`, redacted but not shortened, or `<Type>` if `str` raises."""
+    """Return `str(error)`, redacted but not shortened, or `<Type>` if `str` raises.
+
+    If that text would show a hidden field, return the repr instead.
+    """
+    if _prints_hidden_field(error) or prints_hidden_argument(error):
+        return quoted(error, _MAX_REDACTED_LENGTH)
     text = _write_safely(str, error)
     if _all_shared():
         for part in (*error.args, *vars(error).values()):

@@ -12,7 +12,7 @@ import traceback
 from contextlib import asynccontextmanager, closing
 from dataclasses import dataclass
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, cast
 
 import aiohttp
 import httpx
@@ -57,8 +57,6 @@ from ui_clients import mounted
 from waiting import until
 from yarl import URL
 
-from effactor.topics import Codec
-from effactor_interpreters.redis.encoding import write_error
 from effactor import Actor, ActorSystem, Do, free_ask, free_call, free_signal, free_spawn, program
 from effactor._internal.quoting import error_text, quoted
 from effactor.agents import PydanticAgent
@@ -75,6 +73,8 @@ from effactor.interpreters import (
     simulate,
     trace_messages,
 )
+from effactor.topics import Codec
+from effactor_interpreters.redis.encoding import write_error
 from effactor_interpreters.storage.values import Values
 
 if TYPE_CHECKING:
@@ -88,11 +88,11 @@ EVERY_HOLDER = list(HOLDERS.values())
 
 
 @asynccontextmanager
-async def observed(shown: Shown, name: str = "shop") -> AsyncGenerator[ActorSystem]:
+async def observed(shown: Shown, store: str | None = None) -> AsyncGenerator[ActorSystem]:
     """Give a system, and then add its spans, metrics and dead letters."""
     traced = Traced()
     meters = Meters()
-    async with ActorSystem(name) as system:
+    async with ActorSystem("shop", store=store) as system:
         trace_messages(system, traced.provider, meter_provider=meters.provider)
         yield system
         shown.add("metrics", meters.reader.get_metrics_data())
@@ -238,8 +238,9 @@ def add_reports(shown: Shown, make: Callable[[], Program[Any, Any, Any]]) -> Non
     """Run a program without `Durable`, and add the reports of the simulator and of a dry run."""
 
     async def scenario() -> None:
-        async with observed(shown) as system:
-            await system.run(make())
+        async with observed(shown, "shop.db") as system:
+            await system.run_free(make())
+            await asyncio.sleep(1)  # lets the actors handle what was told
         raise AssertionError("the report is wanted")
 
     shown.add("program", make())
@@ -260,6 +261,7 @@ def test_no_report_of_the_simulator_shows_a_secret(failure: str) -> None:
     with watching() as shown:
         add_reports(shown, partial(FAILURES[failure], EVERY_HOLDER))
     assert shown.leaks() == {}
+    assert shown.has("simulation", "ada")
 
 
 @pytest.mark.search
@@ -400,11 +402,11 @@ def make_till(key: str) -> Till:
 
 FORECAST: Any = agent(partial(Forecaster, deps=Deps(MARK)))
 MADE_BY_PARTIALS: dict[str, Callable[[], Any]] = {
-    "agent": lambda: FORECAST.to_program("Oslo"),
+    "agent": partial(FORECAST.to_program, "Oslo"),
     "class": lambda: free_ask(partial(Till, MARK), Crash(1)),
     "function": lambda: free_ask(partial(make_till, key=MARK), Crash(1)),
     "constructor raises": lambda: free_ask(partial(Till, MARK, is_broken=True), Crash(1)),
-    "wrong arguments": lambda: free_ask(partial(Till, MARK, MARK), Crash(1)),  # type: ignore[misc]  # pyright: ignore[reportCallIssue]
+    "wrong arguments": lambda: free_ask(cast("Any", partial)(Till, MARK, MARK), Crash(1)),
     "spawn": lambda: free_spawn(partial(Till, MARK)),
 }
 
@@ -446,7 +448,7 @@ SERVERS: dict[str, Callable[[ActorSystem], object]] = {
     "postgres damaged": lambda system: Durable(system, f"postgresql://ada:{MARK}%zz@[/a", []),
     "temporal": lambda system: Durable(system, f"temporal://ada:{MARK}@{NOBODY_LISTENS}/a/b", []),
     "unknown scheme": lambda system: Durable(system, f"mysql://ada:{MARK}@{NOBODY_LISTENS}/a", []),
-    "redis": lambda _: RedisMailbox(f"redis://ada:{MARK}@{NOBODY_LISTENS}"),
+    "redis": lambda _: RedisMailbox(f"redis://ada:{MARK}@{NOBODY_LISTENS}", "till"),
     "registry": lambda _: RedisRegistryStore(f"redis://ada:{MARK}@{NOBODY_LISTENS}"),
     "kafka": lambda _: KafkaBroker(f"kafka://ada:{MARK}@{NOBODY_LISTENS}"),
 }
@@ -524,12 +526,12 @@ def test_only_a_private_attribute_with_a_password_is_left_out_of_a_stored_except
         error = DriverError(Address("db", password), Card("ada", "1234"))
         return Values().loads(Values().dumps(error))
 
-    assert vars(round_trip(None))["_address"] == Address("db", None)
+    assert round_trip(None)._address == Address("db", None)
     restored = round_trip(MARK)
     assert restored.code == 28
     assert restored.login == Card("ada", "1234")
     with pytest.raises(NotStored, match=r"DriverError\._address"):
-        _ = vars(restored)["_address"].host
+        bool(restored._address)
 
 
 @pytest.mark.parametrize("offset", range(3))

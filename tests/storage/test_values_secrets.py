@@ -85,6 +85,12 @@ def test_the_text_of_an_exception_lacks_its_hidden_field() -> None:
     assert error_text(Denied("ada", SECRET)) == "Denied(user='ada')"
 
 
+def test_the_arguments_of_a_partial_are_not_quoted() -> None:
+    assert quoted([partial(print, SECRET, sep=SECRET)]) == (
+        "[functools.partial(<built-in function print>, ...)]"
+    )
+
+
 def test_what_is_not_hidden_is_shown() -> None:
     text = Values().dumps([Login("ada", SECRET), Masked(SECRET)])
     assert shown(text) == "[Login(user='ada', password=<hidden>), Masked(***)]"
@@ -122,7 +128,7 @@ HOLDERS: dict[str, object] = {
     "containers": {"a": [(GATEWAY,)]},
     "dataclass": Login(GATEWAY, ""),
     "method": GATEWAY.charge,
-    "partial": partial[Any](GATEWAY.charge, GATEWAY, password=GATEWAY),
+    "partial": partial(GATEWAY.charge),
     "own repr": SimpleNamespace(gateway=GATEWAY),
     "exception": ValueError("down", GATEWAY),
     "own text": KeyError(GATEWAY),

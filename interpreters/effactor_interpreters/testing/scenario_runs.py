@@ -19,6 +19,7 @@ from zlib import crc32
 import pytest
 
 from effactor._internal.arguments import to_seconds
+from effactor._internal.quoting import text_of
 from effactor_interpreters.fibers.source_lines import is_stdlib_or_effactor
 from effactor_interpreters.simulation.choices.conditions import DEFAULT_CONDITIONS
 from effactor_interpreters.simulation.choices.servers import real_servers
@@ -380,7 +381,7 @@ def _chain(error: BaseException) -> Iterator[BaseException]:
 
 def _error_summary(error: BaseException) -> str:
     """Summarize an exception in one line, without memory addresses, which vary between runs."""
-    first = next(iter(str(error).splitlines()), "")
+    first = next(iter(text_of(error).splitlines()), "")
     return re.sub(r"\b0x[0-9a-f]+", "0x...", f"{type(error).__name__}: {first}")
 
 
