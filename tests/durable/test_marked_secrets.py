@@ -401,7 +401,7 @@ def make_till(key: str) -> Till:
 
 
 FORECAST: Any = agent(partial(Forecaster, deps=Deps(MARK)))
-MADE_BY_PARTIALS: dict[str, Callable[[], Any]] = {
+MADE_BY_PARTIALS: dict[str, Callable[[], Program[Any, Any, Any]]] = {
     "agent": partial(FORECAST.to_program, "Oslo"),
     "class": lambda: free_ask(partial(Till, MARK), Crash(1)),
     "function": lambda: free_ask(partial(make_till, key=MARK), Crash(1)),
