@@ -10,6 +10,7 @@
 # * `_events`: how the events of a task and its subtasks reach the task's subscribers
 # * `_models`: `LanguageModel`, `ModelAgent`, and the adapter for LangChain
 # * `_pydantic_ai`: `PydanticAgent`; which pydantic-ai errors are permanent, and so not retried
+# * `_pydantic_cut_off`: turns each kind of response that was cut off into `ModelFailed`
 # * `_pydantic_durability`: which model and tool calls are checkpoints, and under which names
 # * `_pydantic_tool_calls`: the idempotency key of a tool call, which survives an approval request
 # * `_pydantic_usage`: counts the tokens of each response once, even if a step is repeated

@@ -28,7 +28,7 @@ from effactor.agents._events import (
     outlet_of,
 )
 from effactor.programs._call import free_call
-from effactor.programs._errors import Failed
+from effactor.programs._errors import Failed, is_permanent
 from effactor.programs._program import Program
 from effactor.programs._step_keys import current_scope, new_attempt
 from effactor.programs._structure import is_program
@@ -159,9 +159,9 @@ class AgentActor(Actor[Assignment[In, Out]], Generic[In, Out]):
             error: The exception of `execute`, or the `Timeout` of `time_limit`.
 
         Returns:
-            True, unless it is overridden.
+            False for a `ModelFailed`, also that of a subtask. True for all other exceptions.
         """
-        return True
+        return not is_permanent(error)
 
     async def emit_progress(self, data: Any) -> None:
         """Send a progress event to the subscribers of the task.
@@ -252,7 +252,7 @@ class AgentActor(Actor[Assignment[In, Out]], Generic[In, Out]):
             attempt = attempt.named(f"the task of {type(self).__name__}").timeout(limit)
         if retries is not None:
             schedule = checked_schedule(type(self).__name__, retries, "retries")
-            attempt = attempt.retry(schedule.while_(self.can_retry))
+            attempt = attempt.retry(schedule.while_(self._should_retry), on=Exception)
         try:
             return await self.context.run_free(attempt)
         except Failed as error:
@@ -261,6 +261,13 @@ class AgentActor(Actor[Assignment[In, Out]], Generic[In, Out]):
             if isinstance(error.__cause__, CancelledError):
                 raise error.__cause__ from None
             raise
+
+    def _should_retry(self, error: Exception) -> bool:
+        # When a durable step is refused, its subtasks fail before the cancellation reaches us.
+        scope = current_scope.get()
+        if scope is not None and scope.work.records is not None and scope.work.records.has_ended:
+            return False
+        return self.can_retry(error)
 
     async def _attempt(self, given: In, execute: Callable[[In], Any]) -> Any:
         async with new_attempt():

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import ClassVar
+
 from typing_extensions import override
 
 from effactor._internal.errors import EffactorError
@@ -10,11 +12,17 @@ from effactor._internal.errors import EffactorError
 class ModelFailed(EffactorError):
     """A language model returned no reply, or an incomplete one.
 
+    Neither an agent's `retries` nor a `retry` without `on=` repeats the request, because it would
+    be paid for again, and would probably end in the same way.
+
     Attributes:
         model: The name of the model.
         reason: What happened.
         advice: What to do next.
     """
+
+    # Read by `is_permanent`, which `retry` and `AgentActor.can_retry` call.
+    __effactor_permanent__: ClassVar[bool] = True
 
     def __init__(self, model: str, reason: str, advice: str) -> None:
         super().__init__(model, reason, advice)

@@ -32,6 +32,16 @@ INCOMPLETE: Final[dict[str | None, tuple[str, str]]] = {
 }
 """Maps each `finish_reason` that means an incomplete response to (what happened, what to do)."""
 
+_CLIENT_ERRORS: Final = range(400, 500)
+# The HTTP 4xx statuses that indicate a temporary problem: Request Timeout, Conflict, Too Early and
+# Too Many Requests.
+_TEMPORARY_CLIENT_ERRORS: Final = (408, 409, 425, 429)
+
+
+def is_rejection(status: object) -> bool:
+    """Return whether an HTTP status says that the provider would reject the same request again."""
+    return status in _CLIENT_ERRORS and status not in _TEMPORARY_CLIENT_ERRORS
+
 
 @final
 @dataclass(frozen=True, slots=True)
@@ -95,6 +105,24 @@ class ModelAgent(AgentActor[str, str]):
                 f"set it in the class, or create the agent with partial({name}, model)"
             )
         self.model = chosen
+
+    @override
+    def can_retry(self, error: Exception, /) -> bool:
+        """Refuse to retry what would fail again, such as an answer at the limit of tokens.
+
+        Args:
+            error: The exception of `execute`.
+
+        Returns:
+            False for a `ModelFailed`, and for a request that the provider has rejected, as the
+            error's `is_retryable` or `status_code` says. True for others, such as an outage.
+        """
+        # LangChain's `ModelError` has `is_retryable`:
+        # https://github.com/langchain-ai/langchain/blob/langchain-core==1.9.7/libs/core/langchain_core/exceptions.py
+        # The errors of OpenAI's and Anthropic's SDKs have `status_code`.
+        if getattr(error, "is_retryable", None) is False:
+            return False
+        return super().can_retry(error) and not is_rejection(getattr(error, "status_code", None))
 
     @override
     async def execute(self, input: str, /) -> str:

@@ -6,7 +6,7 @@ from asyncio import CancelledError
 from collections.abc import AsyncIterable, AsyncIterator, Generator, Sequence
 from contextlib import contextmanager
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final, TypeAlias
+from typing import TYPE_CHECKING, Any, TypeAlias
 
 from typing_extensions import TypeVar, override
 
@@ -17,9 +17,8 @@ from effactor.actors._handler import handler
 from effactor.actors._task import Task, TaskResult
 from effactor.agents._agent import AgentActor
 from effactor.agents._begun_calls import BegunCalls
-from effactor.agents._errors import ModelFailed
 from effactor.agents._events import CURRENT_SPAN, add_to_progress_log
-from effactor.agents._models import INCOMPLETE
+from effactor.agents._models import is_rejection
 from effactor.programs._step_keys import UnstoredWork, current_scope, unstored_work
 
 if TYPE_CHECKING:
@@ -33,11 +32,6 @@ In = TypeVar("In", default=str)
 Out = TypeVar("Out", default=str)
 
 _Prompt: TypeAlias = "str | Sequence[pydantic_ai.UserContent] | None"
-
-_CLIENT_ERRORS: Final = range(400, 500)
-# The HTTP 4xx statuses that indicate a temporary problem: Request Timeout, Conflict, Too Early and
-# Too Many Requests.
-_TEMPORARY_CLIENT_ERRORS: Final = (408, 409, 425, 429)
 
 
 class PydanticAgent(AgentActor[In, Out]):
@@ -111,10 +105,11 @@ class PydanticAgent(AgentActor[In, Out]):
             error: The exception of `execute`.
 
         Returns:
-            False for an exceeded usage limit or quota, a wrong use of pydantic-ai, and a request
-            that the provider has rejected. True for others, such as a rate limit or an outage.
+            False for a `ModelFailed`, an exceeded usage limit or quota, a wrong use of pydantic-ai,
+            and a request that the provider has rejected. True for others, such as a rate limit or
+            an outage.
         """
-        return not _is_permanent(error)
+        return super().can_retry(error) and not _is_permanent(error)
 
     @override
     async def execute(self, input: In, /) -> Out:
@@ -149,6 +144,8 @@ class PydanticAgent(AgentActor[In, Out]):
             ValueError: In a durable run, if concurrent runs differ only in their options.
             Exception: Any exception of pydantic-ai or of a tool.
         """
+        from effactor.agents._pydantic_cut_off import require_complete
+
         given: dict[str, Any] = {"deps": self.deps, "infer_name": False, **options}
         _require_durable_release()
         try:
@@ -164,9 +161,7 @@ class PydanticAgent(AgentActor[In, Out]):
             raise CancelledError(str(error)) from error
         if begun_calls is not None:
             await begun_calls.require_all_reached()
-        response = result.response
-        if response.finish_reason in INCOMPLETE:
-            raise ModelFailed(str(response.model_name), *INCOMPLETE[response.finish_reason])
+        require_complete(result.response)
         return result
 
     @handler(Task)
@@ -227,11 +222,12 @@ class PydanticAgent(AgentActor[In, Out]):
     def _capabilities(
         self, options: dict[str, Any], begun_calls: BegunCalls | None
     ) -> list[object]:
+        from effactor.agents._pydantic_cut_off import FailWhenCutOff
         from effactor.agents._pydantic_tool_calls import ToolCallKeys
 
         report = self.emit_progress if self.streams or CURRENT_SPAN.get() is not None else None
         theirs: Sequence[object] = options.get("capabilities") or ()
-        return [*theirs, ToolCallKeys(report, begun_calls)]
+        return [*theirs, FailWhenCutOff(), ToolCallKeys(report, begun_calls)]
 
     async def _consume(
         self,
@@ -350,8 +346,8 @@ def _is_permanent(error: BaseException) -> bool:
         exceptions.UsageLimitExceeded,
         exceptions.UserError,
         *_recent_exceptions("ModelQuotaExceededError", "ModelRequestRejectedError"),
+        *_recent_exceptions("OutputTokenLimitExceeded", "ContentFilterError"),
     )
     if isinstance(error, permanent):
         return True
-    status = error.status_code if isinstance(error, exceptions.ModelHTTPError) else None
-    return status in _CLIENT_ERRORS and status not in _TEMPORARY_CLIENT_ERRORS
+    return isinstance(error, exceptions.ModelHTTPError) and is_rejection(error.status_code)

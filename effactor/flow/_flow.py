@@ -288,7 +288,8 @@ class Flow(structure.FunctionValue, Generic[I_contra, O_co]):
     def retry(self, schedule: Schedule[Exception] | int) -> Flow[I_contra, O_co]:
         """Run this flow again with the same input after a failure.
 
-        In a durable run, this flow must have only one step: one agent, or one `async def`.
+        A `ModelFailed` is not retried. In a durable run, this flow must have only one step: one
+        agent, or one `async def`.
 
         Args:
             schedule: A schedule, such as `exponential(0.1) & recurs(3)`, or the maximum number of

@@ -152,6 +152,19 @@ def has_failed_cleanup(error: object) -> bool:
     return isinstance(error, CleanupFailed)
 
 
+def is_permanent(error: object) -> bool:
+    """Return whether the class of *error* says that another attempt would end in the same way.
+
+    We look inside `HandlerFailed` errors. An exception group is permanent if all its errors are.
+    """
+    if isinstance(error, BaseExceptionGroup):
+        group = cast("BaseExceptionGroup[BaseException]", error)
+        return all(map(is_permanent, group.exceptions))
+    if isinstance(error, EffactorError) and "cause" in vars(error):  # a `HandlerFailed`
+        return is_permanent(vars(error)["cause"])
+    return hasattr(type(error), "__effactor_permanent__")
+
+
 class FiberInterrupted(EffactorError):
     """The joined fork was interrupted, so it has no result.
 

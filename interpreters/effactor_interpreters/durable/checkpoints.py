@@ -155,9 +155,12 @@ class StepCheckpoints:
     def for_subtask(self) -> StepCheckpoints | None:
         """Return this object, so that the receiver of a message can store checkpoints too.
 
-        Return None if the step has already ended, or if the sender runs on another event loop.
+        Return None if the step has ended normally, or if the sender runs on another event loop.
         """
-        return None if self.has_ended or running_loop() is not self._loop else self
+        # The code of a step that we have aborted may catch its subtask's failure, and ask again.
+        # Without this object, the new subtask would bypass the check that has refused the first.
+        has_ended_normally = self.has_ended and self.error is None
+        return None if has_ended_normally or running_loop() is not self._loop else self
 
     def add_progress(self, value: object, attempt: ProgressAttempt) -> None:
         """Append an entry to the progress log, unless the step has ended.

@@ -11,7 +11,8 @@ Invariants:
 * If a durable step reaches an agent through a message without an id, the agent's `step_key` raises.
   The envelope's `step_cause` carries that fact along, also to other processes.
 * Agents that differ only in the arguments of their constructors get their ids by their order. If a
-  repetition asks them in another order, the step stops.
+  repetition asks them in another order, the step stops. If their factories differ but have the same
+  digest, no repetition could notice that, so the step stops at the second of these agents.
 
 Rejected: the constructor's arguments as a part of the id. A new API key, or a counter that the
 agent changes, would then make a repeated subtask pay twice.
@@ -22,7 +23,10 @@ with its stored reply.
 
 from __future__ import annotations
 
+from contextlib import suppress
 from dataclasses import replace
+from functools import partial
+from types import FunctionType
 from typing import TYPE_CHECKING, cast
 
 from effactor.actors._envelope import SendOptions
@@ -119,10 +123,57 @@ def with_subtask_id(
     else:
         text = scope.next_subtask_key(subject)
     subtask_id = SubtaskId.of(text, subject, scope)
+    subtask_id.is_ambiguous = _is_ambiguous(subtask_id, receiver)
     subtask_id.order_check = _order_check(subtask_id, receiver)
     if shared is not None:
         shared.text = subtask_id
     return replace(options or SendOptions(), id=subtask_id)
+
+
+def _is_ambiguous(subtask_id: SubtaskId, receiver: Cell) -> bool:
+    """Record the receiver's factory, and return whether it passes for another, earlier factory.
+
+    A digest has only the class of an ordinary object, and only the name of a function. So the
+    factories `partial(Payer, adas_account)` and `partial(Payer, bobs_account)` have one digest.
+    Within one attempt we still have both objects, and can see that they differ.
+    """
+    scope = subtask_id.sender
+    extras = receiver.extras_if_made
+    if not scope.is_stored or extras is None or extras.factory is None:
+        return False
+    if scope.factories is None:
+        scope.factories = {}
+    digest = scope.work.digest([subtask_id.subject, extras.factory])
+    parts = _parts_of(extras.factory, was_just_called=extras.ephemeral)
+    earlier_parts = scope.factories.get(digest, parts)
+    scope.factories[digest] = parts
+    # A `retry` sends an id again, perhaps with new objects. That is one subtask, and not a second.
+    if scope.order_checks is not None and subtask_id in scope.order_checks:
+        return False
+    try:
+        return bool(parts != earlier_parts)
+    except Exception:  # from the `__eq__` of an argument, such as an array of NumPy
+        return True
+
+
+def _parts_of(factory: object, *, was_just_called: bool) -> list[object]:
+    """Take *factory* apart, so that two partials or lambdas of the same objects compare equal.
+
+    The lambdas of a loop share their variables, whose values may have changed since a lambda has
+    created its agent. So unless the factory *was_just_called*, a function equals only itself.
+    """
+    parts_of = partial(_parts_of, was_just_called=was_just_called)
+    if isinstance(factory, partial):
+        bound = cast("partial[object]", factory)
+        keywords = {name: parts_of(value) for name, value in bound.keywords.items()}
+        return [parts_of(bound.func), [parts_of(value) for value in bound.args], keywords]
+    if isinstance(factory, FunctionType) and was_just_called:
+        parts: list[object] = [factory.__code__, factory.__defaults__, factory.__kwdefaults__]
+        for variable in factory.__closure__ or ():
+            with suppress(ValueError):  # the variable has no value yet
+                parts.append(variable.cell_contents)
+        return parts
+    return [factory]
 
 
 def _order_check(subtask_id: SubtaskId, receiver: Cell) -> CheckpointId | None:
