@@ -61,9 +61,11 @@ class FakeOpenAI(ThreadingHTTPServer):
         request.write(f"HTTP/1.0 200 OK\r\nContent-Type: {STREAMED}\r\n\r\n", *parts)
         return request
 
-    def refuse(self) -> None:
+    def refuse(self, status: str = "401 Unauthorized", error: object = None) -> None:
         request = self.requests.get(timeout=TIMEOUT)
-        request.write("HTTP/1.0 401 Unauthorized\r\nContent-Length: 0\r\n\r\n")
+        body = json.dumps({"error": error})
+        head = f"Content-Type: application/json\r\nContent-Length: {len(body)}"
+        request.write(f"HTTP/1.0 {status}\r\n{head}\r\n\r\n{body}")
 
 
 @pytest.fixture(scope="module")
@@ -78,9 +80,10 @@ def model() -> Iterator[FakeOpenAI]:
 def server(model: FakeOpenAI, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Server]:
     running = Server(
         tmp_path_factory.mktemp("chat"),
-        OPENAI_API_KEY="of-a-test",
-        OPENAI_BASE_URL=f"http://127.0.0.1:{model.server_port}/v1",
-        OPENAI_MODEL="small",
+        OPENAI_API_KEY="for another program",
+        CHAT_API_KEY="of-a-test",
+        CHAT_URL=f"http://127.0.0.1:{model.server_port}/v1",
+        CHAT_MODEL="small",
         NO_PROXY="127.0.0.1",
     )
     with closing(running):
@@ -200,3 +203,44 @@ def test_the_page_follows_a_stuck_turn_to_its_end(
         wait_for_end(page)
         assert texts(page) == (["Hello again."] if repair == "resume" else [])
         assert page.get_by_role("status").inner_text() == ""
+
+
+# What llama.cpp's server answers if the messages do not fit into its context.
+FULL_IN_LLAMA_CPP: Final = {
+    "code": 400,
+    "message": "request (731 tokens) exceeds the available context size (512 tokens)",
+    "type": "exceed_context_size_error",
+    "n_prompt_tokens": 731,
+    "n_ctx": 512,
+}
+AT_THE_LIMIT: Final = event(None, delta={}, finish_reason="length") + "data: [DONE]\n\n"
+
+
+def test_a_full_context_or_a_long_answer_ends_the_turn_and_the_chat_continues(
+    browser: Browser, server: Server, model: FakeOpenAI
+) -> None:
+    refusals = [
+        (FULL_IN_LLAMA_CPP, "This chat is too long"),
+        ({"code": "context_length_exceeded", "message": "too long"}, "This chat is too long"),
+        ({"message": "the prompt was filtered"}, "The model could not answer"),
+    ]
+    half_a_call = {**CALL, "function": {"name": "pay", "arguments": '{"recipient": "A'}}
+    beginnings = [event("Once upon a"), event(None, delta={"tool_calls": [half_a_call]})]
+    with watched_page(browser) as page:
+        page.goto(server.url)
+        answers = page.locator(".answer")
+        for number, (error, sentence) in enumerate(refusals):
+            send(page, "Hello")
+            model.refuse("400 Bad Request", error)
+            answers.nth(number).get_by_text(sentence).wait_for()
+        for number, beginning in enumerate(beginnings, len(refusals)):
+            send(page, "Write a book")
+            model.answer(beginning, AT_THE_LIMIT)
+            answers.nth(number).get_by_text("The answer was cut off").wait_for()
+
+        send(page, "Be brief")
+        request = model.answer(event("Yes."), END)
+        assert [message["content"] for message in request.body["messages"][1:]] == ["Be brief"]
+        wait_for_end(page)
+        assert texts(page) == ["Yes."]
+    assert model.requests.empty()

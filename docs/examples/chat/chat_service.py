@@ -1,4 +1,12 @@
-"""The endpoints of the chat. The same process is the worker that runs the turns."""
+"""The endpoints of the chat. The same process is the worker that runs the turns.
+
+These checks are missing. Add them before anybody else can reach the service:
+
+* Who is calling, and whether the chat is theirs: see `get_chat`.
+* How many turns and approvals a user may send. Each turn costs you money.
+* The size of a request. FastAPI reads the whole body before it checks a question's length, so set a
+  limit in your proxy, such as `client_max_body_size 128k` in nginx.
+"""
 
 import logging
 from collections.abc import AsyncGenerator, AsyncIterator
@@ -10,6 +18,7 @@ from uuid import UUID
 
 import fastapi
 from fastapi import Body, Depends, FastAPI, Header, HTTPException, Request
+from fastapi.middleware.trustedhost import TrustedHostMiddleware
 from fastapi.sse import EventSourceResponse, ServerSentEvent
 from fastapi.staticfiles import StaticFiles
 from sqlalchemy.dialects.sqlite import insert
@@ -52,8 +61,19 @@ async def get_durable(request: Request) -> Durable:
     return durable
 
 
-async def get_turn_id(chat: UUID, number: Annotated[int, fastapi.Path(ge=1, le=10_000)]) -> TurnId:
-    return TurnId(str(chat), number)
+async def get_chat(chat: UUID) -> str:
+    # Missing: check that the chat belongs to the user who is logged in. As it is, whoever knows a
+    # chat's id can read it, continue it and approve its payments. Every endpoint passes here.
+    return str(chat)
+
+
+ChatDep = Annotated[str, Depends(get_chat)]
+
+
+async def get_turn_id(
+    chat: ChatDep, number: Annotated[int, fastapi.Path(ge=1, le=10_000)]
+) -> TurnId:
+    return TurnId(chat, number)
 
 
 DurableDep = Annotated[Durable, Depends(get_durable)]
@@ -61,11 +81,13 @@ TurnDep = Annotated[TurnId, Depends(get_turn_id)]
 QuestionText = Annotated[str, Body(embed=True, min_length=1, max_length=10_000)]
 TURN = "/chats/{chat}/turns/{number}"
 app = FastAPI(lifespan=lifespan)
+# Otherwise, any web page could point its own name at this machine and chat here (DNS rebinding).
+app.add_middleware(TrustedHostMiddleware, allowed_hosts=["127.0.0.1", "localhost"])
 
 
 @app.get("/chats/{chat}/turns")
-async def get_turns(chat: UUID) -> list[TurnView]:
-    return [view_of(row) for row in await load_turns(str(chat))]
+async def get_turns(chat: ChatDep) -> list[TurnView]:
+    return [view_of(row) for row in await load_turns(chat)]
 
 
 @app.get(TURN)

@@ -30,7 +30,7 @@ class Turn(Base):
     chat: Mapped[str] = mapped_column(primary_key=True)
     number: Mapped[int] = mapped_column(primary_key=True)  # from 1
     question: Mapped[str]
-    state: Mapped[str] = mapped_column(default="open")  # then "answered" or "stopped"
+    state: Mapped[str] = mapped_column(default="open")  # then answered, failed or stopped
     answer: Mapped[str] = mapped_column(default="")
     messages: Mapped[str] = mapped_column(default="[]")  # for the model, as JSON
 

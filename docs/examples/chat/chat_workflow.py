@@ -13,7 +13,7 @@ from effactor.sqlalchemy import transaction
 @transaction(sessions)
 async def save_answer(session: AsyncSession, turn: TurnId, reply: Reply) -> None:
     row = await session.get_one(Turn, turn)
-    row.state = "answered"
+    row.state = "failed" if reply.has_failed else "answered"
     row.answer = reply.text
     row.messages = reply.messages
 

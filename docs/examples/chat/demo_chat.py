@@ -132,7 +132,7 @@ def serve(server: Server) -> None:
 
 def main(argument: str = ".") -> None:
     if argument == "--check":
-        with TemporaryDirectory() as name, closing(Server(Path(name), OPENAI_API_KEY="")) as server:
+        with TemporaryDirectory() as name, closing(Server(Path(name), CHAT_MODEL="")) as server:
             sys.exit(0 if check(server) else "the answer or the payment is wrong")
     folder = Path(argument)
     folder.mkdir(parents=True, exist_ok=True)

@@ -15,7 +15,9 @@ pytestmark = pytest.mark.process
 
 @pytest.fixture(scope="module")
 def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Server]:
-    with closing(Server(tmp_path_factory.mktemp("chat"), OPENAI_API_KEY="")) as running:
+    # The service must ignore these variables, which a shell may have for other programs.
+    unasked = {"OPENAI_API_KEY": "secret", "OPENAI_BASE_URL": "http://127.0.0.1:1/v1"}
+    with closing(Server(tmp_path_factory.mktemp("chat"), CHAT_MODEL="", **unasked)) as running:
         yield running
 
 
@@ -109,3 +111,13 @@ def test_an_unknown_turn_is_refused(server: Server, turns: str) -> None:
     assert server.client.get(f"{turns}/1/events").status_code == 404
     assert server.put(f"{turns}/2", question="Hello") == 404
     assert server.put(f"{turns}/1/cancellation") == 409
+
+
+@pytest.mark.parametrize(("host", "status"), [("localhost:8000", 200), ("evil.example", 400)])
+def test_only_our_own_host_is_served(server: Server, turns: str, host: str, status: int) -> None:
+    for path in ("/", turns):
+        assert server.client.get(path, headers={"Host": host}).status_code == status
+
+
+def test_a_long_question_is_refused(server: Server, turns: str) -> None:
+    assert server.put(f"{turns}/1", question="a" * 10_001) == 422

@@ -13,8 +13,8 @@ from effactor.agents import PydanticAgent
 
 class Model(PydanticAgent[str, str]):
     def __init__(self, url: str, name: str, instructions: str) -> None:
-        # Missing: a check that the key is meant for this address. Any endpoint gets it.
-        provider = OpenAIProvider(base_url=url, api_key=os.environ.get("OPENAI_API_KEY", "none"))
+        # The variable is our own, so that an OPENAI_API_KEY is not sent to just any endpoint.
+        provider = OpenAIProvider(base_url=url, api_key=os.environ.get("RESEARCH_API_KEY", "none"))
         # Otherwise, a reply that ends with a closed connection counts as complete.
         strict = OpenAIModelProfile(openai_chat_streaming_requires_finish_reason=True)
         model = OpenAIChatModel(name, provider=provider, profile=strict)

@@ -175,7 +175,8 @@ def test_ctrl_c_cancels_all_tasks_and_shows_this(
 async def test_the_command_asks_a_real_endpoint(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    monkeypatch.setenv("OPENAI_API_KEY", "secret")
+    monkeypatch.setenv("OPENAI_API_KEY", "for another program")
+    monkeypatch.setenv("RESEARCH_API_KEY", "secret")
     async with served(event("O"), event("K"), END) as endpoint:
         arguments = ("--endpoint", endpoint.url, "--model", "small", "Who can declare war?")
         assert await asyncio.to_thread(call, monkeypatch, *arguments) == 0

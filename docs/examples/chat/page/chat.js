@@ -51,8 +51,12 @@ function showQuestion(turn) {
 
 function showEnd(answer, turn) {
   answer.replaceChildren();
-  if (turn.state === "answered") add(answer, "text", turn.answer);
-  else add(answer, "note", "Stopped. A payment that you had approved may have been made.");
+  if (turn.state === "answered") {
+    add(answer, "text", turn.answer);
+  } else {
+    const reason = turn.state === "failed" ? turn.answer : "Stopped.";
+    add(answer, "note", `${reason} A payment that you had approved may have been made.`);
+  }
 }
 
 // Returns the element with the buttons.
