@@ -22,6 +22,7 @@ from effactor._internal.arguments import (
     check_type,
     seconds,
 )
+from effactor._internal.input_limits import check_key
 from effactor._internal.lazy import lazy_module
 from effactor._internal.quoting import quoted
 from effactor.actors._message import check_priority
@@ -274,6 +275,7 @@ class SendOptions:
             value = getattr(self, name)
             if value is not None:
                 check_type("SendOptions", name, value, str, "a string")
+                check_key("SendOptions", name, value)
             if value == "":
                 raise ValueError(f"SendOptions: {name} must not be empty; use None to generate one")
         # Copy the headers, so that later changes to the sender's dict do not affect the message.

@@ -190,9 +190,17 @@ class Priority:
         check_priority("Priority", "value", self.value)
 
 
+_PRIORITY_BITS: Final = 63  # without the sign
+
+
 def check_priority(where: str, name: str, value: object) -> None:
     if isinstance(value, bool) or not isinstance(value, int):
         raise TypeError(f"{where}: {name} must be an integer, got {quoted(value)}")
+    if value.bit_length() > _PRIORITY_BITS:
+        raise ValueError(
+            f"{where}: {name} must fit into 64 bits, got {quoted(value)}; only the order of "
+            "priorities matters, so use small numbers"
+        )
 
 
 @final

@@ -9,6 +9,7 @@ from typing import Any, NamedTuple, final
 from typing_extensions import override
 
 from effactor._internal.arguments import check_type
+from effactor._internal.input_limits import check_key
 from effactor._internal.module_names import module_of
 from effactor._internal.quoting import class_of, quoted
 from effactor._internal.typevars import M
@@ -35,7 +36,7 @@ class VirtualId(NamedTuple):
 
         Args:
             actor: The class.
-            id: The id, a non-empty string.
+            id: The id, a string of 1 to 10,000 characters.
 
         Returns:
             The virtual actor's identity.
@@ -108,6 +109,7 @@ def checked_virtual_id(where: str, actor: Any, id_: Any) -> VirtualId:
     check_type(where, "id", id_, str, "a string", "; write str(...)")
     if not id_:
         raise ValueError(f"{where}: id must not be empty")
+    check_key(where, "id", id_)
     return VirtualId(kind_of(actor), id_)
 
 
@@ -141,7 +143,7 @@ def virtual(cls: type[Actor[M]], id: str) -> ActorRef[M]:  # noqa: A002 - the st
 
     Args:
         cls: The actor's class.
-        id: The id, a non-empty string.
+        id: The id, a string of 1 to 10,000 characters.
 
     Returns:
         A ref that reaches all instances of the actor, one after the other.

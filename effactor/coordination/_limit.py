@@ -9,6 +9,7 @@ from typing_extensions import override
 
 import effactor.programs._structure as structure
 from effactor._internal.arguments import Duration, check_type, count, in_seconds
+from effactor._internal.input_limits import USE_A_HASH
 from effactor._internal.quoting import quoted
 from effactor._internal.typevars import A, A_co, E, E_co, F
 from effactor.programs._operation import InternalOperation
@@ -62,7 +63,7 @@ class Limit:
         if not 0 < len(name) <= _LONGEST_NAME or not name.isprintable():
             raise ValueError(
                 f"Limit: name must have 1 to {_LONGEST_NAME} printable characters, "
-                f"got {quoted(name)}"
+                f"got {quoted(name)}; for a text from outside, {USE_A_HASH}"
             )
         object.__setattr__(self, "name", name)
         object.__setattr__(self, "size", count("Limit", "size", size))

@@ -2,21 +2,18 @@
 
 from __future__ import annotations
 
-from typing import Any, Final, Never, final, overload
+from typing import Any, Never, final, overload
 
 from typing_extensions import override
 
 import effactor.programs._structure as structure
 from effactor._internal.arguments import check_type
+from effactor._internal.input_limits import USE_A_HASH, check_name
 from effactor._internal.quoting import quoted
 from effactor._internal.typevars import A, E, E_co, F
 from effactor.programs._again import Again
 from effactor.programs._operation import Operation, R_co
 from effactor.programs._program import Block, Program
-
-# The maximum length of a run id, in bytes. This is Temporal's limit. The id must also fit, together
-# with a key, into a Postgres index entry of about 2,700 bytes.
-_LONGEST_ID: Final = 1000
 
 
 @final
@@ -171,7 +168,7 @@ def check_run_id(where: str, run: str) -> str:
     """Check that every storage backend can store the run id *run*, and return it."""
     check_type(where, "id", run, str, "a string", "; write str(...)")
     if not run or not run.isprintable():
-        raise ValueError(f"{where}: id must be printable and not empty, got {quoted(run)}")
-    if len(run.encode()) > _LONGEST_ID:
-        raise ValueError(f"{where}: id must have at most {_LONGEST_ID} bytes, got {quoted(run)}")
+        way_out = f"; {USE_A_HASH}" if run else ""
+        raise ValueError(f"{where}: id must be printable and not empty, got {quoted(run)}{way_out}")
+    check_name(where, "id", run)
     return run

@@ -2,22 +2,18 @@
 
 from __future__ import annotations
 
-import re
 from typing import Any, Final, final, overload
 
 from typing_extensions import TypeForm, override
 
 import effactor.programs._structure as structure
 from effactor._internal.arguments import check_type
+from effactor._internal.input_limits import why_unfit_as_name
 from effactor._internal.quoting import quoted
 from effactor._internal.typevars import T
 from effactor.programs._operation import Operation, R_co
 from effactor.programs._program import Program
 
-# In bytes. A name and the id of a run must fit into one entry of a Postgres index.
-_LONGEST_NAME: Final = 1000
-# Postgres rejects NUL in a text, and UTF-8 cannot encode a surrogate.
-_UNSTORABLE: Final = re.compile(r"[\0\ud800-\udfff]")
 RESERVED_PREFIX: Final = "\t"
 """The name prefix of internal signals. Durable runs use these signals to receive the outcomes of
 child runs, and permits from a `Limit`.
@@ -95,17 +91,7 @@ def why_name_is_refused(name: str) -> str | None:
             f"name must not begin with a tab, got {quoted(name)}; such names are reserved for "
             "child runs and limits"
         )
-    if _UNSTORABLE.search(name):
-        return (
-            f"name must not contain NUL or a lone surrogate, got {quoted(name)}; "
-            "put the data into the signal's value"
-        )
-    if len(name.encode()) > _LONGEST_NAME:
-        return (
-            f"name must have at most {_LONGEST_NAME} bytes, got {quoted(name)}; "
-            "put the data into the signal's value"
-        )
-    return None
+    return why_unfit_as_name("name", name, "put the data into the signal's value")
 
 
 def is_reserved(name: str) -> bool:

@@ -20,6 +20,7 @@ from effactor._internal.arguments import (
     count,
     in_seconds,
 )
+from effactor._internal.input_limits import USE_A_HASH, check_key
 from effactor._internal.quoting import error_text, quoted
 from effactor._internal.type_hints import format_type
 from effactor.actors._annotations import message_types
@@ -35,6 +36,11 @@ R = TypeVar("R", bound="Hashable")
 
 Key = str | int
 """The key of a message, which selects its partition."""
+
+# A key is written as text, and Python refuses to convert an integer of more than 4,300 digits.
+_KEY_BOUND: Final[int] = 10**1000
+# The other surrogates stand for bytes of a foreign key that is not UTF-8 (`surrogateescape`).
+_WITHOUT_BYTES: Final = re.compile(r"[\ud800-\udc7f\udd00-\udfff]")
 
 # The characters that Kafka allows in a topic name, plus ":" and "=".
 _NAME: Final = re.compile(r"[\w.:=-]{1,249}", re.ASCII)
@@ -119,7 +125,8 @@ class Topic(Generic[Published]):
 
         Raises:
             TypeError: If the message has the wrong type, or the key is not a string or integer.
-            ValueError: If the topic is compact, and the message has no key.
+            ValueError: If the topic is compact, and the message has no key. Also if the key
+                exceeds its limits.
         """
         if not isinstance(message, self.classes) and not (message is None and self.external):
             raise TypeError(
@@ -132,6 +139,8 @@ class Topic(Generic[Published]):
             raise TypeError(
                 f"topic {self.name!r}: a key must be a string or an integer, got {quoted(key)}"
             )
+        if key is not None:
+            _check_message_key(self.name, key)
         if key is None and self.compact:
             raise ValueError(
                 f"topic {self.name!r} is compact, so each message needs a key: publish with key=..."
@@ -396,3 +405,19 @@ def route(
         if (subscription.own or subscriber != sender) and subscription.matches(name)
     )
     return tuple(dict.fromkeys(receivers))
+
+
+def _check_message_key(topic_name: str, key: Key) -> None:
+    """Raise `ValueError` unless every broker can write *key*."""
+    where = f"topic {topic_name!r}"
+    if isinstance(key, int):
+        if abs(key) >= _KEY_BOUND:
+            raise ValueError(
+                f"{where}: key must have at most 1000 digits, got {quoted(key)}; {USE_A_HASH}"
+            )
+        return
+    check_key(where, "key", key)
+    if not key.isascii() and _WITHOUT_BYTES.search(key):
+        raise ValueError(
+            f"{where}: key must not contain a lone surrogate, got {quoted(key)}; {USE_A_HASH}"
+        )

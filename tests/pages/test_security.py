@@ -289,3 +289,25 @@ async def test_a_cause_is_redacted_before_the_id_in_it_is_replaced(durable: Dura
         await durable.run(failing("card 4242-4242-7"), id="7")
     async with mounted(durable, redact=r"\d+-\d+-\d+") as web:
         assert "4242" not in (await web.get("./")).text
+
+
+async def test_hostile_parameters_and_forms_are_refused(postgres_url: str) -> None:
+    async with ActorSystem() as system, Durable(system, postgres_url, [approval]) as durable:
+        async with mounted(durable) as web:
+            form = await waiting_form(durable, web)
+            for name in "id", "program", "after", "name":
+                for text in "a\0", "x" * 10_001:
+                    for path in "./", "run", "actors":
+                        assert (await web.get(path, params={name: text})).status_code == 400
+
+            for change in {"name": "a\0"}, {"name": "x" * 1001}, {"value": "[" * 100_000}:
+                answer = await web.post("signal?id=a", data=form | change, headers=OWN_ORIGIN)
+                assert answer.status_code == 409
+
+            answer = await web.post("cancel-all", data={"a\0": "1"}, headers=OWN_ORIGIN)
+            assert "id must be printable" in text_of(answer)
+
+            too_long = form | {"value": "1" * 10_000_000}
+            answer = await web.post("signal?id=a", data=too_long, headers=OWN_ORIGIN)
+            assert answer.status_code == 413
+        await assert_no_signal_has_come(durable)

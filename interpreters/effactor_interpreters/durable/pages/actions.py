@@ -25,6 +25,7 @@ from typing import TYPE_CHECKING, Final, Literal, NamedTuple, TypeAlias, get_arg
 
 from effactor._internal.quoting import quoted
 from effactor.programs._errors import RunStuck
+from effactor.programs._runs import check_run_id
 from effactor.programs._signals import is_reserved, why_name_is_refused
 from effactor.topics._errors import Unencodable
 from effactor_interpreters.durable.engine import receives_no_signal_text
@@ -267,6 +268,7 @@ async def perform(
     The return value is the same as for `apply`.
     """
     try:
+        check_run_id(action, run)
         record = await read_record(database, run, of_any_format=action == "cancel")
         if action == "signal":
             _check_position(form, version_token_for_signals(record))

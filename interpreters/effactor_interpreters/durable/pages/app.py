@@ -25,6 +25,7 @@ from starlette.requests import Request
 from starlette.responses import HTMLResponse, RedirectResponse, Response
 from starlette.routing import Route
 
+from effactor._internal.input_limits import is_too_long_as_key
 from effactor._internal.quoting import Redact, quoted, redact_with, redacted
 from effactor._internal.shown_errors import get_logger
 from effactor_interpreters.durable.formats import (
@@ -123,7 +124,7 @@ class RunsApp:
     def _guarded(self, endpoint: _Endpoint) -> _Endpoint:
         async def answer(request: Request) -> Response:
             await self._require(request, "view")
-            if any("\0" in value for value in request.query_params.values()):
+            if not all(map(_can_be_searched, request.query_params.values())):
                 raise _unreadable_address()
             with redact_with(self._redact):
                 try:
@@ -443,6 +444,11 @@ async def _form_of(request: Request) -> _Form:
         if len(body) > _LONGEST_FORM:
             raise HTTPException(413, "this form is too long")
     return parse_qsl(body.decode(errors="replace"), keep_blank_values=True)
+
+
+def _can_be_searched(parameter: str) -> bool:
+    # The longest text in our own links is the id of an actor, which is a key.
+    return "\0" not in parameter and not is_too_long_as_key(parameter)
 
 
 def _unreadable_address() -> HTTPException:
