@@ -27,6 +27,8 @@ from effactor_interpreters.storage.values import shown
 if TYPE_CHECKING:
     from pathlib import Path
 
+    from postgres_node import PostgresNode
+
     from effactor_interpreters.storage.transactions import Transaction
 
 
@@ -379,6 +381,31 @@ async def test_whoever_writes_the_file_can_start_only_the_programs_and_names_no_
     sql(file, "UPDATE events SET key = 'paying' WHERE run = 'program' AND n = 0")
     sql(file, "UPDATE events SET reaction = replace(reaction, 'abs', 'exit') WHERE run = 'step'")
     async with process(counting, path=file) as durable:
+        with pytest.raises(RunStuck, match="paying is not among the programs"):
+            await durable.result("program")
+        with pytest.raises(RunStuck, match="its journal has `call exit"):
+            await durable.result("step")
+
+
+async def test_whoever_writes_the_tables_of_postgres_can_do_the_same_and_no_more(
+    postgres_server: PostgresNode, postgres_url: str
+) -> None:
+    async with process(counting, paying_what_is_quoted, path=postgres_url) as durable:
+        await durable.start(paying_what_is_quoted(), id="value")
+        await waiting(durable, "value")
+        for run in "program", "step":
+            await durable.start(counting(1), id=run)
+            await waiting(durable, run)
+    for change in (
+        "body = replace(body, '100', '1') WHERE run = 'value' AND kind = 'step'",
+        "key = 'paying' WHERE run = 'program' AND n = 0",
+        "reaction = replace(reaction, 'abs', 'exit') WHERE run = 'step'",
+    ):
+        postgres_server.sql(f"UPDATE effactor_events SET {change}", postgres_url)  # noqa: S608
+    async with process(counting, paying_what_is_quoted, path=postgres_url) as durable:
+        for run in "value", "program", "step":
+            await durable.signal(run, "go")
+        assert await durable.result("value") == "1"
         with pytest.raises(RunStuck, match="paying is not among the programs"):
             await durable.result("program")
         with pytest.raises(RunStuck, match="its journal has `call exit"):

@@ -276,6 +276,13 @@ def test_a_module_gives_what_its_all_names_and_nothing_else() -> None:
         from_dict({"flow": "Secret"}, names)
 
 
+def test_a_module_without_all_gives_its_private_names_too() -> None:
+    private = made_in("shop", "_Refund")
+    assert from_dict({"flow": "_Refund"}, Registry(module("shop", _Refund=private))) == agent(
+        private
+    )
+
+
 def test_a_decorated_function_is_not_the_one_inside() -> None:
     def plain(value: Any) -> Any:
         return value

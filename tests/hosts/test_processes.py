@@ -279,3 +279,21 @@ async def main():
 def test_a_bad_option_is_named_at_once(options: dict[str, Any], text: str) -> None:
     with pytest.raises((TypeError, ValueError), match=f"ProcessHosts: {text}"):
         ProcessHosts(**options)
+
+
+def test_neither_a_host_nor_its_home_opens_a_port(tmp_path: Path) -> None:
+    main = """
+import psutil
+
+async def main():
+    async with ActorSystem() as system:
+        ref = await system.spawn(Doubler, dispatcher="process")
+        for pid in os.getpid(), await ref.ask("pid"):
+            # The two ends of a pair of sockets have no address to which others could connect.
+            sockets = psutil.Process(pid).net_connections("all")
+            assert sockets
+            assert not any(each.laddr for each in sockets), sockets
+"""
+    done = run(script(tmp_path, main + GUARD))
+    assert done.stderr == ""
+    assert done.returncode == 0

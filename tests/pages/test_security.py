@@ -232,6 +232,8 @@ async def test_each_answer_forbids_scripts_other_hosts_and_framing(durable: Dura
             assert "script" not in policy
             assert "frame-ancestors 'none'" in policy
             assert "form-action 'self'" in policy
+            sources = {source for rule in policy.split(";") for source in rule.split()[1:]}
+            assert sources == {"'none'", "'self'", "data:"}
 
 
 async def test_hostile_text_stays_text(where: str) -> None:
@@ -311,3 +313,19 @@ async def test_hostile_parameters_and_forms_are_refused(postgres_url: str) -> No
             answer = await web.post("signal?id=a", data=too_long, headers=OWN_ORIGIN)
             assert answer.status_code == 413
         await assert_no_signal_has_come(durable)
+
+
+@pytest.mark.parametrize("verb", ["resume", "fail", "cancel", "terminate"])
+@pytest.mark.parametrize("is_for_all", [False, True])
+async def test_each_verb_is_logged(
+    where: str, verb: str, is_for_all: bool, caplog: pytest.LogCaptureFixture
+) -> None:
+    async with ActorSystem() as system, Durable(system, where, [failing]) as durable:
+        with pytest.raises(RunStuck):
+            await durable.run(failing("declined"), id="a")
+        async with mounted(durable) as web:
+            [cause] = links(await web.get("./"), "cause?")
+            path = cause.replace("cause", f"{verb}-all") if is_for_all else f"{verb}?id=a"
+            await web.post(path, data=hidden_fields(await web.get(path)), headers=OWN_ORIGIN)
+    logged = [record.message for record in caplog.records if record.name == "effactor.ui"]
+    assert logged == [f"'ada' has asked to {verb} the run 'a'"]

@@ -6,9 +6,10 @@ import asyncio
 import base64
 import math
 import re
+import sys
 import zlib
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any, get_args
+from typing import TYPE_CHECKING, Any, cast, get_args
 
 import pytest
 from faults.programs import Account, Add, Get, Set, moving
@@ -363,3 +364,15 @@ def test_a_token_of_another_python_gives_the_same_digest(handler: str) -> None:
     assert run.error is None
     assert run.token == token
     assert run.digest == digest
+
+
+@pytest.mark.parametrize("kind", RECORDED_KINDS)
+def test_no_text_in_a_token_is_imported_or_evaluated(kind: Any) -> None:
+    # Each text would import the module `this`: as a name, as an expression, or as a pickle.
+    for text in "this", "this.s", "this:s", "__import__('this')", "cthis\ns\n.":
+        for target, place in (text, "call"), (text, "step"), ("/account", "step"):
+            fault = RecordedFault(kind, target, cast("FaultPlace", place), 1, detail=text)
+            token = Recording("scenario", 0, Conditions(), Script((), (fault,))).encode()
+            with suppress(EffactorError):
+                replay(counter(), token, mode="guided")
+    assert "this" not in sys.modules

@@ -413,3 +413,10 @@ def test_an_exception_keeps_its_notes_and_the_attributes_that_are_in_no_dict() -
     arrived = codec.decode(codec.encode(sent))
     assert str(arrived) == "[Errno 2] No such file: 'orders.csv'"
     assert vars(arrived) == {"__notes__": ["in the import"]}
+
+
+@pytest.mark.parametrize("name", ["this", "this.s", "this:s", f"{__name__}:Side"])
+def test_a_message_names_no_module_to_import_and_no_undeclared_class(name: str) -> None:
+    with pytest.raises(Undecodable):
+        Codec(Price).decode(Encoded(name, b'"buy"'))
+    assert "this" not in sys.modules
