@@ -22,7 +22,9 @@ LIMITS = "durable/test_input_limits.py"
 MESSAGES = "storage/test_released_messages.py"
 NEXT_RELEASE = "durable/test_next_release.py"
 PAGES = "pages/test_security.py"
+REDIS = "redis_mailboxes/test_live_and_simulated.py"
 RELEASED = "durable/test_released_stores.py"
+ROLLBACKS = "durable/test_releases_on_temporal.py"
 SECRETS = "storage/test_values_secrets.py"
 STORAGE = "durable/test_storage_of_runs.py"
 TEMPORAL = "durable/test_security_on_temporal.py"
@@ -45,8 +47,7 @@ PROMISES: dict[str, list[str]] = {
     ],
     "Two neighboring releases can run side by side": [
         f"{NEXT_RELEASE}::test_each_run_fits_the_previous_release_or_is_too_new_for_it",
-        "durable/test_releases_on_temporal.py"
-        "::test_a_rollback_holds_up_only_the_runs_that_have_used_something_new",
+        f"{ROLLBACKS}::test_a_rollback_holds_up_only_the_runs_that_have_used_something_new",
     ],
     "keeps what it cannot read, and says so": [
         f"{RELEASED}::test_an_actor_keeps_what_it_cannot_read",
@@ -85,8 +86,7 @@ PROMISES: dict[str, list[str]] = {
     "decoded only to the types that you declare": [
         "topics/test_codecs.py::test_a_message_names_no_module_to_import_and_no_undeclared_class",
         "topics/test_plain_json.py::test_forged_data_is_a_value_of_a_declared_type_or_undecodable",
-        "redis_mailboxes/test_live_and_simulated.py"
-        "::test_an_undeclared_error_arrives_as_its_built_in_base_and_stash_is_refused",
+        f"{REDIS}::test_an_undeclared_error_arrives_as_its_built_in_base_and_stash_is_refused",
     ],
     "never displays these fields": [
         f"{SECRETS}::test_a_hidden_field_is_stored_but_in_no_text",

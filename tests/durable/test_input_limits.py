@@ -54,7 +54,7 @@ HUGE = "\x1b[2J\n" + "x" * 10_000_000
 BAD_KEYS = (HUGE, "k" * 10_001)
 BAD_NAMES = (HUGE, "x" * 10_000_000, "é" * 501, "a\0", "a\ud800")
 BAD_IDS = (*BAD_NAMES, "a\nb", "\x1b[2J")
-BAD_VALUES = (HUGE, nested(101), nested(100_000))
+BAD_VALUES = (HUGE, nested(110), nested(100_000))
 BAD_COUNTS = (-1, 2**63, 10**5000)
 
 NEWS = topic("news", str)

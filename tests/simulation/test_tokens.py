@@ -374,5 +374,6 @@ def test_no_text_in_a_token_is_imported_or_evaluated(kind: Any) -> None:
             fault = RecordedFault(kind, target, cast("FaultPlace", place), 1, detail=text)
             token = Recording("scenario", 0, Conditions(), Script((), (fault,))).encode()
             with suppress(EffactorError):
-                replay(counter(), token, mode="guided")
+                run = replay(counter(), token, mode="guided")
+                assert run.ok or isinstance(run.error, EffactorError)
     assert "this" not in sys.modules
