@@ -24,8 +24,10 @@ NEXT_RELEASE = "durable/test_next_release.py"
 PAGES = "pages/test_security.py"
 REDIS = "redis_mailboxes/test_live_and_simulated.py"
 RELEASED = "durable/test_released_stores.py"
+ROLES = "storage/test_hostile_roles.py"
 ROLLBACKS = "durable/test_releases_on_temporal.py"
 SECRETS = "storage/test_values_secrets.py"
+SEEDS = "durable/test_secret_seeds.py"
 STORAGE = "durable/test_storage_of_runs.py"
 TEMPORAL = "durable/test_security_on_temporal.py"
 
@@ -154,6 +156,35 @@ PROMISES: dict[str, list[str]] = {
         f"{PAGES}::test_each_answer_forbids_scripts_other_hosts_and_framing",
         f"{PAGES}::test_hostile_text_stays_text",
     ],
+    "`free_uuid` cannot be predicted": [
+        f"{SEEDS}::test_runs_with_equal_ids_and_keys_draw_other_values",
+        f"{SEEDS}::test_in_a_simulation_the_draws_of_all_runs_follow_from_its_seed",
+    ],
+    "gets it from the operating system": [
+        f"{SEEDS}::test_a_live_uuid_does_not_follow_from_the_state_of_the_random_numbers",
+    ],
+    "a secret of 128 bits": [f"{SEEDS}::test_nothing_shows_a_part_of_the_secret_of_a_run"],
+    "also holds for children, rounds": [
+        f"{SEEDS}::test_runs_with_equal_ids_and_keys_draw_other_values",
+        f"{SEEDS}::test_on_temporal_runs_with_equal_ids_and_keys_draw_other_values",
+    ],
+    "unless you use a payload codec": [
+        f"{TEMPORAL}::test_with_a_codec_no_argument_result_step_or_failure_is_plain",
+    ],
+    "only in `pg_catalog`": [
+        f"{ROLES}::test_the_printed_sql_runs_no_planted_code_in_psql",
+        f"{ROLES}::test_our_own_migration_runs_no_planted_code",
+    ],
+    "they leave that setting as it was": [
+        f"{ROLES}::test_the_printed_sql_runs_no_planted_code_behind_pgbouncer",
+        f"{ROLES}::test_the_printed_sql_leaves_the_search_path_of_a_migration_tool",
+    ],
+    "have a trigger, a rule or other code": [
+        f"{ROLES}::test_the_printed_sql_refuses_a_table_with_code",
+    ],
+    "The script needs no superuser": [
+        f"{ROLES}::test_the_printed_sql_needs_no_superuser",
+    ],
 }
 
 WITHOUT_PROMISE = (
@@ -177,7 +208,22 @@ WITHOUT_PROMISE = (
     "So can each process that has the URL",
     "Browsers send that cookie to all ports",
     "`redact` does not change ids",
+    "effactor checks no caller",
+    "any run whose id your code gives it",
+    "idempotency keys are public",
+    "stored with the run's arguments",
+    "can compute the run's UUIDs",
+    "anybody who can read the database",
+    "A UUID is displayed like any other value",
+    "If it is the name of a signal",
+    "`free_random` is no source of secrets",
+    "could still add such code",
+    "use the `search_path` of their connection",
     # Advice.
+    "So put no secret into them",
+    "Build an id from a prefix",
+    "An approval must still check its caller",
+    "let another role own them",
     "Read this page before",
     "has the details",
     "Never load a pickle",

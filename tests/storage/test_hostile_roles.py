@@ -171,3 +171,14 @@ def test_the_printed_sql_refuses_a_table_with_code(
     rows_of(trapped, first)
     rows_of(trapped, ATTACHED_CODE[kind])
     assert "is not a plain table" in postgres_server.run_script(second, trapped)
+
+
+def test_the_printed_sql_needs_no_superuser(
+    postgres_server: PostgresNode, postgres_url: str
+) -> None:
+    name = postgres_url.rpartition("/")[2]
+    role = f"migrator_of_{name}"
+    rows_of(postgres_url, f"CREATE ROLE {role}; GRANT CREATE ON DATABASE {name} TO {role}")
+    for script in scripts_of_two_releases():
+        assert "ERROR" not in postgres_server.run_script(f"SET ROLE {role};{script}", postgres_url)
+    assert rows_of(postgres_url, USES_ALL) == []
