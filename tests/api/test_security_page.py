@@ -19,6 +19,7 @@ COMMAND = "pages/test_command.py"
 FLOWS = "flow/test_forms.py"
 FORGED = "storage/test_values_forged.py"
 LIMITS = "durable/test_input_limits.py"
+MARKED = "durable/test_marked_secrets.py"
 MESSAGES = "storage/test_released_messages.py"
 NEXT_RELEASE = "durable/test_next_release.py"
 PAGES = "pages/test_security.py"
@@ -94,9 +95,23 @@ PROMISES: dict[str, list[str]] = {
         f"{SECRETS}::test_a_hidden_field_is_stored_but_in_no_text",
         f"{STORAGE}::test_a_hidden_field_is_in_no_text_of_a_run",
         f"{PAGES}::test_hidden_fields_stay_hidden",
+        f"{MARKED}::test_no_view_of_durable_runs_shows_a_secret",
+        f"{MARKED}::test_no_view_of_runs_on_a_server_shows_a_secret",
+    ],
+    "nor the arguments of a `partial`": [
+        f"{MARKED}::test_the_arguments_of_a_partial_that_makes_an_actor_are_not_shown",
+        f"{MARKED}::test_no_drawing_of_a_flow_shows_the_deps_of_an_agent",
+    ],
+    "convert the JSON to that type before you send it": [
+        f"{MARKED}::test_only_a_signal_that_is_sent_as_plain_json_is_displayed_as_it_was_sent",
+    ],
+    "except for a private one that holds a field": [
+        f"{MARKED}::test_the_connection_in_the_error_of_a_driver_is_not_stored",
+        f"{MARKED}::test_only_a_private_attribute_with_a_password_is_left_out_of_a_stored_exception",
     ],
     "only its name is stored and shown": [
         f"{STORAGE}::test_nothing_of_a_shared_object_but_its_name_is_stored_or_shown",
+        f"{MARKED}::test_a_persistent_actor_stores_only_the_name_of_a_shared_object",
     ],
     "can be read only by their owner": ["storage/test_database.py::test_new_files_are_private"],
     "decides what your programs see": [
@@ -208,6 +223,8 @@ WITHOUT_PROMISE = (
     "So can each process that has the URL",
     "Browsers send that cookie to all ports",
     "`redact` does not change ids",
+    "displayed as it was sent",
+    "stores a string or another builtin value itself",
     "effactor checks no caller",
     "any run whose id your code gives it",
     "idempotency keys are public",
