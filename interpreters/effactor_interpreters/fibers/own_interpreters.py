@@ -26,7 +26,7 @@ from effactor.programs._errors import UnhandledEffect
 from effactor.programs._exits import Died, Exit, FailedWith, Interrupted, Succeeded
 from effactor.programs._operation import Operation
 from effactor.programs._program import Program
-from effactor.programs._structure import function_name, require_program
+from effactor.programs._structure import factory_name, require_program
 from effactor.programs._time_random_log import Sleep
 from effactor_interpreters.fibers.coordination import Contents
 from effactor_interpreters.fibers.durable_branches import DurableBranch
@@ -246,7 +246,7 @@ class _AskTimeouts:
     def _ask_ephemeral(self, ask: AskEphemeral[Any, Any], fiber: Fiber) -> Any:
         suspended = _request(ask, fiber)
         # No real actor exists here, so derive a path for the timeout error from the class name.
-        name = ask.name or function_name(ask.actor).rpartition(".")[2]
+        name = ask.name or factory_name(ask.actor).rpartition(".")[2]
         _limit_wait(fiber, f"/{name}", ask.message, ask.time_limit)
         return suspended
 
