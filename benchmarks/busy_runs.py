@@ -11,7 +11,7 @@ from typing import Final
 
 from benchmarks.durable import counting, nothing
 from benchmarks.measuring import Effort, Row
-from effactor import ActorSystem, Do, free_call, free_signal, program
+from effactor import ActorSystem, Do, free_call, free_wait_for_signal, program
 from effactor.interpreters import Durable, RunStatus
 
 TOPIC = "busy-runs"
@@ -27,12 +27,12 @@ SIGNALLED: Final = 3  # runs behind one batch
 def listener(steps: int) -> Do[None]:
     yield from counting(steps)
     while True:
-        yield from free_call(nothing, (yield from free_signal("tick")))
+        yield from free_call(nothing, (yield from free_wait_for_signal("tick")))
 
 
 @program
 def order() -> Do[float]:
-    yield from free_signal("paid")
+    yield from free_wait_for_signal("paid")
     return (yield from free_call(time.perf_counter))
 
 

@@ -43,7 +43,7 @@ from effactor import (
     Succeeded,
     Timeout,
     free_call,
-    free_signal,
+    free_wait_for_signal,
     handler,
     program,
 )
@@ -115,7 +115,7 @@ def mail(mailer: Mailer) -> Do[None]:
 @program
 def approval(steps: int) -> Do[Any, Timeout]:
     yield from counting(steps)
-    return (yield from free_signal("approved").timeout(WEEK))
+    return (yield from free_wait_for_signal("approved").timeout(WEEK))
 
 
 @dataclass(frozen=True)

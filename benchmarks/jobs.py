@@ -21,7 +21,7 @@ from typing import Any, Final
 from benchmarks.durable import in_a_loop, in_a_process
 from benchmarks.measuring import Case, Effort, Row, compare, overhead, speedup
 from benchmarks.on_postgres import SETTINGS, Server, support
-from effactor import ActorSystem, Do, free_call, free_signal, program
+from effactor import ActorSystem, Do, free_call, free_wait_for_signal, program
 from effactor.interpreters import Durable
 from effactor_interpreters.durable.interpreter import sql_engine_of
 from effactor_interpreters.durable.sql import inbox
@@ -42,7 +42,7 @@ _FILL_BACKLOG: Final = """
 
 @program
 def sync() -> Do[Any]:
-    return (yield from free_signal("wanted"))
+    return (yield from free_wait_for_signal("wanted"))
 
 
 @program
@@ -61,7 +61,7 @@ async def take_turn(backlog: int) -> None:
 
 @program
 def one_job(backlog: int) -> Do[None]:
-    yield from free_signal("job")
+    yield from free_wait_for_signal("job")
     yield from free_call(take_turn, backlog)
 
 

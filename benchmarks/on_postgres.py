@@ -40,7 +40,7 @@ from benchmarks.durable import (
 )
 from benchmarks.measuring import Comparison, Effort, Row
 from benchmarks.memory import resident
-from effactor import ActorSystem, Do, free_run, gather, program
+from effactor import ActorSystem, Do, free_run_child, gather, program
 from effactor.coordination import Limit
 from effactor.interpreters import Durable
 
@@ -145,7 +145,7 @@ LOADS: Final = (
 
 @program
 def parent(children: int) -> Do[int]:
-    return sum((yield from gather([free_run(counting(1)) for _ in range(children)])))
+    return sum((yield from gather([free_run_child(counting(1)) for _ in range(children)])))
 
 
 @program

@@ -13,11 +13,11 @@ from effactor import (
     fail,
     free_ask,
     free_join,
-    free_signal,
     free_sleep,
     free_spawn,
     free_stop,
     free_tell,
+    free_wait_for_signal,
     gather,
     program,
     pure,
@@ -225,14 +225,14 @@ async def take_permits(scene: Scene) -> Step:
     return running(scene, gather([Semaphore(1).with_permit(YIELD)] * scene.size))
 
 
-@table.row("`signal`, `free_signal`", "awaited signals")
+@table.row("`signal`, `free_wait_for_signal`", "awaited signals")
 async def signal_among_signals(scene: Scene) -> Step:
     for number in range(scene.size):
-        scene.start(scene.system.run_free(free_signal(f"signal {number}")))
+        scene.start(scene.system.run_free(free_wait_for_signal(f"signal {number}")))
 
     async def step() -> None:
         await scene.system.signal("go")
-        await scene.system.run_free(free_signal("go"))
+        await scene.system.run_free(free_wait_for_signal("go"))
 
     return step
 

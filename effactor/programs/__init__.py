@@ -23,8 +23,8 @@ operations on actors in `effactor.actors`.
 # * `_call`: `free_call` and `free_thread`; the keys under which a test may answer a call
 # * `_time_random_log`: `free_sleep`, `free_now`, `free_random`, `free_uuid` and `free_log`
 # * `_cron`: `free_cron`, and finding the next time that matches a cron expression in its time zone
-# * `_signals`: `free_signal`; which names of signals are allowed, and which are reserved
-# * `_runs`: `free_run`, `free_start` and `free_progress`; which ids a run may have
+# * `_signals`: `free_wait_for_signal`; which names of signals are allowed, and which are reserved
+# * `_runs`: `free_run_child`, `free_start` and `free_progress`; which ids a run may have
 # * `_again`, `_patched`: continue-as-new; `free_patched`, the choice between old and new code
 # * `_checkpoints`: `checkpoint`; rejects concurrent calls that it cannot distinguish
 # * `_step_keys`: `step_key`, `step_attempt`, `step_cancelled`; how a repeated step recognizes its
@@ -50,9 +50,9 @@ from effactor.programs._patched import Patched, free_patched
 from effactor.programs._program import Fail, FlatMap, Program, Pure, Step, fail, from_result, pure
 from effactor.programs._resources import acquire_release, bracket, scoped
 from effactor.programs._retries import every
-from effactor.programs._runs import free_progress, free_run, free_start
+from effactor.programs._runs import free_progress, free_run_child, free_start
 from effactor.programs._services import Needs, provide, service
-from effactor.programs._signals import Signal, free_signal
+from effactor.programs._signals import Signal, free_wait_for_signal
 from effactor.programs._step_keys import step_attempt, step_cancelled, step_key, step_progress
 from effactor.programs._time_random_log import (
     Log,
@@ -114,12 +114,12 @@ __all__ = [
     "free_patched",
     "free_progress",
     "free_random",
-    "free_run",
-    "free_signal",
+    "free_run_child",
     "free_sleep",
     "free_start",
     "free_thread",
     "free_uuid",
+    "free_wait_for_signal",
     "from_io_result",
     "from_maybe",
     "from_result",

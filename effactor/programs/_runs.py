@@ -1,4 +1,4 @@
-"""Operations that start other runs and report progress: `free_run`, `free_start` and so on."""
+"""Operations that start other runs and report progress, such as `free_run_child`."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from effactor.programs._program import Block, Program
 @final
 @structure.slotted
 class RunChild(Operation[R_co, E_co]):
-    """The operation of `free_run`.
+    """The operation of `free_run_child`.
 
     Attributes:
         call: The program of the child.
@@ -71,10 +71,16 @@ class ReportProgress(Operation[None]):
 # A program that returns `Again` continues as another program. If `Again` is its only result type,
 # we cannot know the final result's type, so this overload uses `Any`.
 @overload
-def free_run(call: Program[Again, E, F], *, id: str | None = None) -> Program[Any, E, F]: ...
+def free_run_child(call: Program[Again, E, F], *, id: str | None = None) -> Program[Any, E, F]: ...
 @overload
-def free_run(call: Program[A | Again, E, F], *, id: str | None = None) -> Program[A, E, F]: ...
-def free_run(call: Program[Any, Any, Any], *, id: str | None = None) -> Program[Any, Any, Any]:  # noqa: A002
+def free_run_child(
+    call: Program[A | Again, E, F], *, id: str | None = None
+) -> Program[A, E, F]: ...
+def free_run_child(
+    call: Program[Any, Any, Any],
+    *,
+    id: str | None = None,  # noqa: A002
+) -> Program[Any, Any, Any]:
     """Run a program as a child run, and wait for its end.
 
     In a durable run, the child has a journal and a status of its own, and any replica may run
@@ -100,7 +106,7 @@ def free_run(call: Program[Any, Any, Any], *, id: str | None = None) -> Program[
         TypeError: If *call* is another kind of program.
         ValueError: If *id* is empty, not printable, or longer than 1,000 bytes.
     """
-    return RunChild(_require_call("free_run", call), _optional_id("free_run", id))
+    return RunChild(_require_call("free_run_child", call), _optional_id("free_run_child", id))
 
 
 def free_start(call: Program[Any, Any, F], *, id: str | None = None) -> Program[str, Never, F]:  # noqa: A002

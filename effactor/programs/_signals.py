@@ -1,4 +1,4 @@
-"""`free_signal`: wait for a value from outside, such as the approval of a person."""
+"""`free_wait_for_signal`: wait for a value from outside, such as the approval of a person."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ child runs, and permits from a `Limit`.
 @final
 @structure.slotted
 class Signal(Operation[R_co]):
-    """The operation of `free_signal`.
+    """The operation of `free_wait_for_signal`.
 
     Attributes:
         name: The name of the signal.
@@ -39,19 +39,19 @@ class Signal(Operation[R_co]):
 
 
 @overload
-def free_signal(name: str) -> Program[Any]: ...
+def free_wait_for_signal(name: str) -> Program[Any]: ...
 @overload
-def free_signal(name: str, type: TypeForm[T]) -> Program[T]: ...
-def free_signal(name: str, type: Any = Any) -> Program[Any]:  # noqa: A002 - named as in `topic`
+def free_wait_for_signal(name: str, type: TypeForm[T]) -> Program[T]: ...
+def free_wait_for_signal(name: str, type: Any = Any) -> Program[Any]:  # noqa: A002 - named as in `topic`
     """Wait for the next signal of a name, such as the approval of a person.
 
     A signal that arrives early is kept until the program waits for it. Each signal is received
     once. If the wait is interrupted, for example by a timeout, the signal is left for the next
-    `free_signal`.
+    `free_wait_for_signal`.
 
     Only signals of one name keep their order. A `race` of two names can take its first branch
     although the other signal came earlier. So use one name for one decision, as in
-    `free_signal("decision", Literal["approve", "reject"])`.
+    `free_wait_for_signal("decision", Literal["approve", "reject"])`.
 
     With a *type*, JSON data is converted to it: `"paid"` to the member of an enum, a dict to a
     dataclass. Any other value must have the type already. A signal that does not fit is logged and
@@ -73,7 +73,7 @@ def free_signal(name: str, type: Any = Any) -> Program[Any]:  # noqa: A002 - nam
         A program that returns the value of the signal. It raises `TypeError` instead of waiting if
         *type* is or contains any other type, also one that a `Codec` has registered.
     """
-    check_signal_name("free_signal", name)
+    check_signal_name("free_wait_for_signal", name)
     return Signal(name, type)
 
 

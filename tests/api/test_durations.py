@@ -32,8 +32,8 @@ from effactor import (
     faults,
     free_ask,
     free_now,
-    free_signal,
     free_sleep,
+    free_wait_for_signal,
     program,
     pure,
     spaced,
@@ -168,7 +168,7 @@ def waited_for(wait: Program[Any, Any]) -> Program[timedelta]:
 OVERDUE: dict[str, Program[Any, Timeout]] = {
     "free_sleep": free_sleep(-MINUTE),
     "delayed": pure(1).delayed(-1),
-    "timeout": free_signal("never").timeout(-MINUTE),
+    "timeout": free_wait_for_signal("never").timeout(-MINUTE),
 }
 
 

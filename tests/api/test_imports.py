@@ -77,7 +77,7 @@ def test_a_plain_system_loads_no_store_broker_or_trace() -> None:
 
 
 SHOP = """
-from effactor import Actor, ActorSystem, free_signal, program, virtual
+from effactor import Actor, ActorSystem, free_wait_for_signal, program, virtual
 from effactor.topics import free_publish, topic
 
 sales = topic("sales", int)
@@ -105,7 +105,7 @@ def sell():
 
 @program
 def sell_when_paid():
-    return (yield from sell()) + (yield from free_signal("paid", int))
+    return (yield from sell()) + (yield from free_wait_for_signal("paid", int))
 """
 
 IN_A_SIMULATION = """

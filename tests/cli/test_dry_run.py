@@ -17,7 +17,7 @@ PLAN = """
     from effactor import Message
     from effactor import ActorRef
     from effactor import program
-    from effactor import free_call, free_signal, free_sleep
+    from effactor import free_call, free_wait_for_signal, free_sleep
     from effactor import pure
     from effactor import free_ask
 
@@ -43,7 +43,7 @@ PLAN = """
 
 
     five = {Look: 5}
-    approval = free_signal("approved")
+    approval = free_wait_for_signal("approved")
     approving = {"approved": 7}
 
 

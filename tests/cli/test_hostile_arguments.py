@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from effactor import Do, free_signal, program
+from effactor import Do, free_wait_for_signal, program
 from effactor.interpreters import DurableClient
 
 if TYPE_CHECKING:
@@ -19,7 +19,7 @@ HUGE = ESCAPES + "x" * 10_000_000
 
 @program
 def review(_subject: str) -> Do[object]:
-    return (yield from free_signal("go"))
+    return (yield from free_wait_for_signal("go"))
 
 
 @pytest.fixture

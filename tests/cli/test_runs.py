@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any
 import pytest
 from waiting import block_until
 
-from effactor import ActorSystem, Do, Program, free_run, free_signal, program
+from effactor import ActorSystem, Do, Program, free_run_child, free_wait_for_signal, program
 from effactor.interpreters import Durable, DurableClient
 from effactor_interpreters.storage import sqlite
 
@@ -29,12 +29,13 @@ import asyncio, sys
 from contextlib import suppress
 from dataclasses import dataclass
 from effactor import (
-    Actor, ActorSystem, Message, free_ask, free_call, free_signal, handler, program, virtual
+    Actor, ActorSystem, Message, free_ask, free_call, free_wait_for_signal, handler, program,
+    virtual,
 )
 from effactor.coordination import Limit
 from effactor.errors import RunCancelled, RunStuck
 from effactor.interpreters import Durable
-from effactor.programs import checkpoint, free_progress, free_run, gather
+from effactor.programs import checkpoint, free_progress, free_run_child, gather
 
 class Declined(Exception):
     pass
@@ -61,7 +62,7 @@ class Card(Actor[Charge], persistent="card"):
 def order(cents, client=None):
     yield from free_ask(virtual(Card, "ada l"), Charge(cents))
     yield from free_call(abs, -1)
-    return (yield from free_signal("approved"))
+    return (yield from free_wait_for_signal("approved"))
 
 PROGRAMS = [order]
 CLIENTS = {"bank": object()}
@@ -93,7 +94,7 @@ async def resume(programs, run, condition, call=None):
 @program
 def survey():
     yield from free_progress({"asked": 3})
-    return (yield from free_signal("score", int))
+    return (yield from free_wait_for_signal("score", int))
 
 async def begin_survey(where):
     async with ActorSystem() as system, Durable(system, where, [survey]) as durable:
@@ -112,7 +113,7 @@ def visit(number):
 
 @program
 def tour():
-    yield from gather([free_run(visit(n), id=f"visit/{n}").exit() for n in range(1, 23)])
+    yield from gather([free_run_child(visit(n), id=f"visit/{n}").exit() for n in range(1, 23)])
 
 async def take_tour(where):
     async with ActorSystem() as system, Durable(system, where, [tour, visit]) as durable:
@@ -274,12 +275,12 @@ def test_list_and_result_name_the_missing_worker_of_a_descendant(
 ) -> None:
     @program
     def ocr() -> Do[None, Any]:
-        yield from free_signal("never")
+        yield from free_wait_for_signal("never")
 
     @program
     def folder(depth: int) -> Do[None, Any]:
         child: Program[None, Any] = folder(depth - 1) if depth else ocr()
-        yield from free_run(child, id=f"below-{depth}")
+        yield from free_run_child(child, id=f"below-{depth}")
 
     missing = "no worker for ocr is alive; start one"
 

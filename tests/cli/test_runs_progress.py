@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING
 import pytest
 from waiting import TIMEOUT
 
-from effactor import ActorSystem, Do, fail, free_call, free_signal, program, recurs
+from effactor import ActorSystem, Do, fail, free_call, free_wait_for_signal, program, recurs
 from effactor.errors import RunCancelled, RunStuck
 from effactor.interpreters import Durable
 from effactor.programs import free_progress, step_attempt, step_progress
@@ -44,7 +44,7 @@ def job(ending: str) -> Do[None, KeyError]:
 
 @program
 def echo() -> Do[None]:
-    while value := (yield from free_signal("value")):
+    while value := (yield from free_wait_for_signal("value")):
         yield from free_progress(value)
 
 

@@ -7,7 +7,7 @@ from typing import Final
 import pytest
 from fragments import DOCS, blocks, fragment
 
-from effactor import ActorSystem, Do, free_call, free_signal, program
+from effactor import ActorSystem, Do, free_call, free_wait_for_signal, program
 from effactor.errors import RunCancelled, RunStuck, Unencodable
 from effactor.interpreters import Durable, simulate
 
@@ -51,7 +51,7 @@ def test_a_turn_that_is_stopped_before_a_worker_has_it_runs_its_cleanup() -> Non
 
     @program
     def turn() -> Do[None]:
-        yield from free_signal("never").on_error(free_call(states.append, "stopped"))
+        yield from free_wait_for_signal("never").on_error(free_call(states.append, "stopped"))
 
     async def main() -> None:
         async with ActorSystem() as system:

@@ -39,9 +39,9 @@ from effactor import (
     Program,
     exponential,
     free_call,
-    free_signal,
     free_sleep,
     free_thread,
+    free_wait_for_signal,
     program,
     recurs,
 )
@@ -102,7 +102,9 @@ def test_a_repeated_charge_has_the_same_key_only_from_its_order(code: str, expec
 
 @pair("durable/webhooks-and-deadlines.md", "try:", wrong=(1, 2), right=(0, 1))
 def test_finally_runs_while_the_run_waits(code: str, expected: tuple[int, int]) -> None:
-    body = as_program(code, free_signal=free_signal, release_stock=count_call, **STEPS)
+    body = as_program(
+        code, free_wait_for_signal=free_wait_for_signal, release_stock=count_call, **STEPS
+    )
 
     @program
     def fulfil() -> Do[None, Any]:

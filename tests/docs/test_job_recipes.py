@@ -350,7 +350,9 @@ def test_only_another_ocr_worker_takes_over_from_a_killed_one() -> None:
 
 def test_a_timeout_in_the_parent_ends_the_wait_for_a_worker() -> None:
     work = Work()
-    guide = recipes(PRIORITY, work, ("free_run(ocr(file))", "free_run(ocr(file)).timeout(600)"))
+    guide = recipes(
+        PRIORITY, work, ("free_run_child(ocr(file))", "free_run_child(ocr(file)).timeout(600)")
+    )
 
     async def scenario() -> None:
         async with ActorSystem("general") as system, guide.general_worker(system) as durable:

@@ -22,9 +22,9 @@ from effactor import (
     Message,
     free_ask,
     free_call,
-    free_run,
-    free_signal,
+    free_run_child,
     free_start,
+    free_wait_for_signal,
     handler,
     program,
     virtual,
@@ -84,24 +84,24 @@ def child(text: str) -> Do[str]:
 
 @program
 def order(text: str) -> Do[None, Any]:
-    yield from free_run(child("ada-child-mark"))
+    yield from free_run_child(child("ada-child-mark"))
     yield from free_progress("ada-progress-mark")
     yield from free_call(with_checkpoint)
     yield from look_up()
     yield from free_ask(virtual(Profile, "ada-actor-mark"), Rename("ada-state-mark"))
-    yield from free_signal("read")
-    yield from Limit("ada-limit-mark", 1).with_permit(free_signal("never"))
+    yield from free_wait_for_signal("read")
+    yield from Limit("ada-limit-mark", 1).with_permit(free_wait_for_signal("never"))
 
 
 @program
 def schedule() -> Do[None]:
     yield from free_start(child("ada-started-mark"), id="started")
-    yield from free_signal("never")
+    yield from free_wait_for_signal("never")
 
 
 @program
 def idle() -> Do[None]:
-    yield from free_signal("never")
+    yield from free_wait_for_signal("never")
 
 
 def log_in(folder: Path) -> bytes:

@@ -11,7 +11,7 @@ import pytest
 from fragments import blocks, define
 from lives import process, simulated
 
-from effactor import Do, free_signal, program
+from effactor import Do, free_wait_for_signal, program
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator
@@ -71,7 +71,7 @@ class Shipment:
 
 @program
 def deliver() -> Do[None, Any]:
-    yield from free_signal("shipped", Shipment)
+    yield from free_wait_for_signal("shipped", Shipment)
 
 
 @simulated

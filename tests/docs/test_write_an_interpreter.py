@@ -14,7 +14,7 @@ import pytest
 import effactor
 from effactor import Effect, free_sleep, perform, program
 from effactor.interpreters import step
-from effactor.programs import Do, Operation, Program, free_progress, free_run
+from effactor.programs import Do, Operation, Program, free_progress, free_run_child
 from effactor.programs._operation import InternalOperation
 from effactor_interpreters.fibers.synchronous import ENGINE
 
@@ -116,4 +116,4 @@ def test_a_child_run_arrives_as_its_operations() -> None:
     def child() -> Do[None]:
         yield from free_sleep(1)
 
-    assert first_request_of(free_run(child())) == "Sleep"
+    assert first_request_of(free_run_child(child())) == "Sleep"

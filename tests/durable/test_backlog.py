@@ -15,9 +15,9 @@ from effactor import (
     Timeout,
     free_call,
     free_now,
-    free_signal,
     free_sleep,
     free_thread,
+    free_wait_for_signal,
     gather,
     program,
     race,
@@ -45,7 +45,7 @@ def job(*, after: float = 0, width: int = 1, seconds: float = 10) -> Do[None, Ti
 @program
 def without_threads() -> Do[float]:
     began = yield from free_now()
-    yield from free_signal("go")
+    yield from free_wait_for_signal("go")
     return began.timestamp()
 
 
@@ -67,7 +67,7 @@ def looping() -> Do[None]:
 
 @program
 def with_long_timeout() -> Do[object, Timeout]:
-    return (yield from free_thread(block, 1).then(free_signal("never")).timeout(1000))
+    return (yield from free_thread(block, 1).then(free_wait_for_signal("never")).timeout(1000))
 
 
 @program
@@ -131,7 +131,7 @@ async def test_a_postponed_timeout_fires_although_code_without_it_has_run_its_st
     def version(seconds: float | None) -> Any:
         @program
         def order() -> Do[object, Timeout]:
-            steps = free_thread(block, 1).then(free_signal("never"))
+            steps = free_thread(block, 1).then(free_wait_for_signal("never"))
             return (yield from steps if seconds is None else steps.timeout(seconds))
 
         return order

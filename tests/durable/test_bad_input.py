@@ -17,9 +17,9 @@ from effactor import (
     Do,
     free_ask,
     free_call,
-    free_signal,
     free_sleep,
     free_tell,
+    free_wait_for_signal,
     program,
     pure,
     virtual,
@@ -212,7 +212,7 @@ async def test_a_lock_that_cannot_be_written_makes_no_owner(
 async def test_a_second_process_uses_the_runs_of_a_file_and_takes_them_over(file: Path) -> None:
     link = file.with_name("link.db")
     link.symlink_to(file)
-    main = as_main(free_signal("go"))
+    main = as_main(free_wait_for_signal("go"))
     async with AsyncExitStack() as first_process:
         first = await first_process.enter_async_context(process(main, path=file))
         async with process(main, path=link) as second:
@@ -227,7 +227,7 @@ async def test_a_second_process_uses_the_runs_of_a_file_and_takes_them_over(file
 
 
 async def test_the_owner_notices_the_signal_of_another_connection(file: Path) -> None:
-    main = as_main(free_signal("go"))
+    main = as_main(free_wait_for_signal("go"))
     async with process(main, path=file) as durable:
         await durable.start(main(), id="r")
         async with outsider(path=file) as other:
@@ -298,7 +298,7 @@ async def test_a_damaged_journal_makes_its_run_stuck(file: Path, damage: str) ->
 
 
 async def test_a_clock_that_was_ahead_delays_no_later_timer(file: Path) -> None:
-    main = as_main(free_signal("go").then(free_sleep(0.001)))
+    main = as_main(free_wait_for_signal("go").then(free_sleep(0.001)))
     async with process(main, path=file) as durable:
         await durable.start(main(), id="r")
     execute(file, "UPDATE events SET at = at + 365 * 86400")

@@ -14,7 +14,7 @@ from every_engine import on_engines, on_every_engine
 from lives import Engine, as_main, life, process, simulated, ticking
 from waiting import eventually, until
 
-from effactor import Do, Program, free_call, free_signal, free_thread, program
+from effactor import Do, Program, free_call, free_thread, free_wait_for_signal, program
 from effactor.coordination import Limit
 from effactor.errors import RunStuck
 from effactor.interpreters import crash_sweep
@@ -120,7 +120,7 @@ async def test_the_last_defect_starts_no_outer_finalizer_until_the_run_is_failed
 @with_provider
 async def test_a_deployment_may_replace_free_call_by_free_thread(engine: Engine) -> None:
     def waiting(call: Callable[..., Program[Any]]) -> Any:
-        return as_main(call(charge, 1).then(free_signal("go")).then(call(charge, 2)))
+        return as_main(call(charge, 1).then(free_wait_for_signal("go")).then(call(charge, 2)))
 
     await engine.suspend(waiting(free_call))
     provider.outages = 1
@@ -157,13 +157,13 @@ def new_reference() -> str:
 @program
 def reads_the_clock() -> Do[None]:
     yield from free_call(note, datetime.now(UTC))
-    yield from free_signal("go")
+    yield from free_wait_for_signal("go")
 
 
 @program
 def draws_an_id() -> Do[None]:
     yield from free_call(note, new_reference())
-    yield from free_signal("go")
+    yield from free_wait_for_signal("go")
 
 
 @on_engines("sqlite")  # a simulation refuses the call itself

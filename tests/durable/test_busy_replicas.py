@@ -14,7 +14,7 @@ from lives import DAY, Engine, as_main, engine_of, process, simulated, slow, wai
 from postgres_node import new_postgres
 from waiting import eventually, until
 
-from effactor import ActorSystem, Do, free_call, free_signal, gather, program, pure
+from effactor import ActorSystem, Do, free_call, free_wait_for_signal, gather, program, pure
 from effactor.errors import StoreFailed
 from effactor_interpreters.durable.sql import replica, step_turns
 from effactor_interpreters.durable.sql.step_turns import StepTurns
@@ -246,7 +246,7 @@ def job(seconds: float) -> Do[str]:
 
 @program
 def order() -> Do[Any]:
-    return (yield from free_signal("paid"))
+    return (yield from free_wait_for_signal("paid"))
 
 
 @pytest.mark.search
@@ -297,7 +297,7 @@ async def test_a_run_stays_in_memory_for_a_hundred_times_its_replay(
         return granted[-1]
 
     monkeypatch.setattr(replica.Replica, "idle_seconds", noting)
-    main = as_main(pure(0.05).map(time.sleep).then(free_signal("go")))
+    main = as_main(pure(0.05).map(time.sleep).then(free_wait_for_signal("go")))
     async with process(main, path=tmp_path / "shop.db") as durable:
         await durable.start(main(), id="r")
         await until(lambda: granted)

@@ -26,9 +26,9 @@ from effactor import (
     free_ask,
     free_call,
     free_log,
-    free_signal,
     free_sleep,
     free_uuid,
+    free_wait_for_signal,
     gather,
     perform,
     program,
@@ -111,7 +111,7 @@ def forked(first: Program[Any], second: Program[Any]) -> Program[Any, Any]:
 
 
 def expired(seconds: float) -> Program[Any]:
-    return free_signal("never").timeout(seconds).attempt().then(call(0))
+    return free_wait_for_signal("never").timeout(seconds).attempt().then(call(0))
 
 
 REFUSED = free_call(int, "x").refine(ValueError)
@@ -126,8 +126,8 @@ CONTINUES: dict[str, tuple[Any, Any]] = {
     "fired timeout changed": (expired(1), expired(99)),
     "timeout around a fired one": (expired(1), expired(1).timeout(2 * DAY)),
     "timeout inside a fired one": (
-        free_signal("never").timeout(1),
-        free_signal("never").timeout(DAY).then(call(5)).timeout(1),
+        free_wait_for_signal("never").timeout(1),
+        free_wait_for_signal("never").timeout(DAY).then(call(5)).timeout(1),
     ),
     "cancelled before it was stored": (
         race(ONE, pure(0)),
@@ -174,7 +174,7 @@ STUCK: dict[str, tuple[Any, Any, str]] = {
         "other arguments",
     ),
     "uuid before a used one": (with_uuid(), with_uuid(free_uuid()), "begins `call str"),
-    "fired timeout removed": (expired(1), free_signal("never"), "end of `timeout of 1 s`"),
+    "fired timeout removed": (expired(1), free_wait_for_signal("never"), "end of `timeout of 1 s`"),
     "backoff removed": (REFUSED.retry(spaced(1) & recurs(1)), REFUSED.retry(1), "has `pause 1 s`"),
     "fewer attempts": (REFUSED.retry(2), REFUSED.retry(1), r"has `call int\('x'\)`"),
     "branches swapped": (zip_(leg("a"), leg("b")), zip_(leg("b"), leg("a")), "exchanged"),
@@ -210,7 +210,7 @@ async def test_a_run_is_stuck_after(change: str) -> None:
 
 @program
 def answer(name: str, seconds: float) -> Do[bool]:
-    return (yield from free_signal(name).timeout(seconds).attempt().map(bool))
+    return (yield from free_wait_for_signal(name).timeout(seconds).attempt().map(bool))
 
 
 @program
@@ -267,8 +267,12 @@ NUMBERED: dict[str, tuple[Any, Any, str]] = {
     "step": (call(7), call(8), "call str -> '7'"),
     "branch": (gather([SLOW, call(7)]), gather([SLOW, call(8)]), "call str -> '7'"),
     "sleep": (free_sleep(1), call(8), "timer"),
-    "signal": (free_signal("go"), free_signal("stop"), "signal go -> 'now'"),
-    "timeout": (free_signal("never").timeout(1), free_signal("never"), "timeout -> no signal"),
+    "signal": (free_wait_for_signal("go"), free_wait_for_signal("stop"), "signal go -> 'now'"),
+    "timeout": (
+        free_wait_for_signal("never").timeout(1),
+        free_wait_for_signal("never"),
+        "timeout -> no signal",
+    ),
 }
 
 
@@ -342,7 +346,7 @@ def returning(name: str, _error: object) -> Program[str]:
 
 def within(**timeouts: float) -> Program[Any, Any]:
     """Wait for ever inside of timeouts, the innermost first; return the name of one that fires."""
-    wait: Program[Any, Any] = free_signal("never")
+    wait: Program[Any, Any] = free_wait_for_signal("never")
     for name, seconds in timeouts.items():
         wait = wait.timeout(seconds).lash(partial(returning, name))
     return wait.tap(lambda _: REST)
@@ -369,16 +373,16 @@ async def test_of_several_timeouts_at_one_position_the_one_that_has_fired_is_fou
 @simulated
 async def test_a_signal_does_not_move_to_another_wait() -> None:
     def waits(first: Program[Any, Any]) -> Program[Any, Any]:
-        return gather([first, free_signal("go")])
+        return gather([first, free_wait_for_signal("go")])
 
-    main = as_main(waits(free_signal("go")))
+    main = as_main(waits(free_wait_for_signal("go")))
     async with process(main) as durable:
         await durable.start(main(), id="r")
         await asyncio.sleep(1)
         await durable.signal("r", "go")
         await asyncio.sleep(1)
     with pytest.raises(RunStuck, match="given the signal of event 1 to this wait"):
-        await life(waits(free_signal("go").timeout(DAY)))
+        await life(waits(free_wait_for_signal("go").timeout(DAY)))
 
 
 @pytest.mark.search
@@ -549,7 +553,7 @@ async def test_a_value_that_cannot_be_decoded_makes_a_run_stuck(is_signal: bool)
     gone.__module__ = __name__
     module = vars(sys.modules[__name__])
     module["Gone"] = gone
-    first = free_sleep(5).then(free_signal("s")) if is_signal else free_call(gone)
+    first = free_sleep(5).then(free_wait_for_signal("s")) if is_signal else free_call(gone)
     body = first.exit().then(free_sleep(DAY))
     main = as_main(body)
     async with process(main) as durable:

@@ -25,10 +25,10 @@ from effactor import (
     fail,
     free_call,
     free_now,
-    free_run,
-    free_signal,
+    free_run_child,
     free_sleep,
     free_start,
+    free_wait_for_signal,
     gather,
     program,
     pure,
@@ -90,7 +90,7 @@ def end_as(how: str) -> Do[str | Again, str]:
 @program
 def four_children() -> Do[list[Any]]:
     ways = ["well", "again", "failure", "defect"]
-    return list((yield from gather([free_run(end_as(how)).exit() for how in ways])))
+    return list((yield from gather([free_run_child(end_as(how)).exit() for how in ways])))
 
 
 @pytest.mark.search
@@ -110,7 +110,7 @@ def tidy() -> Do[None]:
 
 @program
 def impatient() -> Do[None]:
-    yield from race(free_run(tidy()), free_call(noted, "begun"))
+    yield from race(free_run_child(tidy()), free_call(noted, "begun"))
     yield from free_call(note, "continued")
 
 
@@ -150,13 +150,13 @@ async def test_an_independent_run_starts_once_for_each_id(engine: Engine) -> Non
 @program
 def approval() -> Do[Any]:
     yield from free_call(note, "asked")
-    return (yield from free_signal("go"))
+    return (yield from free_wait_for_signal("go"))
 
 
 @program
 def parent(child: str) -> Do[Any]:
     yield from free_progress({"children": 1})
-    return (yield from free_run(approval(), id=child))
+    return (yield from free_run_child(approval(), id=child))
 
 
 @pytest.mark.search
@@ -177,10 +177,10 @@ async def test_a_child_starts_once_and_its_exit_reaches_a_later_process(engine: 
 
 
 @on_every_engine
-async def test_the_id_of_another_run_is_a_defect_of_free_run(engine: Engine) -> None:
+async def test_the_id_of_another_run_is_a_defect_of_free_run_child(engine: Engine) -> None:
     async with engine.process(parent, approval) as durable:
         await durable.start(approval(), id="taken")
-        with pytest.raises(ValueError, match="free_run: a run with the id 'taken' exists"):
+        with pytest.raises(ValueError, match="free_run_child: a run with the id 'taken' exists"):
             await ticking(let_fail(durable, parent("taken"), engine.id))
         assert (await durable.status("taken")).state == "running"
 
@@ -201,7 +201,9 @@ async def test_a_child_that_is_not_among_the_programs_waits_for_a_deployment(
     engine: Engine,
 ) -> None:
     async with engine.process(parent) as durable:
-        with pytest.raises(RunStuck, match=r"free_run: approval is not among the programs.*add it"):
+        with pytest.raises(
+            RunStuck, match=r"free_run_child: approval is not among the programs.*add it"
+        ):
             await ticking(durable.run(parent("child"), id=engine.id))
     async with engine.process(parent, approval) as durable:
         await waits(durable, "child", "signal 'go'")
@@ -227,7 +229,7 @@ def visitor(name: str) -> Do[None]:
 
 @program
 def crowd() -> Do[None]:
-    yield from gather([free_run(visitor(name)) for name in "abcdef"])
+    yield from gather([free_run_child(visitor(name)) for name in "abcdef"])
 
 
 @pytest.mark.search
@@ -291,7 +293,7 @@ async def test_the_latest_size_of_a_limit_wins_if_it_is_smaller(engine: Engine) 
 def exporting(size: int) -> Any:
     @program
     def export() -> Do[None]:
-        yield from Limit("exports", size).with_permit(free_signal("done"))
+        yield from Limit("exports", size).with_permit(free_wait_for_signal("done"))
 
     return export
 
@@ -313,7 +315,7 @@ async def test_a_deployment_that_raises_a_limit_serves_those_who_wait(engine: En
 
 @program
 def holder(name: str) -> Do[None]:
-    yield from DOOR.with_permit(free_call(note, name).then(free_signal("go")))
+    yield from DOOR.with_permit(free_call(note, name).then(free_wait_for_signal("go")))
 
 
 @program
@@ -344,13 +346,13 @@ async def test_a_permit_and_its_line_survive_their_process(engine: Engine) -> No
 
 @program
 def middle() -> Do[Any]:
-    return (yield from DOOR.with_permit(free_run(tidy(), id="grandchild")))
+    return (yield from DOOR.with_permit(free_run_child(tidy(), id="grandchild")))
 
 
 @program
 def grandparent() -> Do[str]:
     try:
-        yield from free_run(middle(), id="middle")
+        yield from free_run_child(middle(), id="middle")
     except RunCancelled as error:
         return str(error)
     return "it has ended by itself"
@@ -393,7 +395,7 @@ async def test_terminate_returns_permits_cancels_children_and_tells_the_parent(
 @program
 def catching_up(last: datetime = datetime(1999, 1, 1, 3, tzinfo=UTC)) -> Do[Again | None]:
     due = yield from free_cron("0 3 * * *", zone="Asia/Tokyo", after=last)
-    yield from free_run(noting(f"{due:%d %H:%M%z}"))
+    yield from free_run_child(noting(f"{due:%d %H:%M%z}"))
     return Again(catching_up(due)) if due.day < 3 else None
 
 
@@ -414,7 +416,7 @@ async def test_a_changed_cron_expression_counts_from_the_replay_that_sees_it(
         def report() -> Do[float]:
             began = yield from free_now()
             due = yield from free_cron(expression, after=began - timedelta(hours=1))
-            yield from free_signal("go")
+            yield from free_wait_for_signal("go")
             return (due - began).total_seconds()
 
         return report

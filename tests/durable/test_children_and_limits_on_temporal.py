@@ -18,9 +18,9 @@ from effactor import (
     ActorSystem,
     Do,
     free_call,
-    free_run,
-    free_signal,
+    free_run_child,
     free_start,
+    free_wait_for_signal,
     gather,
     program,
     pure,
@@ -71,12 +71,12 @@ def names_of_limits(engine: Engine) -> list[str]:
 
 @program
 def waiting() -> Do[Any]:
-    return (yield from free_signal("go"))
+    return (yield from free_wait_for_signal("go"))
 
 
 @program
 def holder() -> Do[Any]:
-    return (yield from DOOR.with_permit(free_signal("go")))
+    return (yield from DOOR.with_permit(free_wait_for_signal("go")))
 
 
 @program
@@ -158,7 +158,7 @@ async def test_a_ticket_that_a_paused_worker_takes_after_its_return_is_revoked(
 
     monkeypatch.setattr(StoredLimits, "perform", take_again)
     monkeypatch.setattr(StoredLimits, "_is_valid", note_check)
-    main = as_main(passer().then(free_signal("go")))
+    main = as_main(passer().then(free_wait_for_signal("go")))
     async with engine.process(main, passer) as durable:
         await durable.start(main(), id="r")
         await ticking(taken_late.wait())
@@ -231,7 +231,7 @@ def test_no_signal_from_outside_is_an_exit_or_a_malformed_grant() -> None:
 async def test_a_parent_learns_that_temporals_tools_have_ended_its_child(
     engine: Engine, how: str
 ) -> None:
-    main = as_main(free_run(waiting(), id="child"))
+    main = as_main(free_run_child(waiting(), id="child"))
     client = await connected(engine.where)
     async with engine.process(main, waiting) as durable:
         await durable.start(main(), id="r")
@@ -250,7 +250,7 @@ async def test_a_parent_learns_that_temporals_tools_have_ended_its_child(
 async def test_a_terminated_parent_cancels_its_child_and_not_the_runs_that_it_has_started(
     engine: Engine,
 ) -> None:
-    main = as_main(free_start(waiting(), id="free").then(free_run(holder(), id="child")))
+    main = as_main(free_start(waiting(), id="free").then(free_run_child(holder(), id="child")))
     async with engine.process(main, waiting, holder) as durable:
         await durable.start(main(), id="r")
         await waits(durable, "child", "signal 'go'")
@@ -266,7 +266,7 @@ async def test_a_run_has_no_more_unfinished_children_than_temporal_allows(
     engine: Engine, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(decider, "_MAX_CHILDREN", 1)
-    children = gather([free_run(waiting(), id=run) for run in "ab"])
+    children = gather([free_run_child(waiting(), id=run) for run in "ab"])
     starts = gather([free_start(waiting(), id=run) for run in "ccd"])
     main = as_main(children.then(starts))
     async with engine.process(main, waiting) as durable:

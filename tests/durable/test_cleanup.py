@@ -37,9 +37,9 @@ from effactor import (
     free_ask,
     free_call,
     free_log,
-    free_run,
-    free_signal,
+    free_run_child,
     free_sleep,
+    free_wait_for_signal,
     gather,
     perform,
     program,
@@ -73,7 +73,7 @@ ALWAYS: Final = 10_000  # calls that an outage lasts
 SKIPS: Final = "fail would skip the rest of that cleanup"
 CHARGE: Final = step("charge")
 REFUND: Any = step("refund")
-NEVER: Final = free_signal("never")
+NEVER: Final = free_wait_for_signal("never")
 
 
 def calls_of(run: str) -> list[str]:
@@ -416,13 +416,13 @@ def refund_in_rounds(rounds: int) -> Do[Any, Any]:
 
 @program
 def through_a_child() -> Do[Any, Any]:
-    return (yield from free_run(refund_in_rounds(1)))
+    return (yield from free_run_child(refund_in_rounds(1)))
 
 
 @on_each_engine
 async def test_a_child_run_that_a_cleanup_starts_is_a_cleanup(engine: Engine) -> None:
     reset(charge=ALWAYS, refund=ALWAYS)
-    undo: Any = free_run(through_a_child()).then(step("rest"))
+    undo: Any = free_run_child(through_a_child()).then(step("rest"))
     bodies = dict.fromkeys(["resume", "fail"], catching(CHARGE.on_error(undo)))
     async with started(engine, bodies, through_a_child, refund_in_rounds) as durable:
         children = {run: await stuck_descendant(durable, run) for run in bodies}
@@ -445,7 +445,7 @@ async def test_to_terminate_the_child_of_a_cleanup_gives_up_no_cleanup_of_its_pa
     engine: Engine,
 ) -> None:
     reset(refund=ALWAYS)
-    undo: Any = free_run(refund_in_rounds(0), id="child").then(step("rest"))
+    undo: Any = free_run_child(refund_in_rounds(0), id="child").then(step("rest"))
     async with started(engine, {"r": CHARGE.ensure(undo)}, refund_in_rounds) as durable:
         await stuck_descendant(durable, "r")
         for verb in durable.resume, durable.fail:
@@ -477,7 +477,7 @@ def waiting_child() -> Do[Any]:
 
 @on_each_engine
 async def test_the_cleanup_itself_can_cancel_its_child(engine: Engine) -> None:
-    bodies = {"r": CHARGE.ensure(free_run(waiting_child()).timeout(0.5).exit())}
+    bodies = {"r": CHARGE.ensure(free_run_child(waiting_child()).timeout(0.5).exit())}
     async with started(engine, bodies, waiting_child) as durable:
         assert await end_of(durable, "r") == "charge"
 
@@ -485,7 +485,7 @@ async def test_the_cleanup_itself_can_cancel_its_child(engine: Engine) -> None:
 @on("simulated")
 async def test_the_error_of_an_earlier_child_is_held_back_in_a_cleanup(engine: Engine) -> None:
     reset(refund=ALWAYS)
-    forked = free_run(refund_in_rounds(0)).fork()
+    forked = free_run_child(refund_in_rounds(0)).fork()
     body = forked.bind(lambda fork: fork.wait().ensure(fork.join().then(step("rest"))))
     async with started(engine, {"r": body}, refund_in_rounds) as durable:
         assert (await stuck(durable, "r")).reason.startswith("in a cleanup, ")
@@ -506,7 +506,7 @@ async def test_code_whose_cleanup_newly_fails_does_not_fit_a_run_that_has_passed
     engine: Engine,
 ) -> None:
     def undone_by(cleanup: Any) -> Any:
-        return as_main(fail("declined").on_error(cleanup).on_error(free_signal("go")))
+        return as_main(fail("declined").on_error(cleanup).on_error(free_wait_for_signal("go")))
 
     await engine.suspend(undone_by(pure(None)))
     async with engine.outsider(undone_by(fail("new"))) as other:
@@ -584,7 +584,7 @@ async def test_a_bug_after_the_step_passes_a_retry_of_each_exception(engine: Eng
         "call": pay(CHARGE),
         "permit and timeout": Limit("pay", 100).with_permit(pay(CHARGE)).timeout(600),
         "inner retry": pay(CHARGE.retry(1, on=ConnectionError)),
-        "signal": pay(free_signal("go")),
+        "signal": pay(free_wait_for_signal("go")),
     }
     bodies = {name: each.retry(3, on=(OSError, Exception)) for name, each in attempts.items()}
     async with started(engine, bodies) as durable:
@@ -861,7 +861,7 @@ async def test_the_advised_code_continues_a_refused_run_or_finishes_its_cleanup(
 
 @program
 def naming_a_refused_block() -> Do[None, Any]:
-    yield from free_signal("go")
+    yield from free_wait_for_signal("go")
     yield from with_finally()
 
 
@@ -1060,7 +1060,7 @@ async def test_fixed_code_unwinds_at_each_bug_that_an_operator_has_failed(engine
 @on("simulated")
 async def test_a_stored_bug_is_not_raised_again_by_code_that_still_has_it(engine: Engine) -> None:
     body = BUGGY.ensure(pure(None))
-    cleanup = free_signal("go").then(REFUND)
+    cleanup = free_wait_for_signal("go").then(REFUND)
     await engine.suspend(as_main(pure(1).map(bug).ensure(pure(1)).on_error(cleanup).exit()))
     with_fewer_points = as_main(pure(1).map(bug).on_error(cleanup).exit().then(body.exit()))
     async with engine.outsider(with_fewer_points) as other:
@@ -1075,7 +1075,7 @@ def catching_its_bug() -> Do[None, Any]:
 
 @on_each_engine
 async def test_a_bug_is_held_again_if_an_interrupt_overtakes_its_catch(engine: Engine) -> None:
-    body = race(catching_its_bug(), free_signal("stop")).on_error(step("outer"))
+    body = race(catching_its_bug(), free_wait_for_signal("stop")).on_error(step("outer"))
     bodies = dict.fromkeys(["cancel", "fail"], body)
     async with started(engine, bodies, catching_its_bug) as durable:
         await until(lambda: provider.calls.count("refund") == len(bodies))
@@ -1097,7 +1097,7 @@ async def test_a_bug_is_held_again_if_an_interrupt_overtakes_its_catch(engine: E
 
 @on("simulated")
 async def test_the_status_advises_no_cancellation_that_would_have_to_wait(engine: Engine) -> None:
-    body = catching_its_bug().fork().then(free_signal("stop")).then(fail("declined"))
+    body = catching_its_bug().fork().then(free_wait_for_signal("stop")).then(fail("declined"))
     async with started(engine, {"r": body.on_error(step("outer"))}) as durable:
         await until(lambda: "refund" in provider.calls)
         await durable.signal("r", "stop")
@@ -1179,9 +1179,9 @@ def failing_to_clean_up() -> Do[str]:
 async def test_cancel_says_so_too_if_a_child_is_stuck_in_a_cleanup(engine: Engine) -> None:
     reset(refund=ALWAYS, corrupt=ALWAYS)
     bodies: Bodies = {
-        "in its body": free_run(failing_to_clean_up()).then(NEVER),
-        "in its cleanup": CHARGE.ensure(free_run(parse(1))).then(NEVER),  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
-        "at a bug": free_run(parse(1)),
+        "in its body": free_run_child(failing_to_clean_up()).then(NEVER),
+        "in its cleanup": CHARGE.ensure(free_run_child(parse(1))).then(NEVER),  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
+        "at a bug": free_run_child(parse(1)),
     }
     async with started(engine, bodies, failing_to_clean_up, parse) as durable:
         children = {run: await stuck_descendant(durable, run) for run in bodies}
@@ -1199,7 +1199,7 @@ async def test_cancel_says_so_too_if_a_child_is_stuck_in_a_cleanup(engine: Engin
 
 @on_each_engine
 async def test_each_verb_says_that_the_code_does_not_fit(engine: Engine) -> None:
-    old = as_main(CHARGE.then(free_signal("go")).on_error(REFUND))
+    old = as_main(CHARGE.then(free_wait_for_signal("go")).on_error(REFUND))
     await engine.suspend(old)
     async with engine.process(as_main(step("other").then(NEVER))) as durable:
         with pytest.raises(RunStuck) as raised:
@@ -1221,7 +1221,7 @@ async def test_each_verb_says_that_the_code_does_not_fit(engine: Engine) -> None
 async def test_cancel_waits_for_the_verdict_of_a_worker_that_has_just_started(
     engine: Engine,
 ) -> None:
-    old = as_main(CHARGE.then(free_signal("go")))
+    old = as_main(CHARGE.then(free_wait_for_signal("go")))
     new = as_main(step("other").then(NEVER))
     await engine.suspend(old)
     async with engine.process(new) as durable:
@@ -1264,7 +1264,7 @@ async def test_verbs_notice_that_no_worker_fits_a_run_that_is_stuck_at_an_except
 @program
 def parse(file: int) -> Do[str, Any]:
     if file >= 100:
-        return (yield from free_run(parse(file - 100)))
+        return (yield from free_run_child(parse(file - 100)))
     return (yield from step("corrupt" if file else "parse"))
 
 
@@ -1274,7 +1274,7 @@ async def test_a_caller_is_told_of_the_stuck_descendants_for_which_a_run_waits(
 ) -> None:
     reset(corrupt=ALWAYS)
     files = {"good": 0, "bad": 1, "deep": 102}
-    body = gather([free_run(parse(file), id=name) for name, file in files.items()])
+    body = gather([free_run_child(parse(file), id=name) for name, file in files.items()])
     async with started(engine, {"r": body}, parse) as durable:
         with pytest.raises(RunStuck, match=r"waits for the stuck runs 'bad', 'deep/.*'") as raised:
             await ticking(durable.result("r"))
@@ -1289,12 +1289,12 @@ async def test_a_caller_is_told_of_the_stuck_descendants_for_which_a_run_waits(
 @on_each_engine
 async def test_a_caller_waits_while_something_else_can_move_the_run(engine: Engine) -> None:
     reset(corrupt=ALWAYS)
-    child = free_run(parse(1))
+    child = free_run_child(parse(1))
     bodies = {
         "timeout": child.timeout(4),
-        "signal": race(child, free_signal("go")),
+        "signal": race(child, free_wait_for_signal("go")),
         "step": race(child, HANGING_REFUND),
-        "other child": race(child, free_run(waiting_child(), id="other")),
+        "other child": race(child, free_run_child(waiting_child(), id="other")),
     }
     async with started(engine, bodies, parse, waiting_child) as durable:
         ends = asyncio.ensure_future(ends_of(durable, bodies))
@@ -1315,7 +1315,7 @@ async def test_a_caller_is_told_of_many_stuck_children_when_the_last_other_wait_
     engine: Engine,
 ) -> None:
     reset(corrupt=ALWAYS)
-    body = gather([*(free_run(parse(1)) for _ in range(30)), free_sleep(DAY)])
+    body = gather([*(free_run_child(parse(1)) for _ in range(30)), free_sleep(DAY)])
     async with started(engine, {"r": body}, parse) as durable, engine.outsider() as other:
         began = asyncio.get_running_loop().time()
         errors = await asyncio.gather(

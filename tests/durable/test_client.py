@@ -22,7 +22,7 @@ from sqlalchemy import create_engine
 from sqlalchemy.orm import scoped_session, sessionmaker
 from waiting import TIMEOUT, block_until, until
 
-from effactor import Do, Timeout, free_call, free_signal, free_thread, program
+from effactor import Do, Timeout, free_call, free_thread, free_wait_for_signal, program
 from effactor.errors import RunCancelled, RunStuck
 from effactor.interpreters import Durable, DurableClient, crash_sweep, simulate
 from effactor_interpreters.runtime.interface.blocking import CallerThread, LoopThread
@@ -54,7 +54,7 @@ def raise_bug() -> None:
 @program
 def waiting(seconds: float = 600) -> Do[object, Timeout]:
     yield from free_call(raise_bug)
-    return (yield from free_signal("go").timeout(seconds))
+    return (yield from free_wait_for_signal("go").timeout(seconds))
 
 
 def client_of(where: Any) -> closing[DurableClient]:
@@ -192,7 +192,7 @@ def test_in_a_sweep_it_reaches_the_swept_runs() -> None:
     @program
     def wakes_itself() -> Do[object]:
         yield from free_thread(go)
-        return (yield from free_signal("go"))
+        return (yield from free_wait_for_signal("go"))
 
     client = DurableClient("postgresql://db/runs", [wakes_itself])
 
@@ -212,14 +212,14 @@ def test_in_a_sweep_it_reaches_the_swept_runs() -> None:
 
 FORKING: Final = """
 import os, sys, warnings
-from effactor import free_signal, program
+from effactor import free_wait_for_signal, program
 from effactor.interpreters import DurableClient
 
 warnings.filterwarnings("ignore", "This process .* is multi-threaded")
 
 @program
 def waiting():
-    yield from free_signal("go")
+    yield from free_wait_for_signal("go")
 
 client = DurableClient(sys.argv[1], [waiting])
 client.start(waiting(), id="before")

@@ -9,7 +9,16 @@ from typing import TYPE_CHECKING
 import pytest
 from lives import DAY, as_main, engine_of, process, simulated
 
-from effactor import Do, free_call, free_run, free_signal, gather, program, pure, race
+from effactor import (
+    Do,
+    free_call,
+    free_run_child,
+    free_wait_for_signal,
+    gather,
+    program,
+    pure,
+    race,
+)
 from effactor.errors import RunStuck, StoreFailed
 from effactor_interpreters.durable.sql import inbox
 from effactor_interpreters.durable.sql.inbox import NewItem
@@ -43,7 +52,7 @@ async def test_the_usual_step_does_not_change_the_row_of_its_run(
 async def test_a_child_whose_row_cannot_be_stored_is_not_created(
     postgres_server: PostgresNode,
 ) -> None:
-    main = as_main(free_run(child()))
+    main = as_main(free_run_child(child()))
     async with process(main, child, path=postgres_server.new_schema(), lease=600) as durable:
         refuse_rows = "ALTER TABLE effactor_children ADD CONSTRAINT no_rows CHECK (false)"
         await engine_of(durable).database.write(partial(execute, refuse_rows))
@@ -74,7 +83,9 @@ async def test_the_loser_of_a_race_is_cancelled_as_soon_as_the_winner_ends() -> 
         finally:
             has_lost.set()
 
-    main = as_main(race(free_call(lose), free_call(asyncio.sleep, 1)).then(free_signal("go")))
+    main = as_main(
+        race(free_call(lose), free_call(asyncio.sleep, 1)).then(free_wait_for_signal("go"))
+    )
     async with process(main) as durable:
         await durable.start(main(), id="r")
         await asyncio.sleep(1.01)
@@ -89,7 +100,9 @@ async def test_a_run_is_not_evicted_while_a_cancelled_step_cleans_up() -> None:
         finally:
             await asyncio.sleep(8)  # a cancelled call is waited for only for ten seconds
 
-    main = as_main(race(free_call(lose_slowly), free_call(asyncio.sleep, 1)).then(free_signal("a")))
+    main = as_main(
+        race(free_call(lose_slowly), free_call(asyncio.sleep, 1)).then(free_wait_for_signal("a"))
+    )
     async with process(main) as durable:
         await durable.start(main(), id="r")
         await asyncio.sleep(5)
@@ -112,7 +125,11 @@ async def test_a_run_is_not_evicted_before_it_has_stored_a_signal_that_it_has_re
         await engine.database.write(partial(inbox.send, signal, engine.now()))
 
     monkeypatch.setattr(Replica, "idle_seconds", no_time)
-    main = as_main(free_call(send_unnoticed).then(free_signal("first")).then(free_signal("second")))
+    main = as_main(
+        free_call(send_unnoticed)
+        .then(free_wait_for_signal("first"))
+        .then(free_wait_for_signal("second"))
+    )
     async with process(main) as durable:
         await durable.start(main(), id="r")
         await asyncio.sleep(1)
@@ -137,8 +154,8 @@ async def test_the_last_replica_to_refuse_a_run_logs_an_error(
     caplog: pytest.LogCaptureFixture,
 ) -> None:
     caplog.clear()
-    old = as_main(free_signal("go"))
-    new = as_main(free_signal("stop"))
+    old = as_main(free_wait_for_signal("go"))
+    new = as_main(free_wait_for_signal("stop"))
     async with process(old) as durable:
         await durable.start(old(), id="r")
         await asyncio.sleep(2)

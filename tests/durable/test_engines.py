@@ -37,11 +37,11 @@ from effactor import (
     free_lookup,
     free_now,
     free_random,
-    free_signal,
     free_sleep,
     free_stop,
     free_tell,
     free_uuid,
+    free_wait_for_signal,
     gather,
     perform,
     program,
@@ -133,8 +133,8 @@ async def test_a_stored_step_stays_and_one_in_flight_is_repeated_with_its_key(
 
 @program
 def book_a_day() -> Do[date]:
-    day = yield from free_signal("day", date)
-    yield from free_signal("go")
+    day = yield from free_wait_for_signal("day", date)
+    yield from free_wait_for_signal("go")
     return day
 
 
@@ -184,7 +184,7 @@ def decide() -> Do[Any, Any]:
     drawn = yield from zip_(free_now(), free_random(), free_uuid())
     SEEN.append((order, winner, drawn))
     yield from free_log("warning", "decided")
-    yield from free_signal("go")
+    yield from free_wait_for_signal("go")
 
 
 @pytest.mark.search
@@ -200,10 +200,10 @@ async def test_a_replay_decides_as_the_run_did_and_is_silent(
 
 @program
 def timers(stored: bool) -> Do[Any, Any]:
-    yield from free_signal("start")
+    yield from free_wait_for_signal("start")
     waits: list[Program[Any]] = [free_sleep(n / 10).then(pure(n)) for n in (12, 11, 13)]
     if stored:
-        waits.append(free_signal("go"))
+        waits.append(free_wait_for_signal("go"))
     return (yield from race(*waits))
 
 
@@ -248,7 +248,7 @@ async def charge() -> None:
 @program
 def losing() -> Do[Any, Any]:
     refund = free_call(note_key, 0)
-    yield from race(free_call(charge).on_interrupt(refund), free_signal("go"))
+    yield from race(free_call(charge).on_interrupt(refund), free_wait_for_signal("go"))
 
 
 async def test_a_loser_is_cancelled_before_its_finalizer_starts(engine: Engine) -> None:
@@ -263,8 +263,8 @@ async def test_a_loser_is_cancelled_before_its_finalizer_starts(engine: Engine) 
 
 @program
 def holding() -> Do[None, Any]:
-    undo = free_call(note_key, 0).then(free_signal("undone")).then(free_call(note_key, 0))
-    yield from free_signal("go").ensure(undo)
+    undo = free_call(note_key, 0).then(free_wait_for_signal("undone")).then(free_call(note_key, 0))
+    yield from free_wait_for_signal("go").ensure(undo)
 
 
 @pytest.mark.search
@@ -288,7 +288,7 @@ async def test_a_shutdown_runs_no_finalizer_and_cancel_runs_them_as_steps(engine
 
 @program
 def collect(so_far: list[Any]) -> Do[Any]:
-    value = yield from free_signal("add")
+    value = yield from free_wait_for_signal("add")
     return so_far if value is None else Again(collect([*so_far, value]))
 
 
@@ -316,7 +316,7 @@ def version(*steps: str) -> Any:
     @program
     def changed() -> Do[Any, Any]:
         said = yield from gather([free_call(slow, label, 0) for label in steps])
-        yield from free_signal("go")
+        yield from free_wait_for_signal("go")
         return said
 
     return changed
@@ -357,7 +357,7 @@ async def test_a_step_in_flight_is_not_repeated_by_code_that_does_not_fit(engine
 
 
 async def test_a_waiting_run_gets_the_timeout_of_new_code_without_an_event(engine: Engine) -> None:
-    waiting = free_call(slow, "a", 0).timeout(DAY).then(free_signal("go"))
+    waiting = free_call(slow, "a", 0).timeout(DAY).then(free_wait_for_signal("go"))
     await engine.suspend(as_main(waiting))
     with pytest.raises(Timeout):
         await engine.finish(as_main(waiting.timeout(0.01)))
@@ -392,7 +392,7 @@ async def test_an_outcome_that_cannot_be_stored_is_stuck_until_the_next_process(
     engine: Engine,
 ) -> None:
     paying = free_call(receipt).timeout(DAY)
-    main = as_main(zip_(paying, free_signal("go").then(free_call(note_key, 0))))
+    main = as_main(zip_(paying, free_wait_for_signal("go").then(free_call(note_key, 0))))
     async with engine.process(main) as durable:
         for _ in range(2):
             with pytest.raises(RunStuck, match="has had its effect"):
@@ -602,7 +602,7 @@ async def test_a_new_worker_decides_the_same_on_an_exception_that_it_has_not_imp
         try:
             yield from free_call(jam).refine(OSError)
         except OSError as error:
-            yield from free_signal("go")
+            yield from free_wait_for_signal("go")
             return isinstance(error, import_jammed() if names_class else OSError)
         return None
 

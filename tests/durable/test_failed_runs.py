@@ -13,7 +13,7 @@ import pytest
 from every_engine import on_engines, on_every_engine
 from lives import Engine, as_main, let_fail, process, simulated, waits
 
-from effactor import Do, fail, free_call, free_run, free_signal, free_sleep, program
+from effactor import Do, fail, free_call, free_run_child, free_sleep, free_wait_for_signal, program
 from effactor.errors import Failed
 from effactor.programs import Again, acquire_release, bracket, first_success, free_log, scoped
 
@@ -135,7 +135,7 @@ async def test_a_run_that_an_operator_has_failed_keeps_its_traceback() -> None:
 
 @on_every_engine
 async def test_the_bug_of_a_child_is_one_error(engine: Engine) -> None:
-    main = as_main(free_run(job(), id="child"))
+    main = as_main(free_run_child(job(), id="child"))
     with warnings_and_errors() as log:
         async with engine.process(main, job) as durable:
             with pytest.raises(KeyError):
@@ -151,7 +151,9 @@ async def test_the_bug_of_a_child_is_one_error(engine: Engine) -> None:
 async def test_a_failure_after_a_restart_has_its_frames_and_no_secret(engine: Engine) -> None:
     @program
     def log_in() -> Do[None, Any]:
-        yield from free_call(look_up, "2retnuh").on_error(free_signal("go")).refine(Exception)
+        yield from (
+            free_call(look_up, "2retnuh").on_error(free_wait_for_signal("go")).refine(Exception)
+        )
 
     with warnings_and_errors() as log:
         async with engine.process(log_in) as durable:
@@ -207,7 +209,7 @@ async def test_no_record_and_no_traceback_shows_a_secret(step: Any, ending: str)
 async def test_the_traceback_of_a_round_outlasts_the_next_round(engine: Engine) -> None:
     @program
     def tenant() -> Do[Any, Any]:
-        has_bug = yield from free_signal("job", bool)
+        has_bug = yield from free_wait_for_signal("job", bool)
         return Again(job()) if has_bug else None
 
     with warnings_and_errors() as log:
@@ -271,7 +273,7 @@ async def test_neither_a_copy_nor_a_replay_logs_a_lost_error_again() -> None:
         yield from scoped(forgets())
         with suppress(KeyError):
             yield from STEP.on_error(free_call(refund))
-        yield from free_signal("go")
+        yield from free_wait_for_signal("go")
 
     with warnings_and_errors() as log:
         async with process(main) as durable:

@@ -18,7 +18,16 @@ from lives import SERVICE, Book, Engine, Note
 from overlaps import asyncpg
 from postgres_node import with_search_path
 
-from effactor import Do, SendOptions, free_ask, free_run, free_signal, free_sleep, program, virtual
+from effactor import (
+    Do,
+    SendOptions,
+    free_ask,
+    free_run_child,
+    free_sleep,
+    free_wait_for_signal,
+    program,
+    virtual,
+)
 from effactor.coordination import Limit
 from effactor.errors import Unencodable
 from effactor.interpreters import DurableClient, RunStatus
@@ -30,7 +39,7 @@ if TYPE_CHECKING:
 
 @program
 def review(_subject: object = None, name: str = "go") -> Do[object]:
-    return (yield from free_signal(name))
+    return (yield from free_wait_for_signal(name))
 
 
 @program
@@ -106,8 +115,8 @@ CALLS = (
     Input("read_progress: after must", BAD_COUNTS, lambda d, bad: d.read_progress("r", after=bad)),
 )
 CONSTRUCTORS = (
-    Input("free_run: id must", BAD_IDS, lambda bad: free_run(review(), id=bad)),
-    Input("free_signal: name must", BAD_NAMES, free_signal),
+    Input("free_run_child: id must", BAD_IDS, lambda bad: free_run_child(review(), id=bad)),
+    Input("free_wait_for_signal: name must", BAD_NAMES, free_wait_for_signal),
     Input("free_sleep: .* must", (10**5000, float("nan")), free_sleep),
     Input("Limit: name must", BAD_IDS, lambda bad: Limit(bad, 1)),
     Input("virtual: id must", BAD_KEYS, lambda bad: virtual(Book, bad)),

@@ -13,7 +13,7 @@ from typing import Any
 import pytest
 from lives import DAY, SUSPENDED, as_main, life, outsider, process, simulated
 
-from effactor import Do, Program, free_call, free_run, free_sleep, program
+from effactor import Do, Program, free_call, free_run_child, free_sleep, program
 from effactor.errors import RunStuck
 from effactor.programs import Again, free_patched
 from effactor.schedules import spaced
@@ -127,7 +127,7 @@ def reporting(error: OSError) -> Do[Any, Any]:
 def passing_on(way: str) -> Do[Any, Any]:
     error: Any = None
     try:
-        yield from free_run(unloading(), id="child")
+        yield from free_run_child(unloading(), id="child")
     except OSError as caught:
         error = caught
     yield from free_sleep(20)

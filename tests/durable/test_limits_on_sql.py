@@ -16,10 +16,10 @@ from effactor import (
     Do,
     fail,
     free_call,
-    free_run,
-    free_signal,
+    free_run_child,
     free_sleep,
     free_start,
+    free_wait_for_signal,
     gather,
     program,
     pure,
@@ -229,7 +229,7 @@ async def test_a_step_that_is_repeated_with_its_key_has_one_effect(engine: Engin
 
 @program
 def failing() -> Do[None, BusyError]:
-    yield from free_signal("go")
+    yield from free_wait_for_signal("go")
     yield from fail(BusyError())
 
 
@@ -290,7 +290,7 @@ def by_key(user: int) -> Do[None]:
 @pytest.mark.search
 @on_engines("simulated", "postgres")
 async def test_prune_leaves_no_row_of_limits_or_children(engine: Engine) -> None:
-    main = as_main(gather([free_run(by_key(1)), free_run(by_key(2))]))
+    main = as_main(gather([free_run_child(by_key(1)), free_run_child(by_key(2))]))
     async with engine.process(main, by_key) as durable:
         await durable.run(main(), id="r")
 
@@ -313,7 +313,7 @@ async def test_rates_that_nobody_uses_are_forgotten_without_prune() -> None:
 
 @program
 def rounds(left: int) -> Do[Again | None]:
-    yield from free_signal("next")
+    yield from free_wait_for_signal("next")
     return Again(rounds(left - 1)) if left else None
 
 

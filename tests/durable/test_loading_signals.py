@@ -11,7 +11,7 @@ import pytest
 from every_engine import on_engines
 from lives import DAY, Engine, as_main, engine_of, outsider, process, simulated
 
-from effactor import Do, free_signal, free_sleep, program
+from effactor import Do, free_sleep, free_wait_for_signal, program
 from effactor.errors import RunCancelled, RunStuck
 from effactor_interpreters.durable.sql import inbox
 from effactor_interpreters.durable.sql.driver import SqlDriver
@@ -25,7 +25,7 @@ MANY = 3 * SIGNALS_PER_READ
 def receive(names: list[str]) -> Do[list[Any], Any]:
     values: list[Any] = []
     for name in names:
-        values.append((yield from free_signal(name)))  # noqa: PERF401 - a comprehension cannot yield
+        values.append((yield from free_wait_for_signal(name)))  # noqa: PERF401 - a comprehension cannot yield
     return values
 
 
@@ -161,8 +161,8 @@ async def test_a_name_that_postgres_cannot_store_is_refused_at_once(engine: Engi
         await durable.start(receive(["go"]), id="r")
         for name in "a\0b", "a\ud800", "\udfffb":
             refusal = re.escape(f"name must not contain NUL or a lone surrogate, got {name!r}; put")
-            with pytest.raises(ValueError, match=f"^free_signal: {refusal}"):
-                free_signal(name)
+            with pytest.raises(ValueError, match=f"^free_wait_for_signal: {refusal}"):
+                free_wait_for_signal(name)
             with pytest.raises(ValueError, match=f"^signal: {refusal}"):
                 await durable.signal("r", name)
 

@@ -57,7 +57,16 @@ from ui_clients import mounted
 from waiting import until
 from yarl import URL
 
-from effactor import Actor, ActorSystem, Do, free_ask, free_call, free_signal, free_spawn, program
+from effactor import (
+    Actor,
+    ActorSystem,
+    Do,
+    free_ask,
+    free_call,
+    free_spawn,
+    free_wait_for_signal,
+    program,
+)
 from effactor._internal.quoting import error_text, quoted
 from effactor.agents import PydanticAgent
 from effactor.errors import NotStored
@@ -353,7 +362,7 @@ def test_only_a_signal_that_is_sent_as_plain_json_is_displayed_as_it_was_sent(
 ) -> None:
     @program
     def paying() -> Do[None]:
-        yield from free_call(echo, (yield from free_signal("paid", Login)))
+        yield from free_call(echo, (yield from free_wait_for_signal("paid", Login)))
 
     value = {"holder": "ada", "word": MARK} if is_plain else Login("ada", MARK)
 

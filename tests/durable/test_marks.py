@@ -14,7 +14,7 @@ from every_engine import on_engines, on_every_engine
 from lives import DAY, BusyError, Engine, as_main, engine_of, process, simulated
 from waiting import until
 
-from effactor import Do, free_call, free_signal, program
+from effactor import Do, free_call, free_wait_for_signal, program
 from effactor.programs import Again, step_key
 from effactor_interpreters.storage.transactions import execute
 
@@ -105,7 +105,7 @@ async def test_a_step_that_a_shutdown_has_cancelled_is_logged_as_repeated(engine
 @pytest.mark.search
 @on_every_engine
 async def test_each_retry_is_logged_once_although_it_is_replayed(engine: Engine) -> None:
-    main = as_main(free_call(book).refine(BusyError).retry(5).then(free_signal("go")))
+    main = as_main(free_call(book).refine(BusyError).retry(5).then(free_wait_for_signal("go")))
     with infos() as having:
         await engine.suspend(main)
         await engine.finish(main, signals="go")
@@ -119,7 +119,7 @@ async def test_each_retry_is_logged_once_although_it_is_replayed(engine: Engine)
 @on_sql
 async def test_retries_are_marked_but_no_step_after_a_wait(engine: Engine) -> None:
     KEYS.clear()
-    main = as_main(free_signal("go").then(free_call(book).refine(BusyError).retry(5)))
+    main = as_main(free_wait_for_signal("go").then(free_call(book).refine(BusyError).retry(5)))
     await engine.suspend(main)
     await engine.finish(main, signals="go")
     assert await timeline(engine) == ["signal", "call", "retry", "call", "retry", "call"]

@@ -30,8 +30,8 @@ from effactor import (
     fail,
     free_ask,
     free_call,
-    free_signal,
     free_thread,
+    free_wait_for_signal,
     gather,
     program,
     race,
@@ -40,7 +40,7 @@ from effactor import (
 from effactor.coordination import Limit
 from effactor.errors import Failed, RunCancelled
 from effactor.interpreters import Durable, trace_messages
-from effactor.programs import Again, free_run, step_cancelled
+from effactor.programs import Again, free_run_child, step_cancelled
 from effactor_interpreters.durable import permits
 from effactor_interpreters.durable.sql import replica
 from effactor_interpreters.durable.temporal import step_activity, workflow
@@ -105,9 +105,9 @@ def order(rounds: int) -> Do[Any, Any]:
     if rounds:
         return Again(order(rounds - 1))
     yield from free_call(reserve)
-    if not (yield from free_signal("go")):
+    if not (yield from free_wait_for_signal("go")):
         yield from fail("refused")
-    return (yield from free_run(ship()))
+    return (yield from free_run_child(ship()))
 
 
 @on_real_engines
@@ -208,8 +208,8 @@ def unlucky() -> Do[None, Any]:
     yield from free_call(charge).refine(ConnectionError).retry(2).attempt()
     yield from free_ask(virtual(Book, "of ada"), Knock()).attempt()
     yield from free_call(hang).timeout(0.5).attempt()
-    yield from race(free_call(asyncio.sleep, 1000), free_signal("win"))
-    yield from free_signal("go")
+    yield from race(free_call(asyncio.sleep, 1000), free_wait_for_signal("win"))
+    yield from free_wait_for_signal("go")
 
 
 @pytest.mark.search
@@ -253,7 +253,7 @@ def block() -> None:
 def blocking() -> Do[None]:
     yield from free_thread(reserve)
     yield from free_thread(charge).retry(1, on=ConnectionError).exit()
-    yield from race(free_thread(block), free_signal("win"))
+    yield from race(free_thread(block), free_wait_for_signal("win"))
 
 
 @on_real_engines
@@ -384,7 +384,7 @@ async def test_an_exception_is_counted_once_and_so_is_the_permit_that_it_holds(
 @on_real_engines
 async def test_a_stuck_run_is_counted_until_it_has_ended(engine: Engine) -> None:
     meters = Meters()
-    await engine.suspend(as_main(free_call(reserve).then(free_signal("go"))))
+    await engine.suspend(as_main(free_call(reserve).then(free_wait_for_signal("go"))))
     changed = as_main(free_call(charge))
     nothing = {
         f"s {state}": 0 for state in ("running", "stuck", "succeeded", "failed", "cancelled")

@@ -16,9 +16,9 @@ from effactor import (
     ActorSystem,
     free_ask,
     free_call,
-    free_signal,
     free_sleep,
     free_tell,
+    free_wait_for_signal,
     pure,
     traverse,
     virtual,
@@ -149,7 +149,7 @@ async def test_open_durables_have_one_store_until_the_last_is_left() -> None:
 @pytest.mark.search
 async def test_terminate_ends_a_run_whose_log_has_a_gap(tmp_path: Path) -> None:
     path = tmp_path / "shop.db"
-    body = free_call(str).then(free_call(int)).then(free_signal("s"))
+    body = free_call(str).then(free_call(int)).then(free_wait_for_signal("s"))
     main = as_main(body)
     async with process(main, path=path) as durable:
         await durable.start(main(), id="r")

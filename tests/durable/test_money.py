@@ -40,13 +40,13 @@ from effactor import (
     free_call,
     free_log,
     free_now,
-    free_run,
-    free_signal,
+    free_run_child,
     free_sleep,
     free_start,
     free_tell,
     free_thread,
     free_uuid,
+    free_wait_for_signal,
     gather,
     program,
     pure,
@@ -189,12 +189,12 @@ MORE_THAN_A_STEP: Final[dict[str, tuple[Program[Any, Any], str]]] = {
     "gather": (gather([step("charge")]), f"concurrent branches{_EACH}"),
     "race": (race(step("charge"), pure("other")), f"concurrent branches{_EACH}"),
     "fork": (step("charge").fork().bind(lambda fiber: fiber.join()), f"a fork{_EACH}"),
-    "free_run": (free_run(child()), "a run of its own; retry the steps inside"),
+    "free_run_child": (free_run_child(child()), "a run of its own; retry the steps inside"),
     "free_start": (free_start(child()), "a run of its own; retry the steps inside"),
 }
 SECOND_STEPS: Final[dict[str, Program[Any, Any]]] = {
     "call": step("charge").then(step("ship")),
-    "wait": step("charge").then(free_signal("shipped")),
+    "wait": step("charge").then(free_wait_for_signal("shipped")),
     "tell": step("charge").then(free_tell(ActorRef.at("/mail"), Note("shipped"))),
     "inner retries": step("charge").retry(1).then(step("ship").retry(1)),
 }
@@ -218,7 +218,7 @@ async def test_a_retry_with_more_than_a_step_is_refused_before_that_begins(engin
 
 @on_each_engine
 async def test_check_names_a_run_that_a_new_retry_would_refuse(engine: Engine) -> None:
-    body = step("charge").then(free_signal("go"))
+    body = step("charge").then(free_wait_for_signal("go"))
     await engine.suspend(as_main(body))
     async with engine.outsider(as_main(body.retry(1))) as other:
 
@@ -477,7 +477,7 @@ async def test_each_timeout_begins_anew_when_a_stuck_run_continues(engine: Engin
     bodies: dict[str, Program[Any, Any]] = {
         "resume": gather([paying, free_call(label_after_the_payment)]).timeout(_SECONDS),
         "fix": step("charge").map(carrier).then(paying).timeout(_SECONDS),
-        "rollback": free_signal("go").then(paying).timeout(_SECONDS),
+        "rollback": free_wait_for_signal("go").then(paying).timeout(_SECONDS),
     }
     main = named(bodies)
     reset(label=1)
@@ -503,7 +503,7 @@ async def test_each_timeout_begins_anew_when_a_stuck_run_continues(engine: Engin
 async def test_so_it_does_after_a_rollback_that_no_exception_has_preceded(
     engine: Engine,
 ) -> None:
-    waiting = free_signal("go").timeout(3600)
+    waiting = free_wait_for_signal("go").timeout(3600)
     old = as_main(step("charge").then(waiting))
     async with engine.process(old) as durable:
         await durable.start(old(), id=engine.id)
@@ -521,7 +521,7 @@ async def test_so_it_does_after_a_rollback_that_no_exception_has_preceded(
 @on("simulated")
 async def test_the_timeout_of_a_parent_counts_on_while_its_child_is_stuck(engine: Engine) -> None:
     reset(charge=1)
-    main = as_main(free_run(child()).timeout(60))
+    main = as_main(free_run_child(child()).timeout(60))
     async with engine.process(main, child) as durable:
         with pytest.raises(Timeout):
             await durable.run(main(), id=engine.id)
@@ -530,7 +530,7 @@ async def test_the_timeout_of_a_parent_counts_on_while_its_child_is_stuck(engine
 @program
 def wait_that_gives_up() -> Do[str, Any]:
     try:
-        return (yield from free_signal("no").timeout(0).or_defect().timeout(3600))
+        return (yield from free_wait_for_signal("no").timeout(0).or_defect().timeout(3600))
     except Timeout:
         return "too late"
 
@@ -757,7 +757,7 @@ async def test_on_error_runs_after_any_end_but_a_success_and_catches_nothing(
         "success": step("charge").on_error(refund).exit(),
         "failure": fail("no").on_error(refund).exit(),
         "defect": pure("no").map(int).on_error(refund).exit(),
-        "interrupt": free_signal("never").on_error(refund).timeout(0).exit(),
+        "interrupt": free_wait_for_signal("never").on_error(refund).timeout(0).exit(),
     }
     async with runner_of(engine, bodies) as runner:
         ends = [type(await runner.run(name)).__name__ for name in bodies]
@@ -796,7 +796,7 @@ async def refund_after_the_fix() -> None:
 
 AFTER_THE_BUG: Final[dict[str, Program[Any, Any]]] = {
     "nothing": pure(None),
-    "a wait": free_signal("picked up").timeout(3600),
+    "a wait": free_wait_for_signal("picked up").timeout(3600),
     "a finalizer": step("ship").on_error(step("call back")),
     "a permit": DOOR.with_permit(step("ship")),
     "branches": gather([step("ship"), step("mail")]),
@@ -812,7 +812,9 @@ async def test_a_fix_that_is_deployed_during_a_cleanup_lets_that_finish(engine: 
         for verb in ("cancel", "fail")
         for name, rest in AFTER_THE_BUG.items()
     }
-    in_a_branch = gather([step("charge").map(carrier), free_signal("never")]).on_error(refund)
+    in_a_branch = gather([step("charge").map(carrier), free_wait_for_signal("never")]).on_error(
+        refund
+    )
     bodies |= {f"{verb} in a branch": in_a_branch for verb in ("cancel", "fail")}
     main = named(bodies)
     async with engine.process(main) as durable:
@@ -850,7 +852,7 @@ async def test_a_fix_with_another_cleanup_says_what_to_do(engine: Engine) -> Non
 
 @on_each_engine
 async def test_of_two_operators_the_one_whose_verb_has_not_counted_is_told(engine: Engine) -> None:
-    main = named(dict.fromkeys("abc", step("label").then(free_signal("go"))))
+    main = named(dict.fromkeys("abc", step("label").then(free_wait_for_signal("go"))))
     reset(label=3)
     async with engine.process(main) as durable:
         for run in "abc":

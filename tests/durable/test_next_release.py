@@ -67,8 +67,8 @@ NEW_EVENT: Final = [
     Edit(
         FEATURES,
         "PROGRAMS: Final[list[Any]] = [",
-        '@program\ndef wrapped():\n    yield from free_signal("wrapping")\n'
-        '    yield from free_signal("go")\nPROGRAMS: Final[list[Any]] = [wrapped,',
+        '@program\ndef wrapped():\n    yield from free_wait_for_signal("wrapping")\n'
+        '    yield from free_wait_for_signal("go")\nPROGRAMS: Final[list[Any]] = [wrapped,',
     ),
     Edit(
         FEATURES,

@@ -22,7 +22,7 @@ from postgres_node import with_search_path
 from ui_clients import anyone
 from waiting import eventually, until
 
-from effactor import Do, free_signal, program, pure
+from effactor import Do, free_wait_for_signal, program, pure
 from effactor.cli._run_databases import run_on_database
 from effactor.coordination import Limit
 from effactor.interpreters import Durable, ui
@@ -48,30 +48,30 @@ SINGLE = Limit("single", 1)
 
 @program
 def echo(label: str = "") -> Do[list[object]]:
-    return [label, (yield from free_signal("go"))]
+    return [label, (yield from free_wait_for_signal("go"))]
 
 
 @program
 def collect(count: int) -> Do[list[object]]:
     values: list[object] = []
     for _ in range(count):
-        values.append((yield from free_signal("go")))  # noqa: PERF401 - it cannot yield there
+        values.append((yield from free_wait_for_signal("go")))  # noqa: PERF401 - it cannot yield there
     return values
 
 
 @program
 def impatient(seconds: float) -> Do[object]:
-    return (yield from free_signal("go").timeout(seconds).or_else(pure("late")))
+    return (yield from free_wait_for_signal("go").timeout(seconds).or_else(pure("late")))
 
 
 @program
 def limited() -> Do[object]:
-    return (yield from SINGLE.with_permit(free_signal("go")))
+    return (yield from SINGLE.with_permit(free_wait_for_signal("go")))
 
 
 @program
 def starter() -> Do[None]:
-    yield from free_signal("go")
+    yield from free_wait_for_signal("go")
     yield from free_start(echo("of the workflow"), id="r")
 
 

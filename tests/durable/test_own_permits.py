@@ -13,7 +13,17 @@ from every_engine import on_engines, on_every_engine
 from lives import Engine, ticking, waits
 from waiting import until
 
-from effactor import Do, Program, free_run, free_signal, free_start, gather, program, pure, race
+from effactor import (
+    Do,
+    Program,
+    free_run_child,
+    free_start,
+    free_wait_for_signal,
+    gather,
+    program,
+    pure,
+    race,
+)
 from effactor.coordination import Limit
 from effactor.interpreters import Durable, Simulation, simulate
 from effactor.programs import Again
@@ -52,8 +62,8 @@ def sit_down() -> Do[None]:
 
 @program
 def sit_down_twice() -> Do[None]:
-    inner = race(gather([sit_down(), sit_down()]), free_signal("give up"))
-    yield from DESK.with_permit(inner.then(free_signal("leave")))
+    inner = race(gather([sit_down(), sit_down()]), free_wait_for_signal("give up"))
+    yield from DESK.with_permit(inner.then(free_wait_for_signal("leave")))
 
 
 @on_every_engine
@@ -86,16 +96,16 @@ def descend(run: str, levels: int, *, is_new: bool = True) -> Do[Again | None, A
     if is_new:
         return Again(descend(run, levels, is_new=False))
     if levels:
-        yield from free_run(descend(run, levels - 1), id=f"{run}-{levels - 1}")
+        yield from free_run_child(descend(run, levels - 1), id=f"{run}-{levels - 1}")
     else:
-        yield from race(gather([sit_down(), sit_down()]), free_signal("give up"))
-        yield from free_signal("leave")
+        yield from race(gather([sit_down(), sit_down()]), free_wait_for_signal("give up"))
+        yield from free_wait_for_signal("leave")
     return None
 
 
 @program
 def hold_and_descend(run: str, levels: int) -> Do[None, Any]:
-    yield from DESK.with_permit(free_run(descend(run, levels), id=f"{run}-{levels}"))
+    yield from DESK.with_permit(free_run_child(descend(run, levels), id=f"{run}-{levels}"))
 
 
 async def check_descendant(engine: Engine, levels: int) -> None:
@@ -133,9 +143,9 @@ async def test_a_grandchild_that_waits_for_the_permit_of_an_ancestor_says_so(
 
 @program
 def hold_one_of_two(run: str, levels: int) -> Do[None, Any]:
-    below: Program[Any, Any] = free_signal("leave")
+    below: Program[Any, Any] = free_wait_for_signal("leave")
     if levels:
-        below = free_run(hold_one_of_two(run, levels - 1), id=f"{run}-{levels - 1}")
+        below = free_run_child(hold_one_of_two(run, levels - 1), id=f"{run}-{levels - 1}")
     yield from PAIR.with_permit(below)
 
 
@@ -164,7 +174,7 @@ async def test_a_child_that_also_waits_for_a_stranger_has_no_warning(engine: Eng
 
 @program
 def hold_and_start(run: str) -> Do[None, Any]:
-    yield from DESK.with_permit(free_start(sit_down(), id=run).then(free_signal("leave")))
+    yield from DESK.with_permit(free_start(sit_down(), id=run).then(free_wait_for_signal("leave")))
 
 
 @on_every_engine
@@ -183,7 +193,7 @@ def take_turns() -> Do[None]:
     yield from PAIR.with_permit(sit_down())
     rate = Limit("rate", 5, per=1)
     yield from rate.with_permit(rate.with_permit(pure(None)))
-    yield from gather([DESK.with_permit(free_signal("leave")) for _ in range(2)])
+    yield from gather([DESK.with_permit(free_wait_for_signal("leave")) for _ in range(2)])
 
 
 @on_every_engine
@@ -200,7 +210,7 @@ async def test_branches_that_wait_for_each_other_have_no_warning(engine: Engine)
 @program
 def take_both() -> Do[None]:
     for _ in range(2):
-        yield from PAIR.with_permit(PAIR.with_permit(free_signal("leave")))
+        yield from PAIR.with_permit(PAIR.with_permit(free_wait_for_signal("leave")))
 
 
 @on_engines("simulated")
@@ -238,7 +248,7 @@ def test_a_child_that_gets_its_permit_at_once_costs_no_query(
 
     @program
     def main() -> Do[None, Any]:
-        yield from PAIR.with_permit(free_run(sit_down()))
+        yield from PAIR.with_permit(free_run_child(sit_down()))
 
     async def scenario(sim: Simulation) -> None:
         async with Durable(sim.system, "runs.db", [main, sit_down]) as durable:

@@ -15,7 +15,7 @@ from kafka_servers import new_name
 from lives import DAY, as_main, engine_of, let_fail, outsider, process
 from waiting import until
 
-from effactor import Do, free_call, free_signal, program, pure
+from effactor import Do, free_call, free_wait_for_signal, program, pure
 from effactor._internal.arguments import import_optional
 from effactor.coordination import Limit
 from effactor.errors import RunStuck, StoreFailed
@@ -135,7 +135,7 @@ async def test_any_text_can_be_in_a_signal_and_in_a_failure(
 ) -> None:
     caplog.set_level("CRITICAL")  # pytest-xdist cannot send a report that has this text
     text = "a\0\udc80"
-    main = as_main(free_signal("go").bind(lambda value: free_call(fail_with, value)))
+    main = as_main(free_wait_for_signal("go").bind(lambda value: free_call(fail_with, value)))
     async with process(main, path=postgres_server.new_schema()) as durable, asyncio.timeout(60):
         await durable.start(main(), id="r")
         await durable.signal("r", "go", text, key=text)
@@ -148,7 +148,7 @@ async def test_what_a_process_sends_does_not_wait_until_others_reach_the_time_of
     postgres_server: PostgresNode, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     url = postgres_server.new_schema()
-    main = as_main(free_signal("go").then(free_call(fail_with, "broken")))
+    main = as_main(free_wait_for_signal("go").then(free_call(fail_with, "broken")))
     async with outsider(main, path=url) as ahead, asyncio.timeout(60):
         monkeypatch.setattr(engine_of(ahead), "now", lambda: time.time() + DAY)
 

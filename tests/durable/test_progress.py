@@ -27,9 +27,9 @@ from effactor import (
     fail,
     free_ask,
     free_call,
-    free_run,
-    free_signal,
+    free_run_child,
     free_thread,
+    free_wait_for_signal,
     handler,
     program,
     run_free,
@@ -85,7 +85,7 @@ async def write_and_hang(*values: object) -> None:
 @program
 def two_parts() -> Do[None, Any]:
     yield from free_thread(write, 1)
-    yield from free_signal("go")
+    yield from free_wait_for_signal("go")
     yield from free_call(write, 2, 3)
 
 
@@ -139,8 +139,8 @@ async def test_numbers_continue_through_again_and_rounds_and_a_child_has_its_own
     def job(value: str = "") -> Do[Again | None, Any]:
         yield from free_progress(value)
         if value == "a":
-            yield from free_run(child(), id="child")
-        return None if value else Again(job((yield from free_signal("wanted"))))
+            yield from free_run_child(child(), id="child")
+        return None if value else Again(job((yield from free_wait_for_signal("wanted"))))
 
     async with engine.process(job, child) as durable:
         for value in "ab":
@@ -157,8 +157,10 @@ async def test_numbers_continue_through_again_and_rounds_and_a_child_has_its_own
 
 @on_sql
 async def test_a_deploy_may_add_entries_to_the_body(engine: Engine) -> None:
-    old = as_main(free_progress("old").then(free_signal("go")))
-    new = as_main(free_progress("early").then(free_signal("go")).then(free_progress("late")))
+    old = as_main(free_progress("old").then(free_wait_for_signal("go")))
+    new = as_main(
+        free_progress("early").then(free_wait_for_signal("go")).then(free_progress("late"))
+    )
     await engine.suspend(old)
     await engine.finish(new, signals="go")
     async with engine.outsider() as web:
@@ -457,7 +459,9 @@ async def test_a_wrong_after_is_refused_by_the_call(after: Any) -> None:
 
 
 async def has_only_the_progress_of_the_body(engine: Engine) -> None:
-    main = as_main(free_progress("body").then(free_call(write, "step")).then(free_signal("go")))
+    main = as_main(
+        free_progress("body").then(free_call(write, "step")).then(free_wait_for_signal("go"))
+    )
     async with engine.process(main) as durable:
         await durable.start(main(), id="r")
         await waits(durable, "r", "signal 'go'")
@@ -541,7 +545,7 @@ async def test_a_reader_learns_that_the_run_waits_only_for_a_stuck_child(engine:
     def child() -> Do[int]:
         return (yield from free_call(int, "x"))
 
-    main = as_main(free_progress(1).then(free_run(child())))
+    main = as_main(free_progress(1).then(free_run_child(child())))
     async with engine.process(main, child) as durable:
         await durable.start(main(), id="r")
         assert await values_of(durable) == [1, RunStuck]

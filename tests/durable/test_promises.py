@@ -46,12 +46,12 @@ from effactor import (
     free_lookup,
     free_now,
     free_random,
-    free_signal,
     free_sleep,
     free_spawn,
     free_stop,
     free_tell,
     free_uuid,
+    free_wait_for_signal,
     free_watch,
     gather,
     perform,
@@ -351,9 +351,9 @@ async def test_a_caller_that_leaves_cancels_nothing() -> None:
 @simulated
 async def test_signals_wait_and_are_received_once_in_order() -> None:
     def get(name: str) -> Program[Any, Timeout]:
-        return free_signal(name).timeout(0)  # it is there already
+        return free_wait_for_signal(name).timeout(0)  # it is there already
 
-    body = free_sleep(10).then(gather([*map(get, "aba"), free_signal("a")], concurrency=1))
+    body = free_sleep(10).then(gather([*map(get, "aba"), free_wait_for_signal("a")], concurrency=1))
     main = as_main(body)
     async with process(main) as durable:
         await durable.start(main(), id="r")
@@ -368,7 +368,7 @@ async def test_signals_wait_and_are_received_once_in_order() -> None:
 @pytest.mark.parametrize("names", ["abab", "baba", "bbaa"])
 @simulated
 async def test_signals_keep_their_order_only_within_one_name(names: str) -> None:
-    either = race(free_signal("a"), free_signal("b"))
+    either = race(free_wait_for_signal("a"), free_wait_for_signal("b"))
     main = as_main(free_sleep(10).then(gather([either] * 4, concurrency=1)))
     sent = [(name, number) for number, name in enumerate(names)]
     async with process(main) as durable:
@@ -381,7 +381,7 @@ async def test_signals_keep_their_order_only_within_one_name(names: str) -> None
 @pytest.mark.parametrize(("after", "result"), [(58, "Ada"), (60, "late")])
 @simulated
 async def test_a_signal_wins_if_it_was_stored_before_the_timeout(after: int, result: str) -> None:
-    body = free_signal("ok").timeout(60).lash(lambda _: pure("late"))
+    body = free_wait_for_signal("ok").timeout(60).lash(lambda _: pure("late"))
     await life(body, 1)
     await asyncio.sleep(after)
     async with outsider() as durable:
@@ -392,7 +392,11 @@ async def test_a_signal_wins_if_it_was_stored_before_the_timeout(after: int, res
 
 @simulated
 async def test_the_loser_of_a_race_takes_no_signal() -> None:
-    body = race(free_signal("a"), free_sleep(1)).then(free_sleep(5)).then(free_signal("a"))
+    body = (
+        race(free_wait_for_signal("a"), free_sleep(1))
+        .then(free_sleep(5))
+        .then(free_wait_for_signal("a"))
+    )
     main = as_main(body)
     async with process(main) as durable:
         await durable.start(main(), id="r")
@@ -403,7 +407,7 @@ async def test_the_loser_of_a_race_takes_no_signal() -> None:
 
 @program
 def total(so_far: int) -> Do[int | Again]:
-    number = yield from free_signal("add")
+    number = yield from free_wait_for_signal("add")
     return so_far if number is None else Again(total(so_far + number))
 
 
@@ -483,7 +487,11 @@ def test_what_nobody_hears_of_is_logged(caplog: pytest.LogCaptureFixture) -> Non
     ("work", "level", "reason"),
     [
         (fail(BusyError()), "WARNING", "BusyError"),
-        (free_signal("ok").timeout(1), "WARNING", "Timeout: signal 'ok' did not end within 1 s"),
+        (
+            free_wait_for_signal("ok").timeout(1),
+            "WARNING",
+            "Timeout: signal 'ok' did not end within 1 s",
+        ),
         (fail(HandlerFailed("/book", Read(), KeyError())), "ERROR", "KeyError"),
         (pure("x").map(int), "ERROR", "ValueError"),
     ],
@@ -533,7 +541,7 @@ async def test_two_runs_cannot_share_a_semaphore() -> None:
 @pytest.mark.search
 @simulated
 async def test_status_says_what_a_run_waits_for() -> None:
-    body = zip_(free_signal("ok").timeout(DAY), free_call(slow, "a", 60))
+    body = zip_(free_wait_for_signal("ok").timeout(DAY), free_call(slow, "a", 60))
     main = as_main(body)
     async with process(main) as durable, outsider() as other:
         await durable.start(main(), id="r")

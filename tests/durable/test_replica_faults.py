@@ -17,9 +17,9 @@ from effactor import (
     Do,
     free_ask,
     free_call,
-    free_signal,
     free_sleep,
     free_tell,
+    free_wait_for_signal,
     handler,
     program,
     virtual,
@@ -260,7 +260,7 @@ async def test_a_kill_ends_the_actors_and_the_calls_of_clients(sim: Simulation) 
 @pytest.mark.search
 @scripted
 async def test_a_killed_durable_is_still_a_client_but_cannot_be_entered(sim: Simulation) -> None:
-    main = as_main(free_signal("go"))
+    main = as_main(free_wait_for_signal("go"))
     async with two_replicas(main) as pair:
         sim.kill_replica(pair.first_system)
         await pair.first.start(main(), id="r")
@@ -411,7 +411,9 @@ async def test_a_paused_replica_gets_its_messages_and_signals_later(sim: Simulat
 
     async with two_replicas(as_main(free_sleep(1))) as pair:
         system = pair.first_system
-        running = asyncio.ensure_future(system.run_free(free_signal("go").map(seen.append)))
+        running = asyncio.ensure_future(
+            system.run_free(free_wait_for_signal("go").map(seen.append))
+        )
         listener = await system.spawn(Listener)
         await asyncio.sleep(1)
         sim.pause_replica(system)

@@ -33,8 +33,8 @@ from effactor import (
     ActorSystem,
     Do,
     free_call,
-    free_signal,
     free_sleep,
+    free_wait_for_signal,
     gather,
     program,
     pure,
@@ -73,7 +73,7 @@ async def sql(durable: Durable, statement: str) -> list[tuple[Any, ...]]:
 
 @program
 def waiting() -> Do[Any]:
-    return (yield from free_signal("go"))
+    return (yield from free_wait_for_signal("go"))
 
 
 # ------------------------------------------------------------ eviction
@@ -82,7 +82,7 @@ def waiting() -> Do[Any]:
 @simulated
 async def test_a_run_that_only_waits_leaves_memory_and_a_new_process_does_not_replay_it() -> None:
     replays: list[None] = []
-    main = as_main(pure(None).map(replays.append).then(free_signal("go")))
+    main = as_main(pure(None).map(replays.append).then(free_wait_for_signal("go")))
     async with process(main) as durable:
         await durable.start(main(), id="r")
         await asyncio.sleep(2)
@@ -162,7 +162,7 @@ async def test_a_timer_fires_when_a_jump_of_the_clock_has_made_it_overdue(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, has_step: bool
 ) -> None:
     monkeypatch.setattr(replica, "_IDLE_SECONDS", 0)
-    other = free_call(slow, "done", DAY) if has_step else free_signal("go")
+    other = free_call(slow, "done", DAY) if has_step else free_wait_for_signal("go")
     main = as_main(race(free_sleep(DAY / 2), other))
     async with process(main, path=tmp_path / "shop.db") as durable:
         engine_of(durable).database.poll_interval = 0.01
@@ -184,7 +184,9 @@ async def test_a_timer_fires_when_a_jump_of_the_clock_has_made_it_overdue(
         await until(has_ended)
 
 
-@pytest.mark.parametrize("wait", [free_signal("go"), free_sleep(9 * DAY)], ids=["signal", "timer"])
+@pytest.mark.parametrize(
+    "wait", [free_wait_for_signal("go"), free_sleep(9 * DAY)], ids=["signal", "timer"]
+)
 async def test_an_evicted_run_is_replayed_once_a_day(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, wait: Any
 ) -> None:
@@ -305,7 +307,7 @@ async def test_an_actor_stores_no_step_of_a_replica_that_has_been_replaced(safeg
 
 def versions() -> tuple[Callable[[], Any], Callable[[], Any]]:
     """Return a program, and code that does not fit its journal."""
-    return as_main(free_signal("go")), as_main(free_signal("stop"))
+    return as_main(free_wait_for_signal("go")), as_main(free_wait_for_signal("stop"))
 
 
 @pytest.mark.search
@@ -452,8 +454,8 @@ BACKLOG = 3 * UNREAD_LIMIT
 @program
 def collecting(received: list[Any], count: int) -> Do[Any, Any]:
     if not received:
-        yield from free_signal("open")
-    value = yield from race(free_signal("stop"), free_signal("n")).timeout(1)
+        yield from free_wait_for_signal("open")
+    value = yield from race(free_wait_for_signal("stop"), free_wait_for_signal("n")).timeout(1)
     received = [*received, value]
     return received if len(received) == count else Again(collecting(received, count))
 
@@ -487,7 +489,7 @@ async def test_a_signal_of_another_name_does_not_wait_behind_a_backlog() -> None
 @simulated
 async def test_signals_in_the_inbox_win_against_a_timeout_that_was_due_later() -> None:
     count = UNREAD_LIMIT + 2
-    receive_all = gather([free_signal("n")] * count, concurrency=1)
+    receive_all = gather([free_wait_for_signal("n")] * count, concurrency=1)
     main = as_main(free_sleep(5).then(receive_all).timeout(10))
     async with process(main) as durable:
         await durable.start(main(), id="r")
@@ -500,7 +502,7 @@ async def test_signals_in_the_inbox_win_against_a_timeout_that_was_due_later() -
 
 @program
 def two_outcomes(first: object = None) -> Do[Any]:
-    outcome = yield from free_signal("outcome")
+    outcome = yield from free_wait_for_signal("outcome")
     return Again(two_outcomes(outcome)) if first is None else [first, outcome]
 
 

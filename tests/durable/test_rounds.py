@@ -17,7 +17,16 @@ from lives import DAY, Engine, engine_of, outsider, process, simulated, waits
 from overlaps import new_tables
 from waiting import until
 
-from effactor import Do, Timeout, fail, free_call, free_run, free_signal, free_sleep, program
+from effactor import (
+    Do,
+    Timeout,
+    fail,
+    free_call,
+    free_run_child,
+    free_sleep,
+    free_wait_for_signal,
+    program,
+)
 from effactor.errors import Failed, RunCancelled, RunStuck
 from effactor.programs import Again, never, step_key
 from effactor_interpreters.durable.programs import ProgramCall
@@ -40,21 +49,21 @@ def drain() -> Do[list[Any], Any]:
     values: list[Any] = []
     with suppress(Timeout):
         while True:
-            values.append((yield from free_signal("wanted").timeout(0.01)))
+            values.append((yield from free_wait_for_signal("wanted").timeout(0.01)))
     return values
 
 
 @program
 def read_one(label: str = "") -> Do[Any, Any]:
-    value = yield from free_signal("wanted")
+    value = yield from free_wait_for_signal("wanted")
     return label, value, (yield from free_call(step_key))
 
 
 @program
 def gated(error: str = "") -> Do[None, Any]:
     """Read one signal, and end when the test says so."""
-    yield from free_signal("wanted", int)
-    yield from free_signal("go")
+    yield from free_wait_for_signal("wanted", int)
+    yield from free_wait_for_signal("go")
     if error == "bug":
         raise KeyError(error)
     if error:
@@ -69,13 +78,13 @@ def fails_unread(seconds: float = 0) -> Do[None, Any]:
 
 @program
 def slow_cleanup() -> Do[None, Any]:
-    yield from free_signal("never").ensure(free_signal("go"))
+    yield from free_wait_for_signal("never").ensure(free_wait_for_signal("go"))
 
 
 @program
 def again(*, reads: bool) -> Do[Again, Any]:
     if reads:
-        yield from free_signal("wanted")
+        yield from free_wait_for_signal("wanted")
     return Again(fails_unread())
 
 
@@ -238,7 +247,7 @@ async def test_a_read_before_an_again_counts(reads: bool, left: list[int]) -> No
 async def test_the_exit_of_a_child_is_neither_a_read_nor_a_new_signal() -> None:
     @program
     def parent() -> Do[None, Any]:
-        yield from free_run(fails_unread())
+        yield from free_run_child(fails_unread())
 
     async with process(*JOBS, parent) as durable:
         await send(durable, parent(), 1)
@@ -339,8 +348,8 @@ async def test_a_new_round_stops_the_step_of_a_terminated_round_on_its_worker() 
 async def test_a_fixed_id_of_a_child_makes_the_second_round_stuck() -> None:
     @program
     def parent() -> Do[None, Any]:
-        yield from free_signal("wanted")
-        yield from free_run(drain(), id="fixed")
+        yield from free_wait_for_signal("wanted")
+        yield from free_run_child(drain(), id="fixed")
 
     async with process(drain, parent) as durable:
         await send(durable, parent(), 1, 2)
@@ -456,7 +465,7 @@ async def test_the_claim_of_a_terminated_round_does_not_replay_the_next_round() 
 async def test_a_round_that_ends_in_the_grace_period_has_a_result() -> None:
     @program
     def busy() -> Do[str, Any]:
-        yield from free_signal("wanted")
+        yield from free_wait_for_signal("wanted")
         yield from free_call(asyncio.sleep, 2)
         return "done"
 
@@ -481,8 +490,8 @@ async def test_a_round_that_is_cancelled_before_it_begins_leaves_its_signals() -
 async def test_a_signal_at_which_the_body_raises_is_read(is_second_round: bool) -> None:
     @program
     def picky() -> Do[None, Any]:
-        yield from free_signal("wanted")
-        raise KeyError((yield from free_signal("wanted")))
+        yield from free_wait_for_signal("wanted")
+        raise KeyError((yield from free_wait_for_signal("wanted")))
 
     async with process(*JOBS, picky) as durable:
         if is_second_round:
@@ -580,7 +589,7 @@ async def test_prune_visits_all_ids_and_deletes_those_without_waiting_signals() 
 async def test_prune_keeps_a_key_that_the_current_round_has_read_before_an_again() -> None:
     @program
     def continues() -> Do[Again, Any]:
-        yield from free_signal("wanted")
+        yield from free_wait_for_signal("wanted")
         return Again(read_one())
 
     async with process(read_one, continues) as durable:

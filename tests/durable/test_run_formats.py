@@ -15,9 +15,9 @@ from every_engine import on_engines
 from lives import Engine, as_main, engine_of
 from waiting import eventually
 
-from effactor import Do, free_call, free_signal, program
+from effactor import Do, free_call, free_wait_for_signal, program
 from effactor.errors import RunCancelled, RunStuck, RunTooNew
-from effactor.programs import Again, free_progress, free_run
+from effactor.programs import Again, free_progress, free_run_child
 from effactor_interpreters.durable import formats
 from effactor_interpreters.durable.events import Reaction, RunWait
 from effactor_interpreters.durable.formats import FIRST_FORMAT, FORMAT
@@ -30,7 +30,7 @@ if TYPE_CHECKING:
 NEXT: Final = FORMAT + 1
 REASON: Final = f"has format {NEXT}, and effactor {version('effactor')} reads"
 on_sql = on_engines("simulated", "sqlite", "postgres")
-main = as_main(free_progress(1).then(free_signal("go")))
+main = as_main(free_progress(1).then(free_wait_for_signal("go")))
 
 
 async def sql(durable: Durable, statement: str) -> list[Any]:
@@ -105,10 +105,10 @@ async def test_a_refused_run_waits_for_no_replica_that_cannot_read_it(engine: En
 
 @program
 def rising(is_first: bool) -> Do[Any]:
-    yield from free_signal("first")
+    yield from free_wait_for_signal("first")
     yield from free_call(abs, 1)
-    yield from free_signal("second")
-    yield from free_signal("third")
+    yield from free_wait_for_signal("second")
+    yield from free_wait_for_signal("third")
     return Again(rising(is_first=False)) if is_first else None
 
 
@@ -143,7 +143,7 @@ async def test_each_new_round_has_the_format_of_its_start(engine: Engine) -> Non
 
 @program
 def parent() -> Do[Any]:
-    return (yield from free_run(main(), id="child"))
+    return (yield from free_run_child(main(), id="child"))
 
 
 @on_sql

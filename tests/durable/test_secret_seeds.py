@@ -25,8 +25,8 @@ from effactor import (
     free_call,
     free_now,
     free_random,
-    free_signal,
     free_uuid,
+    free_wait_for_signal,
     handler,
     program,
     pure,
@@ -34,7 +34,7 @@ from effactor import (
 )
 from effactor.cli._runs import runs
 from effactor.interpreters import Durable, simulate, ui
-from effactor.programs import Again, free_cron, free_run, free_start, step_key
+from effactor.programs import Again, free_cron, free_run_child, free_start, step_key
 from effactor_interpreters.durable.programs import DecodedCall, Programs
 from effactor_interpreters.live.world import LiveWorld
 from effactor_interpreters.runtime.system.actor_system import system_of
@@ -68,7 +68,7 @@ def draw(kind: str) -> Do[None]:
 @program
 def child() -> Do[None]:
     yield from draw("child")
-    yield from free_run(draw("grandchild"))
+    yield from free_run_child(draw("grandchild"))
 
 
 @program
@@ -87,18 +87,18 @@ def nightly(number: int) -> Do[Any]:
 @program
 def family() -> Do[None]:
     yield from draw("root")
-    yield from free_run(child())
-    yield from free_run(draw("named"), id="named")
+    yield from free_run_child(child())
+    yield from free_run_child(draw("named"), id="named")
     yield from free_start(draw("detached"), id="detached")
-    yield from pure(None).ensure(free_run(draw("cleanup")))
-    yield from free_run(repeating(0))
-    yield from free_run(nightly(0))
-    yield from free_signal("end")
+    yield from pure(None).ensure(free_run_child(draw("cleanup")))
+    yield from free_run_child(repeating(0))
+    yield from free_run_child(nightly(0))
+    yield from free_wait_for_signal("end")
 
 
 @program
 def in_rounds() -> Do[None]:
-    yield from draw((yield from free_signal("kind", str)))
+    yield from draw((yield from free_wait_for_signal("kind", str)))
 
 
 class Starter(Actor[str], persistent="starter"):

@@ -24,7 +24,7 @@ from temporalio.worker import Worker
 from typing_extensions import override
 from waiting import until
 
-from effactor import Do, Succeeded, free_call, free_run, free_signal, gather, program
+from effactor import Do, Succeeded, free_call, free_run_child, free_wait_for_signal, gather, program
 from effactor.coordination import Limit
 from effactor.errors import RunStuck
 from effactor.programs import Again, free_progress, step_key
@@ -56,7 +56,7 @@ def pay(cents: int) -> None:
 
 @program
 def paying() -> Do[Any]:
-    cents = yield from free_signal("go")
+    cents = yield from free_wait_for_signal("go")
     yield from free_call(pay, cents)
     return cents
 
@@ -186,7 +186,7 @@ def revealing(last: Any) -> Any:
     @program
     def secretive(text: str) -> Do[None, Any]:
         yield from free_call(slow, text, DAY).timeout(0.01).attempt()
-        yield from free_call(slow, (yield from free_signal("go")), 0)
+        yield from free_call(slow, (yield from free_wait_for_signal("go")), 0)
         yield from free_call(last, text)
 
     return secretive
@@ -236,7 +236,7 @@ async def test_with_a_codec_no_argument_result_step_or_failure_is_plain(shop: En
 def secretive_child(text: str, is_first: bool) -> Do[Any]:
     if is_first:
         yield from free_progress(text)
-        return Again(secretive_child((yield from free_signal("go")), False))
+        return Again(secretive_child((yield from free_wait_for_signal("go")), False))
     return (yield from gather([Limit(text, 1).with_permit(free_call(slow, text, 0))] * 2))
 
 
@@ -248,9 +248,9 @@ def declining_child(text: str) -> Do[None, ValueError]:
 @program
 def secretive_parent(text: str, child: str) -> Do[Any, ValueError]:
     with suppress(ValueError):
-        yield from free_run(declining_child(text))
-    texts = yield from free_run(secretive_child(text, True), id=child)
-    yield from free_signal("go")
+        yield from free_run_child(declining_child(text))
+    texts = yield from free_run_child(secretive_child(text, True), id=child)
+    yield from free_wait_for_signal("go")
     return texts
 
 

@@ -11,7 +11,7 @@ from every_engine import on_every_engine
 from lives import BusyError, Engine, ticking
 from waiting import until
 
-from effactor import Do, free_call, free_signal, program
+from effactor import Do, free_call, free_wait_for_signal, program
 from effactor.errors import RunCancelled, RunStuck
 from effactor.programs import Again, free_progress
 
@@ -20,7 +20,7 @@ BROKEN: list[bool] = []
 
 @program
 def waiting() -> Do[Any]:
-    return (yield from free_signal("go"))
+    return (yield from free_wait_for_signal("go"))
 
 
 @on_every_engine
@@ -50,10 +50,10 @@ def book() -> None:
 def two_outcomes(first: object = None) -> Do[Any]:
     if first is None:
         yield from free_progress("begun")
-        return Again(two_outcomes((yield from free_signal("outcome"))))
-    yield from free_signal("book")
+        return Again(two_outcomes((yield from free_wait_for_signal("outcome"))))
+    yield from free_wait_for_signal("book")
     yield from free_call(book)
-    return [first, (yield from free_signal("outcome"))]
+    return [first, (yield from free_wait_for_signal("outcome"))]
 
 
 @pytest.mark.search

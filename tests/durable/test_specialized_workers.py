@@ -12,7 +12,7 @@ from direct_tables import direct_tables
 from lives import DAY, as_main, engine_of, outsider, process, simulated, slow, waits
 from waiting import eventually
 
-from effactor import Do, free_call, free_run, free_signal, program
+from effactor import Do, free_call, free_run_child, free_wait_for_signal, program
 from effactor.errors import RunCancelled, RunStuck
 from effactor.programs import Again
 from effactor_interpreters.durable.sql import children, routing, run_ownership
@@ -50,19 +50,19 @@ def render(pages: int = 0) -> Do[list[Any], Any]:
     yield from free_call(slow, "load", 0.01).timeout(600)
     done: list[Any] = []
     for _ in range(pages):
-        done.append((yield from free_signal("page")))  # noqa: PERF401 - a comprehension cannot yield
+        done.append((yield from free_wait_for_signal("page")))  # noqa: PERF401 - a comprehension cannot yield
     return done
 
 
 @program
 def render_all() -> Do[list[Any], Any]:
     """Its name begins with that of another workflow."""
-    return (yield from free_run(render(), id="child"))
+    return (yield from free_run_child(render(), id="child"))
 
 
 @program
 def prepare(*, continues: bool) -> Do[Again | None, Any]:
-    yield from free_signal("go")
+    yield from free_wait_for_signal("go")
     return Again(render(20)) if continues else None
 
 
@@ -113,8 +113,8 @@ async def test_a_caller_is_warned_once_of_a_missing_worker(
 
 @on_postgres
 async def test_only_the_workers_of_a_workflow_must_refuse_its_run(url: str) -> None:
-    old = as_main(free_signal("go"))
-    new = as_main(free_call(slow, "new", 0).then(free_signal("go")))
+    old = as_main(free_wait_for_signal("go"))
+    new = as_main(free_call(slow, "new", 0).then(free_wait_for_signal("go")))
     async with worker(url, render, knows=[render, old]) as web:
         async with worker(url, old, knows=[old]):
             await web.start(old(), id="r")
@@ -166,14 +166,14 @@ async def test_a_child_that_an_again_has_moved_runs_its_cleanup(is_specialized: 
 
     @program
     def use() -> Do[None, Any]:
-        yield from free_signal("never").ensure(free_call(note, "returned"))
+        yield from free_wait_for_signal("never").ensure(free_call(note, "returned"))
 
     @program
     def rent() -> Do[Again, Any]:
         yield from free_call(note, "rented")
         return Again(use())
 
-    parent = as_main(free_run(rent()))
+    parent = as_main(free_run_child(rent()))
     workflows = [parent, rent, use]
     only = [parent, rent] if is_specialized else []
     async with worker(SIMULATED, *only, knows=workflows) as web:

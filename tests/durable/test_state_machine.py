@@ -8,7 +8,17 @@ from typing import TYPE_CHECKING, Any
 import pytest
 from lives import as_main, outsider, simulated
 
-from effactor import Do, Program, fail, free_call, free_signal, free_sleep, gather, program, pure
+from effactor import (
+    Do,
+    Program,
+    fail,
+    free_call,
+    free_sleep,
+    free_wait_for_signal,
+    gather,
+    program,
+    pure,
+)
 from effactor.errors import RunStuck, Undecodable
 from effactor.programs import free_progress
 from effactor.programs._exits import Died, FailedWith, Succeeded
@@ -37,7 +47,7 @@ async def machine_of(body: Program[Any, Any, Any], *later: JournalEvent) -> Asyn
 
 @program
 def raises() -> Do[None]:
-    yield from free_signal("go")
+    yield from free_wait_for_signal("go")
     raise KeyError
 
 
@@ -92,7 +102,7 @@ async def test_a_timer_that_an_earlier_event_has_cancelled_adds_no_event() -> No
 async def test_only_an_error_that_is_too_large_is_stored_as_its_text(
     kind: Any, size: int, stored_as: type[Exception]
 ) -> None:
-    async with machine_of(free_signal("go")) as machine:
+    async with machine_of(free_wait_for_signal("go")) as machine:
         stored = machine.loads_error(machine.dumps_error(kind(ValueError("declined" + "!" * size))))
     assert type(stored) is kind
     assert type(error_of(stored)) is stored_as
@@ -107,14 +117,14 @@ async def test_an_exception_that_a_replay_does_not_repeat_is_blamed_on_the_body(
     def raises_once() -> Do[None]:
         if errors:
             raise errors.pop()
-        yield from free_signal("go")
+        yield from free_wait_for_signal("go")
 
     @program
     def catches() -> Do[None]:
         try:
             yield from gather([free_call(int), raises_once()])
         except KeyError:
-            yield from free_signal("repaired")
+            yield from free_wait_for_signal("repaired")
 
     async with machine_of(catches()) as machine:
         with pytest.raises(RunStuck, match="a replay of its program does not raise"):
@@ -132,7 +142,7 @@ async def test_a_replay_pauses_after_many_events_or_many_bytes(
     events: int, size: int, pauses: int
 ) -> None:
     later = [JournalEvent(n + 1, NOW, "set aside", body="x" * size) for n in range(events)]
-    async with machine_of(free_signal("go"), *later) as machine:
+    async with machine_of(free_wait_for_signal("go"), *later) as machine:
         assert len(list(machine.replay())) == pauses
 
 
@@ -164,7 +174,7 @@ async def test_the_event_of_a_step_names_the_step_and_its_outcome(outcome: Any, 
 
 @simulated
 async def test_only_the_event_that_ends_the_program_records_the_end() -> None:
-    async with machine_of(free_signal("go")) as machine:
+    async with machine_of(free_wait_for_signal("go")) as machine:
         list(machine.replay())
         machine.signal("go", machine.values.dumps(None), NOW, "")
         machine.signal("late", machine.values.dumps(None), NOW, "")
@@ -174,7 +184,7 @@ async def test_only_the_event_that_ends_the_program_records_the_end() -> None:
 
 @simulated
 async def test_the_progress_of_several_events_is_kept_until_they_are_taken() -> None:
-    body = free_progress(1).then(free_signal("go")).then(free_progress(2))
+    body = free_progress(1).then(free_wait_for_signal("go")).then(free_progress(2))
     async with machine_of(body) as machine:
         list(machine.replay())
         machine.signal("go", machine.values.dumps(None), NOW, "")
@@ -185,7 +195,7 @@ async def test_the_progress_of_several_events_is_kept_until_they_are_taken() -> 
 
 @simulated
 async def test_of_two_foreign_signals_only_the_undecodable_one_is_set_aside() -> None:
-    async with machine_of(free_signal("go")) as machine:
+    async with machine_of(free_wait_for_signal("go")) as machine:
         list(machine.replay())
         machine.signal("go", "not JSON", NOW, "", is_foreign=True)
         machine.signal("go", "7", NOW, "link", is_foreign=True)
@@ -198,7 +208,7 @@ async def test_of_two_foreign_signals_only_the_undecodable_one_is_set_aside() ->
 @pytest.mark.parametrize(
     ("body", "kinds", "due"),
     [
-        (free_signal("go").timeout(5), ["start", "continued"], NOW * 3 + 5),
+        (free_wait_for_signal("go").timeout(5), ["start", "continued"], NOW * 3 + 5),
         (free_sleep(5), ["start"], NOW + 5),
     ],
 )
@@ -216,7 +226,7 @@ async def test_a_repair_restarts_timeouts_once_and_no_sleep(
 
 @simulated
 async def test_a_postponed_timeout_begins_at_the_latest_when_its_step_ends() -> None:
-    async with machine_of(free_call(int).then(free_signal("go")).timeout(5)) as machine:
+    async with machine_of(free_call(int).then(free_wait_for_signal("go")).timeout(5)) as machine:
         list(machine.replay())
         machine.postpone_timeouts("0", NOW)
         machine.complete("0", StepOutcome(machine.values.dumps_exit(Succeeded(0))), NOW + 60)
@@ -225,7 +235,7 @@ async def test_a_postponed_timeout_begins_at_the_latest_when_its_step_ends() -> 
 
 @simulated
 async def test_an_undecodable_error_is_replaced_by_the_reason() -> None:
-    async with machine_of(free_signal("go")) as machine:
+    async with machine_of(free_wait_for_signal("go")) as machine:
         assert isinstance(error_of(machine.loads_error("not JSON")), Undecodable)
 
 
@@ -250,7 +260,7 @@ async def test_an_event_for_which_the_program_does_not_wait_is_recorded_as_ignor
     kind: Any, detail: str
 ) -> None:
     stray = JournalEvent(1, NOW, kind, "7", detail=detail)
-    async with machine_of(free_signal("go"), stray) as machine:
+    async with machine_of(free_wait_for_signal("go"), stray) as machine:
         list(machine.replay())
         _start, event = machine.take_events()
     assert Reaction.loads(event.reaction).was_ignored
@@ -264,18 +274,18 @@ async def test_an_event_for_which_the_program_does_not_wait_is_recorded_as_ignor
 async def test_a_mismatch_says_how_the_new_code_ends(
     changed: Program[Any, Any, Any], found: str
 ) -> None:
-    async with machine_of(free_signal("go").then(free_call(int))) as machine:
+    async with machine_of(free_wait_for_signal("go").then(free_call(int))) as machine:
         list(machine.replay())
         machine.signal("go", "null", NOW, "")
         _start, signal = machine.take_events()
-    async with machine_of(free_signal("go").then(changed), signal) as machine:
+    async with machine_of(free_wait_for_signal("go").then(changed), signal) as machine:
         with pytest.raises(RunStuck, match=f"'r'.*{found}"):
             list(machine.replay())
 
 
 @simulated
 async def test_a_cancelled_run_hands_on_the_signals_of_users_and_its_cancellation() -> None:
-    async with machine_of(free_signal("go")) as machine:
+    async with machine_of(free_wait_for_signal("go")) as machine:
         list(machine.replay())
         for name in ("other", f"{PERMIT_SIGNAL}mail", "other"):
             machine.signal(name, "null", NOW, "")
@@ -303,7 +313,7 @@ async def test_a_signal_behind_the_event_of_a_stuck_run_counts_as_unread() -> No
 async def test_a_replay_keeps_the_stored_time_of_a_repair() -> None:
     reaction = Reaction(was_held=True, continued_at=NOW + 60).dumps()
     repair = JournalEvent(1, NOW, "continued", reaction=reaction, is_settled=True)
-    async with machine_of(free_signal("go").timeout(5), repair) as machine:
+    async with machine_of(free_wait_for_signal("go").timeout(5), repair) as machine:
         list(machine.replay())
         assert machine.timers.next_due() == NOW + 65
 

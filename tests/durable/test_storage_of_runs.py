@@ -14,7 +14,16 @@ from effort import SEED, scaled
 from lives import DAY, as_main, engine_of, events_of, life, outsider, process, simulated, slow
 from waiting import until
 
-from effactor import Do, free_call, free_log, free_signal, free_sleep, gather, program, pure
+from effactor import (
+    Do,
+    free_call,
+    free_log,
+    free_sleep,
+    free_wait_for_signal,
+    gather,
+    program,
+    pure,
+)
 from effactor.errors import RunCancelled, RunStuck
 from effactor.interpreters import explore
 from effactor.programs import Again
@@ -52,7 +61,7 @@ def send_unnoticed(file: Path, name: str) -> None:
 def counting(steps: int) -> Do[None]:
     for number in range(steps):
         yield from free_call(abs, number)
-    yield from free_signal("go")
+    yield from free_wait_for_signal("go")
 
 
 async def waiting(durable: Any, run: str = "r") -> None:
@@ -110,13 +119,15 @@ async def test_a_timeout_reads_the_inbox_before_it_fires(file: Path) -> None:
         await asyncio.sleep(0)
         send_unnoticed(file, "go")
 
-    body = gather([free_signal("go").timeout(0.05), free_call(signal_from_outside).then(pure(1))])
+    body = gather(
+        [free_wait_for_signal("go").timeout(0.05), free_call(signal_from_outside).then(pure(1))]
+    )
     assert await life(body, path=file) == [7, 1]
 
 
 @pytest.mark.search
 def test_signals_that_come_between_commits_are_each_received_once() -> None:
-    receive = free_signal("n").tap(lambda number: free_call(abs, number))
+    receive = free_wait_for_signal("n").tap(lambda number: free_call(abs, number))
     main = as_main(gather([receive] * 6, concurrency=1))
 
     async def scenario() -> None:
@@ -171,7 +182,7 @@ async def test_a_long_replay_gives_the_event_loop_turns(file: Path, how: str) ->
     @program
     def long() -> Do[None]:
         yield from gather([free_call(abs, n).map(lambda _: turns_at.append(turns)) for n in steps])
-        yield from free_signal("go")
+        yield from free_wait_for_signal("go")
 
     async def count_turns() -> None:
         nonlocal turns
@@ -197,7 +208,7 @@ async def test_a_long_replay_gives_the_event_loop_turns(file: Path, how: str) ->
 @program
 def long_then_again(is_first: bool) -> Do[Any]:
     yield from gather([free_call(abs, number) for number in range(600 if is_first else 1)])
-    yield from free_signal("go")
+    yield from free_wait_for_signal("go")
     return Again(long_then_again(False))
 
 
@@ -242,7 +253,7 @@ async def test_a_signal_that_comes_while_a_run_is_marked_as_stuck_is_not_missed(
 @pytest.mark.search
 @simulated
 async def test_the_journal_has_each_beginning_its_arguments_and_the_wait_that_lost() -> None:
-    body = free_call(slow, "x" * 9000, 1).then(free_signal("ok").timeout(5).attempt())
+    body = free_call(slow, "x" * 9000, 1).then(free_wait_for_signal("ok").timeout(5).attempt())
     await life(body.then(pure(None)))
     async with outsider() as durable:
         start, step, timeout, _ = [
@@ -356,7 +367,7 @@ async def test_a_hidden_field_of_an_exception_is_not_shown_or_logged(
 @program
 def paying_what_is_quoted() -> Do[Any]:
     cents = yield from free_call(abs, 100)
-    yield from free_signal("go")
+    yield from free_wait_for_signal("go")
     return (yield from free_call(str, cents))
 
 

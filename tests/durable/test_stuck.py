@@ -21,9 +21,9 @@ from effactor import (
     Program,
     free_ask,
     free_call,
-    free_run,
-    free_signal,
+    free_run_child,
     free_tell,
+    free_wait_for_signal,
     gather,
     handler,
     program,
@@ -106,7 +106,7 @@ async def stuck(durable: Durable, run: str) -> RunStatus:
 def order() -> Do[str]:
     yield from step("charge")
     yield from step("book").ensure(step("tidy"))
-    return str((yield from free_signal("paid")))
+    return str((yield from free_wait_for_signal("paid")))
 
 
 @program
@@ -218,7 +218,7 @@ async def test_only_the_cancellation_of_a_stuck_run_runs_on_interrupt(engine: En
 
 @program
 def waits_and_books() -> Do[None]:
-    yield from free_signal("never").on_interrupt(step("book"))
+    yield from free_wait_for_signal("never").on_interrupt(step("book"))
 
 
 @with_provider
@@ -258,12 +258,12 @@ async def test_a_stuck_run_keeps_its_permit_until_it_is_terminated(engine: Engin
 
 @program
 def child() -> Do[None]:
-    yield from free_signal("never").on_interrupt(step("child cancelled"))
+    yield from free_wait_for_signal("never").on_interrupt(step("child cancelled"))
 
 
 @program
 def busy() -> Do[None]:
-    yield from gather([free_run(child(), id="child"), step("work")]).ensure(step("tidy"))
+    yield from gather([free_run_child(child(), id="child"), step("work")]).ensure(step("tidy"))
 
 
 @with_provider
@@ -473,7 +473,7 @@ def booking() -> Do[str]:
 @program
 def parent() -> Do[str]:
     try:
-        return (yield from free_run(booking(), id="child"))
+        return (yield from free_run_child(booking(), id="child"))
     except ConnectionError:
         return "caught"
 
@@ -503,7 +503,9 @@ async def test_a_child_run_and_a_fork_are_boundaries(engine: Engine) -> None:
 
 @program
 def with_a_child() -> Do[None]:
-    yield from gather([free_run(child(), id="child"), free_signal("go").then(step("book"))])
+    yield from gather(
+        [free_run_child(child(), id="child"), free_wait_for_signal("go").then(step("book"))]
+    )
 
 
 @with_provider

@@ -40,8 +40,8 @@ from effactor import (
     free_ask,
     free_call,
     free_now,
-    free_signal,
     free_sleep,
+    free_wait_for_signal,
     gather,
     program,
     pure,
@@ -375,7 +375,7 @@ async def test_a_raised_limit_moves_a_line_whose_first_run_is_stuck() -> None:
     def version(size: int) -> Any:
         @program
         def job(role: str) -> Do[None]:
-            work = free_signal("never") if role == "holder" else provider.step(role)
+            work = free_wait_for_signal("never") if role == "holder" else provider.step(role)
             guarded = Limit("door", size).with_permit(work)
             bug = free_sleep(1).then(provider.step("flaky"))
             yield from gather([guarded, bug] if role == "stuck" else [guarded])
@@ -395,7 +395,7 @@ async def test_a_raised_limit_moves_a_line_whose_first_run_is_stuck() -> None:
 @simulated
 async def test_a_timeout_begins_anew_and_a_sleep_keeps_its_date() -> None:
     provider = Provider(failures=1)
-    waiting = free_signal("never").timeout(60).or_else(free_now())
+    waiting = free_wait_for_signal("never").timeout(60).or_else(free_now())
     main = as_main(gather([provider.step("flaky"), waiting, free_sleep(90).then(free_now())]))
     async with process(main) as durable:
         await durable.start(main(), id="r")
@@ -414,7 +414,7 @@ async def test_a_timeout_begins_anew_only_once_after_a_run_was_stuck() -> None:
     def chat() -> Do[None]:
         yield from provider.step("flaky")
         for _ in range(3):
-            yield from free_signal("ping")
+            yield from free_wait_for_signal("ping")
 
     main = as_main(chat().timeout(60).or_else(free_now()))
     async with process(main) as durable:
@@ -432,7 +432,7 @@ async def test_a_timeout_begins_anew_only_once_after_a_run_was_stuck() -> None:
 @simulated
 async def test_after_a_fix_the_time_is_that_of_the_fix_also_in_a_replay() -> None:
     def version(read: Callable[[str], int]) -> Program[Any, Any]:
-        waiting = free_signal("never").timeout(3 * DAY).or_else(free_now())
+        waiting = free_wait_for_signal("never").timeout(3 * DAY).or_else(free_now())
         return pure("no number").map(read).then(gather([free_now(), waiting]))
 
     with pytest.raises(RunStuck):
@@ -466,7 +466,7 @@ async def test_a_timeout_counts_from_the_fix_of_a_forgotten_yield_from_too() -> 
 def rounds(number: int) -> Do[Any, Timeout]:
     if number == 1 and BUGS:
         raise KeyError(number)
-    yield from free_signal("next")
+    yield from free_wait_for_signal("next")
     yield from free_sleep(1).timeout(30)
     return Again(rounds(1)) if number == 0 else "done"
 

@@ -35,8 +35,8 @@ from effactor import (
     fail,
     free_ask,
     free_call,
-    free_signal,
     free_sleep,
+    free_wait_for_signal,
     gather,
     perform,
     program,
@@ -96,7 +96,7 @@ def test_the_server_listens_on_loopback_only(temporal_server: TemporalNode) -> N
 @program
 def order(text: str) -> Do[Any, Any]:
     yield from free_call(slow, text, 0).then(free_sleep(0.01))
-    answer = yield from free_signal("ok")
+    answer = yield from free_wait_for_signal("ok")
     return answer or (yield from fail("refused"))
 
 

@@ -19,15 +19,15 @@ from effactor import (
     Do,
     free_ask,
     free_call,
-    free_signal,
     free_thread,
+    free_wait_for_signal,
     gather,
     program,
     virtual,
 )
 from effactor.errors import RunStuck
 from effactor.interpreters import Durable, trace_messages
-from effactor.programs import Again, free_run
+from effactor.programs import Again, free_run_child
 from effactor_interpreters.durable.performer import LOG
 from effactor_interpreters.durable.positions import comes_before
 from effactor_interpreters.storage.transactions import execute
@@ -74,9 +74,9 @@ def refuse() -> None:
 @program
 def purchase() -> Do[None]:
     yield from free_call(reserve)
-    yield from free_signal("approved")
+    yield from free_wait_for_signal("approved")
     yield from free_call(pay)
-    yield from free_signal("packed")
+    yield from free_wait_for_signal("packed")
     yield from free_call(ship)
 
 
@@ -101,7 +101,7 @@ async def test_a_replay_finds_the_link_of_a_signal_that_an_earlier_process_has_r
     engine: Engine,
 ) -> None:
     traced = Traced()
-    main = as_main(free_signal("a").then(free_signal("b")).then(free_call(pay)))
+    main = as_main(free_wait_for_signal("a").then(free_wait_for_signal("b")).then(free_call(pay)))
     async with worker(engine, traced, main) as durable:
         await durable.start(main(), id="r")
         await durable.signal("r", "a")
@@ -117,7 +117,7 @@ async def test_a_step_in_a_thread_continues_the_trace_and_its_replay_has_no_span
     engine: Engine,
 ) -> None:
     traced = Traced()
-    main = as_main(free_thread(reserve).then(free_signal("go")).then(free_thread(pay)))
+    main = as_main(free_thread(reserve).then(free_wait_for_signal("go")).then(free_thread(pay)))
     async with worker(engine, traced, main) as durable:
         await durable.start(main(), id="r")
         await waits(durable, "r", "signal 'go'")
@@ -134,7 +134,10 @@ async def test_a_step_in_a_thread_continues_the_trace_and_its_replay_has_no_span
 @simulated
 async def test_the_signal_of_a_concurrent_branch_causes_only_what_follows_the_group() -> None:
     traced = Traced()
-    branches = [free_signal("a").then(free_call(reserve)), free_signal("b").then(free_call(pay))]
+    branches = [
+        free_wait_for_signal("a").then(free_call(reserve)),
+        free_wait_for_signal("b").then(free_call(pay)),
+    ]
     main = as_main(gather(branches).then(free_call(ship)))
     async with worker(Engine("shop.db", {}), traced, main) as durable:
         await durable.start(main(), id="r")
@@ -161,14 +164,14 @@ def test_positions_are_ordered_within_a_branch(first: str, second: str, is_befor
 
 @program
 def delivery() -> Do[None]:
-    yield from free_signal("packed")
+    yield from free_wait_for_signal("packed")
     yield from free_call(ship)
 
 
 @program
 def order() -> Do[None]:
-    yield from free_signal("approved")
-    yield from free_run(delivery(), id="child")
+    yield from free_wait_for_signal("approved")
+    yield from free_run_child(delivery(), id="child")
 
 
 @on_every_engine
@@ -194,7 +197,7 @@ async def test_a_child_is_linked_to_its_parent_and_keeps_its_own_spans_after_a_r
 
 @program
 def first_round() -> Do[Any]:
-    yield from free_signal("next")
+    yield from free_wait_for_signal("next")
     return Again(delivery())
 
 
@@ -226,7 +229,7 @@ async def test_the_log_line_of_a_failed_run_has_its_trace_also_after_a_replay(
         lines.append((record.getMessage(), get_current_span().get_span_context().trace_id))
         return False
 
-    main = as_main(free_signal("go").then(free_call(refuse)))
+    main = as_main(free_wait_for_signal("go").then(free_call(refuse)))
     async with engine.outsider(main) as untraced:
         await untraced.start(main(), id="r")
     async with worker(engine, traced, main) as durable:
@@ -266,7 +269,7 @@ async def test_a_step_has_the_links_of_its_last_ten_signals_and_its_children_hav
     @program
     def main() -> Do[None, Any]:
         for number in range(12):
-            yield from free_signal(str(number))
+            yield from free_wait_for_signal(str(number))
         yield from free_ask(virtual(Book, "a"), Knock()).attempt()
 
     async with worker(Engine("shop.db", {"actors": [Book]}), traced, main) as durable:
@@ -286,7 +289,7 @@ async def test_again_has_no_link_to_a_signal_that_has_caused_a_step() -> None:
     def main(rounds: int) -> Do[Any]:
         if not rounds:
             return None
-        yield from free_signal("go")
+        yield from free_wait_for_signal("go")
         yield from free_call(pay)
         return Again(main(rounds - 1))
 

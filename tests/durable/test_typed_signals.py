@@ -23,8 +23,8 @@ from effactor import (
     Succeeded,
     free_call,
     free_now,
-    free_signal,
     free_sleep,
+    free_wait_for_signal,
     gather,
     program,
     race,
@@ -108,7 +108,7 @@ NOT_FITTING: list[tuple[Any, object]] = [
 def test_json_is_converted_and_an_instance_stays(
     declared: Any, sent: object, received: Any
 ) -> None:
-    value = dry_run(free_signal("go", declared), answers={"go": sent}).outcome
+    value = dry_run(free_wait_for_signal("go", declared), answers={"go": sent}).outcome
     assert repr(value) == repr(Succeeded(received))
 
 
@@ -134,18 +134,18 @@ def test_a_type_in_quotes_is_shown_with_them() -> None:
 async def test_a_type_that_json_cannot_become_is_refused_before_any_wait(
     system: ActorSystem, declared: Any
 ) -> None:
-    with pytest.raises(TypeError, match="free_signal: type must consist of"):
-        await system.run_free(free_signal("go", declared))
+    with pytest.raises(TypeError, match="free_wait_for_signal: type must consist of"):
+        await system.run_free(free_wait_for_signal("go", declared))
 
 
 def test_a_dry_run_refuses_such_a_type_too() -> None:
-    trace = dry_run(free_signal("go", socket.socket))
-    assert "free_signal: type must consist of" in str(trace.outcome)
+    trace = dry_run(free_wait_for_signal("go", socket.socket))
+    assert "free_wait_for_signal: type must consist of" in str(trace.outcome)
 
 
 @program
 def waits_for_a_socket() -> Do[object]:
-    return (yield from free_signal("go", socket.socket))
+    return (yield from free_wait_for_signal("go", socket.socket))
 
 
 async def test_a_durable_run_refuses_such_a_type_too(tmp_path: Path) -> None:
@@ -153,7 +153,7 @@ async def test_a_durable_run_refuses_such_a_type_too(tmp_path: Path) -> None:
         ActorSystem() as system,
         Durable(system, tmp_path / "runs.db", [waits_for_a_socket]) as durable,
     ):
-        with pytest.raises(RunStuck, match="free_signal: type must consist of"):
+        with pytest.raises(RunStuck, match="free_wait_for_signal: type must consist of"):
             await durable.run(waits_for_a_socket(), id="socket")
 
 
@@ -162,31 +162,31 @@ async def test_a_wait_keeps_its_turn_when_it_sets_a_signal_aside(
 ) -> None:
     caplog.clear()
     await system.signal("go", "early")
-    second = free_signal("go").delayed(0.001)
+    second = free_wait_for_signal("go").delayed(0.001)
     sends = (free_call(system.signal, "go", value) for value in ("late", "paid", "rest"))
     sending = gather(list(sends), 1).delayed(0.002)
-    received = await system.run_free(gather([free_signal("go", Verdict), second, sending]))
+    received = await system.run_free(gather([free_wait_for_signal("go", Verdict), second, sending]))
     assert received[:2] == [Verdict.PAID, "rest"]
     assert caplog.text.count("has set aside the signal 'go': it does not fit Verdict") == 2
 
 
 def test_a_dry_run_receives_the_zero_value() -> None:
-    assert dry_run(free_signal("go", Verdict)).outcome == Succeeded(Verdict.PAID)
+    assert dry_run(free_wait_for_signal("go", Verdict)).outcome == Succeeded(Verdict.PAID)
 
 
 def test_a_dry_run_asks_for_an_answer_if_there_is_no_zero_value() -> None:
     with pytest.raises(MissingAnswer, match=r"answers=\{'go': \.\.\.\}"):
-        dry_run(free_signal("go", Refund))
+        dry_run(free_wait_for_signal("go", Refund))
 
 
 def test_a_dry_run_waits_if_its_answer_does_not_fit() -> None:
-    waiting = free_signal("go", Verdict).timeout(5)
+    waiting = free_wait_for_signal("go", Verdict).timeout(5)
     assert "Timeout" in repr(dry_run(waiting, answers={"go": None}).outcome)
 
 
 @program
 def collect() -> Do[Verdict]:
-    return (yield from free_signal("go", Verdict))
+    return (yield from free_wait_for_signal("go", Verdict))
 
 
 @pytest.mark.search
@@ -199,7 +199,9 @@ def test_the_sweep_sets_aside_and_converts() -> None:
 
 
 def waiting_for(declared: Any) -> Program[Any]:
-    return free_signal("go", declared).bind(lambda value: free_sleep(DAY).map(lambda _: value))
+    return free_wait_for_signal("go", declared).bind(
+        lambda value: free_sleep(DAY).map(lambda _: value)
+    )
 
 
 async def receive(body: Program[Any], *values: object) -> None:
@@ -241,16 +243,16 @@ async def test_a_run_is_stuck_without_the_wait_that_has_set_a_signal_aside() -> 
     def body(loser: Program[Any]) -> Program[Any]:
         return free_sleep(10).then(race(loser, free_now())).then(free_sleep(DAY))
 
-    await receive(body(free_signal("go", int)), "five")
+    await receive(body(free_wait_for_signal("go", int)), "five")
     with pytest.raises(RunStuck, match="set aside the signal of event 1"):
-        await life(body(free_signal("other")))
+        await life(body(free_wait_for_signal("other")))
 
 
 @pytest.mark.search
 @simulated
 async def test_a_replay_receives_the_value_as_it_was_first_converted() -> None:
     seen: list[Receipt] = []
-    body = free_signal("go", Receipt).map(seen.append).then(free_sleep(DAY))
+    body = free_wait_for_signal("go", Receipt).map(seen.append).then(free_sleep(DAY))
     await receive(body, {})
     await life(body)
     assert len(seen) > 1

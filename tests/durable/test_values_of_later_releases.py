@@ -13,7 +13,7 @@ from every_engine import on_engines
 from lives import Engine, as_main, ticking
 from waiting import until
 
-from effactor import Do, Program, free_call, free_signal, program, pure
+from effactor import Do, Program, free_call, free_wait_for_signal, program, pure
 from effactor.errors import RunStuck, Undecodable
 from effactor_interpreters.storage.values import Values, is_too_new
 from effactor_interpreters.storage.values.forms import FORMS_BY_KEY
@@ -122,13 +122,13 @@ def refuse_places() -> None:
 
 @program
 def with_argument(_places: object) -> Do[None]:
-    yield from free_signal("go")
+    yield from free_wait_for_signal("go")
 
 
 @program
 def with_result() -> Do[None]:
     yield from free_call(places)
-    yield from free_signal("go")
+    yield from free_wait_for_signal("go")
 
 
 async def reason_of_check(engine: Engine, main: Any) -> str:
@@ -171,25 +171,27 @@ async def send_and_finish(engine: Engine, main: Any) -> object:
 
 @on_each_engine
 async def test_a_signal_is_kept_for_a_release_that_reads_it(engine: Engine) -> None:
-    assert await send_and_finish(engine, as_main(free_signal("go"))) == Shelf(range(3))
+    assert await send_and_finish(engine, as_main(free_wait_for_signal("go"))) == Shelf(range(3))
 
 
 @on_each_engine
 async def test_a_typed_signal_is_not_set_aside(engine: Engine) -> None:
-    assert await send_and_finish(engine, as_main(free_signal("go", Shelf))) == Shelf(range(3))
+    assert await send_and_finish(engine, as_main(free_wait_for_signal("go", Shelf))) == Shelf(
+        range(3)
+    )
 
 
 async def fail_and_check(
     engine: Engine, failing: Program[Any, Any], fixed: Program[Any, Any]
 ) -> str:
     """Let a run fail after it was stuck at an exception, and check it during its cleanup."""
-    main = as_main(failing.ensure(free_signal("go")))
+    main = as_main(failing.ensure(free_wait_for_signal("go")))
     async with engine.process(main) as durable:
         with pytest.raises(RunStuck):
             await ticking(durable.run(main(), id=engine.id))
         await durable.fail(engine.id)
         await engine.waits(durable, "signal 'go'")
-    return await reason_of_check(engine, as_main(fixed.ensure(free_signal("go"))))
+    return await reason_of_check(engine, as_main(fixed.ensure(free_wait_for_signal("go"))))
 
 
 @on_engines("simulated")

@@ -11,10 +11,19 @@ from typing import Any, Final
 import pytest
 from typing_extensions import override
 
-from effactor import Actor, ActorSystem, Do, SendOptions, free_call, free_signal, program, virtual
+from effactor import (
+    Actor,
+    ActorSystem,
+    Do,
+    SendOptions,
+    free_call,
+    free_wait_for_signal,
+    program,
+    virtual,
+)
 from effactor.agents import AgentActor, Task
 from effactor.interpreters import Durable, simulate
-from effactor.programs import checkpoint, free_run, gather
+from effactor.programs import checkpoint, free_run_child, gather
 from effactor.stream_agents import App, StreamT
 from effactor.topics import Codec
 
@@ -87,7 +96,7 @@ def prefixed(first: Sealed) -> Do[str]:
 @program
 def only_stores(first: Sealed) -> Do[Sealed]:
     text, _ = yield from gather([prefixed(first), prefixed(Sealed())])
-    last = yield from free_signal("go")
+    last = yield from free_wait_for_signal("go")
     assert isinstance(last, Sealed)
     return Sealed(text + last.text)
 
@@ -97,12 +106,12 @@ def compares(kind: str) -> Do[None, Any]:
     if kind == "step":
         yield from free_call(pay, Sealed())
     elif kind == "child":
-        yield from free_run(prefixed(Sealed()))
+        yield from free_run_child(prefixed(Sealed()))
     elif kind == "checkpoint":
         yield from free_call(pay_in_checkpoint)
     else:
         yield from virtual(Manager, "a").free_ask(Task("pay"))
-    yield from free_signal("go")
+    yield from free_wait_for_signal("go")
 
 
 def play(story: Callable[[Durable], Awaitable[None]], codec: Codec = CODEC) -> None:

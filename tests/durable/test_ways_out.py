@@ -40,7 +40,7 @@ from stuck_orders import (
 )
 from waiting import until
 
-from effactor import Do, free_call, free_run, free_signal, program, pure
+from effactor import Do, free_call, free_run_child, free_wait_for_signal, program, pure
 from effactor.errors import RunStuck, Unencodable
 from effactor.programs import Again
 from effactor_interpreters.durable.damage import StoredDifference
@@ -388,9 +388,9 @@ def sell_with_late_import() -> Do[None, Any, Any]:
     try:
         yield from free_call(raise_late_error).refine(OSError)
     except OSError as error:
-        yield from free_signal("go")
+        yield from free_wait_for_signal("go")
         yield from free_call(book, "r", "ship" if isinstance(error, import_late_error()) else "?")
-    yield from free_signal("delivered")
+    yield from free_wait_for_signal("delivered")
 
 
 @pytest.mark.parametrize("verb", ["resume", "cancel"])
@@ -420,10 +420,10 @@ async def test_a_run_that_is_stuck_at_a_late_import_can_be_resumed_or_cancelled(
 @program
 def print_or_link() -> Do[Any, Any]:
     try:
-        yield from free_run(print_book(TOO_LARGE))
+        yield from free_run_child(print_book(TOO_LARGE))
     except Unencodable:
-        yield from free_run(print_book("books/7"))
-    return (yield from free_signal("go"))
+        yield from free_run_child(print_book("books/7"))
+    return (yield from free_wait_for_signal("go"))
 
 
 @on_every_engine
@@ -438,8 +438,8 @@ async def test_a_workflow_catches_a_large_call_and_replays_its_fallback(engine: 
 
 @simulated
 async def test_the_program_of_children_that_have_ended_may_be_retired() -> None:
-    children = free_run(print_book(1)).then(free_run(print_book(2)))
-    main = as_main(children.then(free_signal("go")))
+    children = free_run_child(print_book(1)).then(free_run_child(print_book(2)))
+    main = as_main(children.then(free_wait_for_signal("go")))
     engine = Engine("shop.db", {}, id="r")
     async with engine.process(main, print_book) as durable:
         await durable.start(main(), id="r")
@@ -449,9 +449,9 @@ async def test_the_program_of_children_that_have_ended_may_be_retired() -> None:
 
 @simulated
 async def test_a_workflow_cannot_catch_the_refusal_of_an_unlisted_child() -> None:
-    main = as_main(free_run(unlisted()).refine(Exception).exit())
+    main = as_main(free_run_child(unlisted()).refine(Exception).exit())
     async with Engine("shop.db", {}).process(main) as durable:
-        with pytest.raises(RunStuck, match="free_run: unlisted is not among the programs"):
+        with pytest.raises(RunStuck, match="free_run_child: unlisted is not among the programs"):
             await durable.run(main(), id="r")
 
 
@@ -464,7 +464,7 @@ async def test_a_refund_that_has_begun_finishes_with_or_without_the_fix(
 ) -> None:
     @program
     def main() -> Do[Any, Any, Any]:
-        undo = free_signal("go").then(free_call(stuck_orders.book, "r", "refund"))
+        undo = free_wait_for_signal("go").then(free_call(stuck_orders.book, "r", "refund"))
         yield from stuck_orders.sell(name, "r").on_error(undo)
 
     engine = Engine("shop.db", {}, id="r")
@@ -490,7 +490,7 @@ async def test_cancelling_a_parent_answers_for_its_child_that_is_stuck_at_a_step
 ) -> None:
     SHOP.reset()
     SHOP.release = "broken"
-    main = as_main(free_run(order(name, "child"), id="child"))
+    main = as_main(free_run_child(order(name, "child"), id="child"))
     async with Engine("shop.db", {}).process(main, order) as durable:
         with pytest.raises(RunStuck, match="it waits for the run 'child'"):
             await durable.run(main(), id="r")
@@ -505,7 +505,7 @@ async def test_cancelling_a_parent_answers_for_its_child_that_is_stuck_at_a_step
 @program
 def pass_on(text: str, hops: int) -> Do[Any, Any]:
     if hops == 2:
-        return (yield from free_run(pass_on(text, 1)))
+        return (yield from free_run_child(pass_on(text, 1)))
     return Again(pass_on(text, 0)) if hops else len(text)
 
 
@@ -525,14 +525,14 @@ def print_pages(*pages: str) -> Do[None]:
 
 def test_the_text_of_a_call_stays_short_because_temporal_counts_it_too() -> None:
     programs = Programs("Durable", [print_pages], Values())
-    call = programs.call_of("free_run", print_pages(*["page"] * 1000), "seed")
+    call = programs.call_of("free_run_child", print_pages(*["page"] * 1000), "seed")
     assert call.text == "print_pages(" + "'page', " * 50 + "...)"
 
 
 def test_tracing_headers_do_not_count_towards_the_size_of_a_call() -> None:
     programs = Programs("Durable", [print_book], Values())
-    overhead = len(programs.call_of("free_run", print_book(""), "seed").body)
+    overhead = len(programs.call_of("free_run_child", print_book(""), "seed").body)
     largest = print_book("x" * (2**20 - overhead))
-    assert programs.call_of("free_run", largest, "seed", {"baggage": "b" * 5000})
+    assert programs.call_of("free_run_child", largest, "seed", {"baggage": "b" * 5000})
     with pytest.raises(Unencodable):
-        programs.call_of("free_run", print_book("x" * 2**20), "seed", {"baggage": "b" * 5000})
+        programs.call_of("free_run_child", print_book("x" * 2**20), "seed", {"baggage": "b" * 5000})

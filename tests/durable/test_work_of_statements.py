@@ -22,7 +22,7 @@ from database_work import StatementWork, WorkMeter
 from postgres_node import PostgresNode, new_postgres
 from waiting import until
 
-from effactor import ActorSystem, Do, free_call, free_signal, program
+from effactor import ActorSystem, Do, free_call, free_wait_for_signal, program
 from effactor.coordination import Limit
 from effactor.interpreters import Durable
 from effactor_interpreters.durable import own_permits, permits
@@ -403,14 +403,14 @@ async def note_total() -> None:
 
 @program
 def one_job() -> Do[None]:
-    yield from free_signal("job")
+    yield from free_wait_for_signal("job")
     yield from free_call(note_total)
 
 
 @program
 def one_job_that_waits() -> Do[None]:
     yield from one_job()
-    yield from free_signal("go")
+    yield from free_wait_for_signal("go")
 
 
 def add_signals(run: str, names: list[str], statistics: str) -> Transaction[None]:

@@ -55,7 +55,15 @@ from pydantic_ai.providers.openai import OpenAIProvider
 from typing_extensions import override
 from waiting import until
 
-from effactor import ActorSystem, SendOptions, free_ask, free_call, free_signal, pool, virtual
+from effactor import (
+    ActorSystem,
+    SendOptions,
+    free_ask,
+    free_call,
+    free_wait_for_signal,
+    pool,
+    virtual,
+)
 from effactor.agents import AgentActor, AgentSystem, PydanticAgent, StreamEvent, Task
 from effactor.errors import RunStuck
 from effactor.flow import agent
@@ -720,7 +728,7 @@ async def test_concurrent_runs_that_only_their_options_tell_apart_are_refused() 
 
 async def test_a_wait_for_a_signal_inside_of_a_step_is_refused() -> None:
     deploy(Agent(TWO))
-    Scripted.body = lambda ours: ours.context.run_free(free_signal("approved"))
+    Scripted.body = lambda ours: ours.context.run_free(free_wait_for_signal("approved"))
     with pytest.raises(RunStuck, match="a step of a durable run waits for 'approved'"):
         async with asyncio.timeout(20):
             await finish()

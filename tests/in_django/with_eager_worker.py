@@ -23,7 +23,15 @@ from django.utils import timezone, translation
 from shop.models import Order
 from shop.workflows import DAY, count_orders, echo, fulfil, of_test, pay, top_up
 
-from effactor import free_call, free_signal, free_sleep, free_thread, gather, program, run_free
+from effactor import (
+    free_call,
+    free_sleep,
+    free_thread,
+    free_wait_for_signal,
+    gather,
+    program,
+    run_free,
+)
 from effactor.django import _eager_engine, atomic, durable, worker
 from effactor.errors import NotStored, RunStuck, Undecodable, Unencodable
 from effactor.interpreters import crash_sweep
@@ -163,7 +171,7 @@ def test_the_callbacks_of_a_view_stay_djangos(django_capture_on_commit_callbacks
 @eagerly
 @in_both_kinds_of_tests
 def test_the_cleanup_of_a_cancellation_waits_for_the_end_of_the_block() -> None:
-    start(lambda: free_signal("never").ensure(pay(1, 5)))
+    start(lambda: free_wait_for_signal("never").ensure(pay(1, 5)))
     with transaction.atomic():
         durable.cancel("r")
         assert paid() == 0
@@ -455,7 +463,7 @@ def test_a_backoff_that_was_cancelled_is_not_skipped(*, ends: bool) -> None:
         with suppress(TimeoutError):
             yield from failing([]).retry(spaced(30 * DAY), on=OSError).timeout(60)
         if not ends:
-            yield from free_signal("never")
+            yield from free_wait_for_signal("never")
 
     durable.start(fulfil(1), id="waits for three days")
     start(gives_up)

@@ -23,7 +23,7 @@ from effactor import (
     Do,
     Message,
     fail,
-    free_signal,
+    free_wait_for_signal,
     pool,
     program,
 )
@@ -237,7 +237,7 @@ async def test_a_figure_that_cannot_be_read_is_left_out_with_one_warning(
 
 @program
 def approval() -> Do[None, Any]:
-    if not (yield from free_signal("ok")):
+    if not (yield from free_wait_for_signal("ok")):
         yield from fail("refused")
 
 

@@ -18,7 +18,16 @@ from temporal_servers import replay
 from traced import Traced
 from waiting import until
 
-from effactor import Actor, ActorSystem, Do, free_call, free_signal, gather, handler, program
+from effactor import (
+    Actor,
+    ActorSystem,
+    Do,
+    free_call,
+    free_wait_for_signal,
+    gather,
+    handler,
+    program,
+)
 from effactor.interpreters import (
     Durable,
     KafkaBroker,
@@ -253,7 +262,7 @@ def charge() -> bool:
 @program
 def checkout() -> Do[Any]:
     request = yield from free_call(reserve).retry(1).named("before")
-    yield from free_signal("approved")
+    yield from free_wait_for_signal("approved")
     return request, (yield from gather([free_call(charge)]).named("after"))
 
 

@@ -167,7 +167,7 @@ KINDS: Final = [
     Kind("time.sleep in a body", ast.YieldFrom, "yield from free_sleep", "__import__('time').sleep",
          _IN_A_BODY),
     Kind("limit inside itself", ast.Call, r"(\w+\.with_permit)(.*)", r"\1(\1\2)", "own permit"),
-    Kind("typo in a signal", ast.Call, r'(free_signal\(|durable\.signal\(.*, )"(\w+)"\)$',
+    Kind("typo in a signal", ast.Call, r'(free_wait_for_signal\(|durable\.signal\(.*, )"(\w+)"\)$',
          r'\1"\2z")', r"without receiving|latest signal|answer for Signal"),
     Kind("unlisted workflow", ast.Call, r"(Durable\(.*\[(?:\w+, )?)[\w.]+\]", r"\1]",
          r"programs|not (listed|registered)"),

@@ -11,7 +11,7 @@ from lives import process
 from own_database.banks import POSTGRES, Bank, add, reset
 from sqlalchemy import text
 
-from effactor import Do, Timeout, free_signal, free_sleep, program
+from effactor import Do, Timeout, free_sleep, free_wait_for_signal, program
 from effactor.cli._journal_view import lines_of_events
 from effactor.interpreters import Durable, crash_sweep, simulate
 from effactor.sqlalchemy import transaction
@@ -53,7 +53,7 @@ class Payouts:
         @program
         def pay() -> Do[int, Timeout]:
             try:
-                yield from free_signal("settled").timeout(DEADLINE)
+                yield from free_wait_for_signal("settled").timeout(DEADLINE)
             except Timeout:
                 if (yield from refund()):
                     yield from free_sleep(1)  # so that the run still accepts a signal

@@ -41,8 +41,8 @@ from effactor import (
     SendOptions,
     fail,
     free_call,
-    free_signal,
     free_sleep,
+    free_wait_for_signal,
     gather,
     program,
     pure,
@@ -250,7 +250,7 @@ async def test_a_cancelled_attempt_does_not_commit(bank: Bank, journal: Path) ->
             wait_for_the_timeout()
         return cents
 
-    main = as_main(race(bank.transaction(deposit)(), free_signal("late")))
+    main = as_main(race(bank.transaction(deposit)(), free_wait_for_signal("late")))
     async with process(main, path=journal) as durable:
         await durable.start(main(), id="r")
         await until(has_begun.is_set)
@@ -557,7 +557,7 @@ async def test_pruning_keeps_the_records_that_a_run_may_need(
         yield from deposit()
         if left > 1:
             return Again(rounds(left - 1, waits=waits))
-        return (yield from free_signal("go")) if waits else None
+        return (yield from free_wait_for_signal("go")) if waits else None
 
     await crash_after_first_step(deposit(), tmp_path / "of another service.db")
     async with process(rounds, path=journal) as durable:

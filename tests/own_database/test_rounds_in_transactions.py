@@ -13,7 +13,7 @@ from lives import outsider, process
 from own_database.banks import on_postgres, opened
 from sqlalchemy import text
 
-from effactor import Do, free_signal, program
+from effactor import Do, free_wait_for_signal, program
 from effactor.interpreters import simulate
 
 if TYPE_CHECKING:
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
 @program
 def read_one(label: str) -> Do[list[object]]:
-    return [label, (yield from free_signal("wanted"))]
+    return [label, (yield from free_wait_for_signal("wanted"))]
 
 
 async def done(result: Any) -> Any:

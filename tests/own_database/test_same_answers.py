@@ -17,7 +17,7 @@ from effort import seeds
 from lives import engine_of, process
 from waiting import until
 
-from effactor import Do, Timeout, free_signal, program
+from effactor import Do, Timeout, free_wait_for_signal, program
 from effactor.errors import RunCancelled
 from effactor.interpreters import Durable, crash_sweep, simulate
 from effactor_interpreters.storage.transactions import execute
@@ -37,17 +37,17 @@ _IS_ANYBODY_BLOCKED: Final = "SELECT FROM pg_locks WHERE NOT granted"
 
 @program
 def reader(label: str = "first") -> Do[str]:
-    return f"{label} {(yield from free_signal('go'))}"
+    return f"{label} {(yield from free_wait_for_signal('go'))}"
 
 
 @program
 def impatient() -> Do[str, Timeout]:
     """Wait for "go", but only briefly once "hurry" has come."""
-    yield from free_signal("hurry")
+    yield from free_wait_for_signal("hurry")
     try:
-        return str((yield from free_signal("go").timeout(0.05)))
+        return str((yield from free_wait_for_signal("go").timeout(0.05)))
     except Timeout:
-        yield from free_signal("go on")
+        yield from free_wait_for_signal("go on")
         return "timed out"
 
 

@@ -20,7 +20,7 @@ from sqlalchemy import create_engine, event, make_url, text
 from sqlalchemy.orm import scoped_session
 from waiting import until
 
-from effactor import Do, free_signal, program
+from effactor import Do, free_wait_for_signal, program
 from effactor.cli._run_databases import run_on_database
 from effactor.sqlalchemy import transaction
 from effactor_interpreters.storage.urls import plain_address
@@ -34,7 +34,7 @@ if TYPE_CHECKING:
 
 @program
 def waiting() -> Do[object]:
-    return (yield from free_signal("go"))
+    return (yield from free_wait_for_signal("go"))
 
 
 async def done(result: Any) -> Any:
@@ -145,7 +145,7 @@ async def test_a_signal_in_the_transaction_of_a_step_counts_once_even_for_its_ow
             yield from notify()
         except ConnectionError:
             yield from notify()
-        return (yield from free_signal("go"))
+        return (yield from free_wait_for_signal("go"))
 
     async with process(notifying, path=bank.url) as durable:
         assert await durable.run(notifying(), id="r") == "committed"
@@ -218,7 +218,7 @@ async def test_all_works_behind_pgbouncer(
 ) -> None:
     with behind_pgbouncer(postgres_server, bank.url, tmp_path) as pooled:
         async with opened(pooled.partition("?")[0]) as remote:
-            main = as_main(free_signal("go").then(remote.transaction(add)()))
+            main = as_main(free_wait_for_signal("go").then(remote.transaction(add)()))
             async with process(main, path=f"{pooled}&schema=pooled") as durable:
                 with remote.sessions.begin() as session:
                     await durable.start(main(), id="r", connection=session)

@@ -20,7 +20,7 @@ from lives import as_main
 from own_database.banks import POSTGRES, SQLITE, Bank, add, reset
 from sqlalchemy import text
 
-from effactor import ActorSystem, Do, free_call, free_signal, free_thread, program
+from effactor import ActorSystem, Do, free_call, free_thread, free_wait_for_signal, program
 from effactor.interpreters import Durable, Simulation, Verdict, crash_sweep, simulate
 from effactor.programs import step_key
 
@@ -490,7 +490,7 @@ def test_a_kill_closes_the_sockets_of_the_replica() -> None:
 
 @program
 def waiting() -> Do[object]:
-    return (yield from free_signal("go"))
+    return (yield from free_wait_for_signal("go"))
 
 
 async def done(result: Any) -> Any:

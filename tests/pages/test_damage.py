@@ -19,12 +19,12 @@ from sample_rounds import run_rounds, sync
 from ui_clients import mounted
 from waiting import until
 
-from effactor import Do, free_ask, free_call, free_signal, free_sleep, program, virtual
+from effactor import Do, free_ask, free_call, free_sleep, free_wait_for_signal, program, virtual
 from effactor.cli._main import main
 from effactor.coordination import Limit
 from effactor.errors import RunStuck
 from effactor.interpreters import Durable, RunStatus, simulate
-from effactor.programs import checkpoint, free_progress, free_run
+from effactor.programs import checkpoint, free_progress, free_run_child
 from effactor_interpreters.durable.held_exceptions import HeldException
 from effactor_interpreters.durable.sql import run_ownership
 from effactor_interpreters.storage.schema import creation_script
@@ -45,7 +45,7 @@ async def pay() -> str:
 
 @program
 def child() -> Do[str, Any]:
-    return (yield from free_signal("go", str))
+    return (yield from free_wait_for_signal("go", str))
 
 
 @program
@@ -54,10 +54,10 @@ def order() -> Do[str, Any]:
     yield from free_progress({"paid": 1})
     yield from free_call(pay)
     yield from free_ask(virtual(Book, "b"), Note("a"))
-    yield from free_signal("never").timeout(1).attempt()
+    yield from free_wait_for_signal("never").timeout(1).attempt()
     yield from free_sleep(1)
-    yield from free_run(child(), id="child")
-    approval = free_signal("go").timeout(36_500 * DAY)
+    yield from free_run_child(child(), id="child")
+    approval = free_wait_for_signal("go").timeout(36_500 * DAY)
     return (yield from Limit("orders", 1).with_permit(approval))
 
 
@@ -351,7 +351,7 @@ def test_a_run_without_events_has_a_page(tmp_path: Path) -> None:
 
 
 async def test_a_child_ends_although_the_row_of_its_parent_is_damaged(where: str) -> None:
-    parent = as_main(free_run(child(), id="child"))
+    parent = as_main(free_run_child(child(), id="child"))
     async with process(parent, child, path=where) as durable:
         await durable.start(parent(), id="damaged")
         await waits(durable, "child", "signal 'go'")

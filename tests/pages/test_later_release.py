@@ -8,14 +8,14 @@ import pytest
 from lives import as_main, engine_of, outsider, process, waits
 from ui_clients import mounted
 
-from effactor import free_signal
+from effactor import free_wait_for_signal
 from effactor_interpreters.durable.pages.actions import VERBS, read_previews
 from effactor_interpreters.durable.pages.causes import read_causes
 from effactor_interpreters.storage.transactions import execute
 
 pytestmark = pytest.mark.process
 
-main = as_main(free_signal("go"))
+main = as_main(free_wait_for_signal("go"))
 
 
 @pytest.mark.parametrize("state", ["running", "stuck"])

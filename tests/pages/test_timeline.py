@@ -11,7 +11,16 @@ import pytest
 from IPython.core.formatters import DisplayFormatter
 from ui_clients import Ledger, bill, text_of
 
-from effactor import ActorSystem, Do, Program, free_call, free_signal, free_sleep, gather, program
+from effactor import (
+    ActorSystem,
+    Do,
+    Program,
+    free_call,
+    free_sleep,
+    free_wait_for_signal,
+    gather,
+    program,
+)
 from effactor.errors import RunStuck
 from effactor.interpreters import Durable, RunHistory, simulate
 from effactor.programs import free_cron
@@ -81,8 +90,8 @@ async def work(seconds: float) -> float:
 def order() -> Do[None, Any]:
     yield from gather([free_call(work, 3), free_call(work, 0.25)])
     yield from free_call(work, 60).timeout(5).or_else(free_sleep(DAY))
-    yield from free_signal("paid")
-    yield from free_signal("shipped").timeout(30 * DAY)
+    yield from free_wait_for_signal("paid")
+    yield from free_wait_for_signal("shipped").timeout(30 * DAY)
 
 
 def history_of(call: Program[Any, Any]) -> RunHistory:

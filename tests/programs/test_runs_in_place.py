@@ -1,4 +1,4 @@
-"""`free_run`, `free_start`, `Limit` and `free_progress` where nothing is stored.
+"""`free_run_child`, `free_start`, `Limit` and `free_progress` where nothing is stored.
 
 `tests/durable/test_children_and_limits.py` has what they do alike on all engines.
 """
@@ -23,10 +23,10 @@ from effactor import (
     fail,
     free_ask,
     free_call,
-    free_run,
-    free_signal,
+    free_run_child,
     free_sleep,
     free_start,
+    free_wait_for_signal,
     gather,
     handle,
     perform,
@@ -55,11 +55,11 @@ def count_down(number: int) -> Do[str | Again]:
 
 
 def test_children_and_limits_need_no_actor_system() -> None:
-    assert run_free(Limit("api", 1).with_permit(free_run(count_down(3)))) == "done"
+    assert run_free(Limit("api", 1).with_permit(free_run_child(count_down(3)))) == "done"
 
 
 def test_a_dry_run_shows_a_child_in_place_and_an_independent_run_as_one_line() -> None:
-    child = Limit("api", 1).with_permit(free_run(doing(free_sleep(3))))
+    child = Limit("api", 1).with_permit(free_run_child(doing(free_sleep(3))))
     trace = dry_run(child.then(free_progress(1)).then(free_start(count_down(2))))
     assert trace.outcome == Succeeded("count_down/1")
     assert [record.kind for record in trace][:-1] == [
@@ -87,7 +87,9 @@ async def test_a_started_run_outlives_the_actor_that_has_started_it() -> None:
 async def test_the_shutdown_interrupts_a_started_run_and_starts_no_other() -> None:
     seen: list[str] = []
     too_late = free_start(doing(free_call(seen.append, "started")))
-    waiting = free_signal("never").ensure(too_late.then(free_call(seen.append, "finalized")))
+    waiting = free_wait_for_signal("never").ensure(
+        too_late.then(free_call(seen.append, "finalized"))
+    )
     async with ActorSystem() as system:
         await system.run_free(free_start(doing(waiting)))
         await asyncio.sleep(1)
@@ -136,23 +138,35 @@ async def test_limits_that_nobody_uses_are_forgotten() -> None:
 
 def test_the_simulator_names_the_limit_of_a_deadlock() -> None:
     limit = Limit("api", 1)
-    run = simulate(limit.with_permit(free_run(doing(limit.with_permit(pure(None))))))
+    run = simulate(limit.with_permit(free_run_child(doing(limit.with_permit(pure(None))))))
     assert "waits for 1 permit of limit 'api'" in str(run.error)
 
 
 WRONG: list[tuple[Callable[[], object], type[Exception], str]] = [
-    (lambda: free_run(count_down), TypeError, "free_run: call must be a Program.*call it"),  # type: ignore[call-overload]  # pyright: ignore[reportArgumentType, reportCallIssue, reportUnknownLambdaType]
-    (lambda: free_run(count_down(1).timeout(1)), TypeError, r"or around free_run\(...\)"),
+    (
+        lambda: free_run_child(count_down),
+        TypeError,
+        "free_run_child: call must be a Program.*call it",
+    ),  # type: ignore[call-overload]  # pyright: ignore[reportArgumentType, reportCallIssue, reportUnknownLambdaType]
+    (
+        lambda: free_run_child(count_down(1).timeout(1)),
+        TypeError,
+        r"or around free_run_child\(...\)",
+    ),
     (lambda: free_start(pure(1)), TypeError, "call must be a call of a function with @program"),
     (lambda: free_start(count_down(1), id=7), TypeError, "id must be a string, got 7"),  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
-    (lambda: free_run(count_down(1), id=""), ValueError, "id must be printable and not empty"),
-    (lambda: free_run(count_down(1), id="é" * 501), ValueError, "at most 1000 bytes"),
+    (
+        lambda: free_run_child(count_down(1), id=""),
+        ValueError,
+        "id must be printable and not empty",
+    ),
+    (lambda: free_run_child(count_down(1), id="é" * 501), ValueError, "at most 1000 bytes"),
     (lambda: Limit("", 1), ValueError, "name must have 1 to 300 printable characters"),
     (lambda: Limit("a\tb", 1), ValueError, "printable characters"),
     (lambda: Limit("api", 0), ValueError, "size must be a whole number >= 1, got 0"),
     (lambda: Limit("api", 1, per=-1), ValueError, "per must be a finite number of seconds"),
     (lambda: Limit("api", 1).with_permit(print), TypeError, "program must be a Program"),  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType, reportUnknownLambdaType]
-    (lambda: free_signal("\texit\tx"), ValueError, "reserved for child runs and limits"),
+    (lambda: free_wait_for_signal("\texit\tx"), ValueError, "reserved for child runs and limits"),
 ]
 
 

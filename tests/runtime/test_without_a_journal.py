@@ -25,9 +25,9 @@ from effactor import (
     fail,
     free_ask,
     free_call,
-    free_signal,
     free_sleep,
     free_spawn,
+    free_wait_for_signal,
     gather,
     handle,
     handler,
@@ -45,7 +45,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
 DAY = 86_400.0
-APPROVAL = free_signal("approved").timeout(7 * DAY)
+APPROVAL = free_wait_for_signal("approved").timeout(7 * DAY)
 
 
 # ------------------------------------------------------------ signals
@@ -54,9 +54,9 @@ APPROVAL = free_signal("approved").timeout(7 * DAY)
 async def test_signals_wait_and_are_received_once_in_order(system: ActorSystem) -> None:
     for name, value in [("a", 1), ("b", 2), ("a", 3)]:
         await system.signal(name, value)
-    assert [await system.run_free(free_signal(name)) for name in "aab"] == [1, 3, 2]
+    assert [await system.run_free(free_wait_for_signal(name)) for name in "aab"] == [1, 3, 2]
     with pytest.raises(Timeout):
-        await system.run_free(free_signal("a").timeout(1))
+        await system.run_free(free_wait_for_signal("a").timeout(1))
 
 
 async def test_a_signal_is_kept_if_its_receiver_is_interrupted_at_that_moment(
@@ -64,11 +64,11 @@ async def test_a_signal_is_kept_if_its_receiver_is_interrupted_at_that_moment(
 ) -> None:
     @program
     def both() -> Do[list[Any]]:
-        waiting = yield from free_signal("a").fork()
+        waiting = yield from free_wait_for_signal("a").fork()
         yield from free_sleep(1)
         yield from free_call(send_without_waiting)
         yield from waiting.interrupt()
-        return [(yield from free_signal("a")), (yield from free_signal("a"))]
+        return [(yield from free_wait_for_signal("a")), (yield from free_wait_for_signal("a"))]
 
     def send_without_waiting() -> None:
         for value in (1, 2):
@@ -114,21 +114,21 @@ def test_exploring_finds_both_orders_of_two_senders() -> None:
     async def scenario(sim: Simulation) -> None:
         senders = [sim.system.run_free(free_call(sim.system.signal, "a", n)) for n in (1, 2)]
         await asyncio.gather(*senders)
-        seen.add(await sim.system.run_free(free_signal("a")))
+        seen.add(await sim.system.run_free(free_wait_for_signal("a")))
 
     explore(scenario, strategy="deviations")
     assert seen == {1, 2}
 
 
 def test_a_deadlock_names_the_signal_and_how_to_send_it() -> None:
-    alone = simulate(free_signal("approved")).error
+    alone = simulate(free_wait_for_signal("approved")).error
     assert isinstance(alone, Deadlock)
     assert "waits for the signal 'approved'" in str(alone)
-    in_a_branch = simulate(gather([free_signal("approved"), never()])).error
+    in_a_branch = simulate(gather([free_wait_for_signal("approved"), never()])).error
     assert "sim.signal('approved', value)" in str(in_a_branch)
 
 
-@pytest.mark.parametrize("key", ["approved", free_signal("approved"), Signal])
+@pytest.mark.parametrize("key", ["approved", free_wait_for_signal("approved"), Signal])
 def test_a_dry_run_takes_a_signal_as_an_answer(key: object) -> None:
     trace = dry_run(APPROVAL, answers={key: 5, str: "for messages"})
     assert trace.outcome == Succeeded(5)
@@ -141,7 +141,7 @@ def test_in_a_dry_run_a_signal_without_an_answer_never_comes() -> None:
     assert isinstance(outcome, FailedWith)
     assert isinstance(outcome.error, Timeout)
     with pytest.raises(MissingAnswer, match=r"answers=\{'second': \.\.\.\}"):
-        dry_run(APPROVAL.exit().then(gather([free_signal("second"), never()])))
+        dry_run(APPROVAL.exit().then(gather([free_wait_for_signal("second"), never()])))
 
 
 async def test_handlers_answer_signals(system: ActorSystem) -> None:
@@ -216,7 +216,7 @@ async def test_actors_and_unread_signals_outlast_a_round(system: ActorSystem) ->
     @program
     def first() -> Do[Any]:
         ref = yield from free_spawn(Keys)
-        return Again(free_ask(ref, InPlain()).then(free_signal("a")))
+        return Again(free_ask(ref, InPlain()).then(free_wait_for_signal("a")))
 
     await system.signal("a", 7)
     result: object = await system.run_free(pure(Again(first())))
@@ -253,7 +253,7 @@ def test_an_endless_chain_lets_others_run_and_can_be_cancelled() -> None:
 
 
 def test_step_leaves_signals_and_again_to_its_caller() -> None:
-    stepping = step(free_signal("a").map(lambda value: Again(pure(value))))
+    stepping = step(free_wait_for_signal("a").map(lambda value: Again(pure(value))))
     stepping.requests[0].answer(1)
     assert stepping.outcome == Succeeded(Again(pure(1)))
 

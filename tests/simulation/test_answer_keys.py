@@ -24,7 +24,7 @@ from effactor import (
 )
 from effactor.actors import Ask, AskStream, free_ask_stream
 from effactor.interpreters import Simulation
-from effactor.programs import Operation, free_patched, free_signal
+from effactor.programs import Operation, free_patched, free_wait_for_signal
 from effactor.topics import topic
 
 
@@ -79,7 +79,7 @@ ONLY_IN_A_DRY_RUN: list[tuple[Any, str]] = [
     (Ask, "Ask is an operation or a program; wrap the program in handle"),
     (free_ask(SHOP, Price()), "is an operation"),
     (free_call(len, "tea"), "is a call; give its function"),
-    (free_signal("approved"), "sim.signal"),
+    (free_wait_for_signal("approved"), "sim.signal"),
     ("approved", "sim.signal"),
     (topic("prices", int), "is a topic; publish"),
 ]

@@ -6,7 +6,7 @@ import asyncio
 
 import pytest
 
-from effactor import Actor, Do, free_ask, free_signal, free_tell, program
+from effactor import Actor, Do, free_ask, free_tell, free_wait_for_signal, program
 from effactor.interpreters import Durable, Simulation, simulate
 
 
@@ -53,8 +53,8 @@ def test_the_assert_of_a_handler_does_not_name_settle() -> None:
 
 @program
 def order() -> Do[None]:
-    yield from free_signal("paid")
-    yield from free_signal("shipped")
+    yield from free_wait_for_signal("paid")
+    yield from free_wait_for_signal("shipped")
 
 
 def test_a_deadlock_names_the_signal_that_a_durable_run_waits_for() -> None:

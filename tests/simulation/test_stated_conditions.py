@@ -12,7 +12,7 @@ import pytest
 from effactor import Do, fail, free_call, free_sleep, free_thread, program, pure, race
 from effactor.errors import Violation
 from effactor.interpreters import crash_sweep, dry_run, explore, explore_races, replay, simulate
-from effactor.programs import Died, FailedWith, Interrupted, Succeeded, free_signal
+from effactor.programs import Died, FailedWith, Interrupted, Succeeded, free_wait_for_signal
 from effactor.traces import Trace
 from effactor_interpreters.current_test import collect_remarks
 
@@ -305,8 +305,8 @@ def test_the_unused_answer_of_one_run_is_a_warning_with_and_without_pytest(
 
 @program
 def approval() -> Do[None]:
-    yield from free_signal("submitted")
-    yield from free_signal("approved").timeout(60).exit()
+    yield from free_wait_for_signal("submitted")
+    yield from free_wait_for_signal("approved").timeout(60).exit()
 
 
 @pytest.mark.search

@@ -23,7 +23,7 @@ from pgbouncer_node import behind_pgbouncer
 from postgres_node import PASSWORD, USER, PostgresNode, with_search_path
 from waiting import until
 
-from effactor import ActorSystem, Do, free_call, free_signal, program, virtual
+from effactor import ActorSystem, Do, free_call, free_wait_for_signal, program, virtual
 from effactor._internal.arguments import import_optional
 from effactor.cli._migrations import migrations
 from effactor.coordination import Limit
@@ -95,7 +95,7 @@ async def pack() -> None:
 def order() -> Do[str]:
     yield from PACKERS.with_permit(free_call(pack))
     yield from free_progress("packed")
-    yield from free_signal("paid")
+    yield from free_wait_for_signal("paid")
     return "sent"
 
 

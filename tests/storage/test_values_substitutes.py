@@ -253,7 +253,7 @@ def test_stored_bases_run_no_hook() -> None:
 
 WORKER = """
 import asyncio, sys
-from effactor import ActorSystem, free_call, free_signal, program
+from effactor import ActorSystem, free_call, free_wait_for_signal, program
 from effactor.interpreters import Durable
 
 def send():
@@ -269,7 +269,7 @@ def parcel():
         yield from free_call(send).refine(OSError)
     except OSError as error:
         yield from free_call(report, error)
-        yield from free_signal("go")
+        yield from free_wait_for_signal("go")
         return repr(error), str(error), error.free
 
 async def main():

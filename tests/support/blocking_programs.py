@@ -20,10 +20,10 @@ from waiting import block_until
 from effactor import (
     Do,
     free_call,
-    free_run,
-    free_signal,
+    free_run_child,
     free_sleep,
     free_thread,
+    free_wait_for_signal,
     gather,
     program,
 )
@@ -249,14 +249,14 @@ def alone(healthy: Healthy) -> Do[str, Any]:
     if healthy.work == "thread":
         return (yield from free_thread(wait_in_thread, name, healthy.seconds))
     if healthy.work == "child":
-        return (yield from free_run(alone(Healthy(name, "async", healthy.seconds))))
+        return (yield from free_run_child(alone(Healthy(name, "async", healthy.seconds))))
     if healthy.work == "permit":
         return (yield from PERMITS.with_permit(step))
     if healthy.work == "gather":
         names = yield from gather([step, free_call(wait_on_loop, f"beside {name}", 0)])
         return names[0]
     if healthy.work == "signal":
-        received = yield from free_signal(name, str)
+        received = yield from free_wait_for_signal(name, str)
         return (yield from free_call(wait_on_loop, received, 0))
     if healthy.work == "sleep":
         yield from free_sleep(healthy.seconds)

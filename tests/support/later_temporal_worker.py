@@ -15,7 +15,16 @@ from unittest.mock import patch
 from temporalio import activity
 from temporalio.exceptions import ApplicationError
 
-from effactor import ActorSystem, Do, fail, free_call, free_run, free_signal, free_sleep, program
+from effactor import (
+    ActorSystem,
+    Do,
+    fail,
+    free_call,
+    free_run_child,
+    free_sleep,
+    free_wait_for_signal,
+    program,
+)
 from effactor.interpreters import Durable
 from effactor.programs import Again, step_attempt
 from effactor_interpreters.durable import formats
@@ -49,13 +58,13 @@ def script(actions: list[str]) -> Do[Any, Any]:
             case ["again"]:
                 return Again(script(rest))
             case ["child", child]:
-                return (yield from free_run(script(rest), id=child))
+                return (yield from free_run_child(script(rest), id=child))
             case ["fail"]:
                 yield from fail("refused")
             case ["raise"]:
                 yield from free_call(broken)
             case _:
-                yield from free_signal(action)
+                yield from free_wait_for_signal(action)
     return steps
 
 

@@ -33,18 +33,18 @@ from effactor import (
     free_ask,
     free_call,
     free_join,
-    free_signal,
     free_sleep,
     free_spawn,
     free_stop,
     free_tell,
+    free_wait_for_signal,
     gather,
     handler,
     program,
     scoped,
     virtual,
 )
-from effactor.programs import Again, checkpoint, free_progress, free_run
+from effactor.programs import Again, checkpoint, free_progress, free_run_child
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator
@@ -337,7 +337,7 @@ FAILURES: dict[str, Callable[[Any], Program[Any, Any, Any]]] = {
 }
 DURABLE_FAILURES: dict[str, Callable[[Any], Program[Any, Any, Any]]] = {
     **FAILURES,
-    "child": lambda value: free_run(child(value), id="child"),
+    "child": lambda value: free_run_child(child(value), id="child"),
     "next round": lambda value: free_call(echo, value).map(lambda _: Again(child(value))),
     "progress": lambda value: free_progress(Box(value)).then(free_call(refuse, value)),
 }
@@ -356,8 +356,8 @@ def charging(gateway: Gateway, value: object) -> Do[None]:
 @program
 def waiting(value: object) -> Do[None]:
     yield from free_call(echo, value)
-    yield from free_call(echo, (yield from free_signal("any")))
-    yield from free_signal("number", int)
+    yield from free_call(echo, (yield from free_wait_for_signal("any")))
+    yield from free_wait_for_signal("number", int)
 
 
 PROGRAMS: list[Any] = [failing, charging, waiting, child]

@@ -11,7 +11,7 @@ from typing import Any, Final
 
 import replica_programs
 
-from effactor import Do, Timeout, free_call, free_run, free_signal, program, race
+from effactor import Do, Timeout, free_call, free_run_child, free_wait_for_signal, program, race
 from effactor.coordination import Limit
 from effactor.programs import free_uuid, step_key
 
@@ -36,21 +36,21 @@ def file_away(run: str, value: str) -> Do[None]:
 @program
 def handle(run: str, value: str) -> Do[None, Any]:
     yield from CLERKS.with_permit(free_call(write_down, "read", f"{run} {value}"))
-    yield from free_run(file_away(run, value))
+    yield from free_run_child(file_away(run, value))
 
 
 @program
 def take_order(run: str, variant: int) -> Do[None, Any]:
     """Run once. The uuid would tell a second run of this id from a repeated step."""
     yield from free_call(write_down, "opened", f"{run} {variant} {(yield from free_uuid())}")
-    while (value := (yield from free_signal(NAMES[0], str))) != CLOSE:
+    while (value := (yield from free_wait_for_signal(NAMES[0], str))) != CLOSE:
         yield from handle(run, value)
 
 
 @program
 def serve_desk(run: str) -> Do[None, Any]:
     """Be one round, which reads one or two signals."""
-    next_signal = race(*(free_signal(name, str) for name in NAMES))
+    next_signal = race(*(free_wait_for_signal(name, str) for name in NAMES))
     yield from handle(run, (yield from next_signal))
     with suppress(Timeout):
         yield from handle(run, (yield from next_signal.timeout(_LINGER)))

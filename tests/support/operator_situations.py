@@ -11,10 +11,10 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final, Literal, NamedTuple
 
-from effactor import ActorSystem, Do, Timeout, fail, free_call, free_signal, program
+from effactor import ActorSystem, Do, Timeout, fail, free_call, free_wait_for_signal, program
 from effactor.errors import RunStuck
 from effactor.interpreters import Durable
-from effactor.programs import free_run
+from effactor.programs import free_run_child
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
@@ -66,7 +66,7 @@ def refund_run(order: str) -> Do[str]:
 
 @program
 def approval() -> Do[object]:
-    return (yield from free_signal("approved"))
+    return (yield from free_wait_for_signal("approved"))
 
 
 @program
@@ -102,17 +102,17 @@ def rejected(order: str) -> Do[None, Rejected]:
 
 @program
 def parent(order: str) -> Do[None, Rejected]:
-    yield from shipment(order).on_error(free_run(refund_run(order), id=f"child-of-{order}"))
+    yield from shipment(order).on_error(free_run_child(refund_run(order), id=f"child-of-{order}"))
 
 
 @program
 def patient(order: str) -> Do[None, Rejected]:
-    yield from shipment(order).on_error(free_run(approval(), id=f"child-of-{order}"))
+    yield from shipment(order).on_error(free_run_child(approval(), id=f"child-of-{order}"))
 
 
 @program
 def grandparent(order: str) -> Do[None, Rejected]:
-    yield from free_run(parent(f"inner-{order}"), id=f"inner-{order}")
+    yield from free_run_child(parent(f"inner-{order}"), id=f"inner-{order}")
 
 
 @program

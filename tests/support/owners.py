@@ -26,7 +26,7 @@ from lives import engine_of
 from waiting import block_until
 from workload import HANDLERS, Ledger, everything
 
-from effactor import ActorSystem, Do, free_call, free_signal, free_sleep, program
+from effactor import ActorSystem, Do, free_call, free_sleep, free_wait_for_signal, program
 from effactor.errors import RunSuspended, StoreFailed
 from effactor.interpreters import Durable
 
@@ -62,7 +62,7 @@ def counting(steps: int) -> Do[int]:
 
 @program
 def waiting() -> Do[Any, Any]:
-    return (yield from free_signal("go").timeout(86_400))
+    return (yield from free_wait_for_signal("go").timeout(86_400))
 
 
 @program
@@ -78,7 +78,7 @@ def die_of_poison() -> None:
 
 @program
 def killer(where: str) -> Do[None]:
-    yield from free_signal("go")
+    yield from free_wait_for_signal("go")
     if where == "body":
         die_of_poison()
     else:

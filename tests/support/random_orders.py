@@ -51,10 +51,10 @@ from effactor import (
     free_ask,
     free_call,
     free_log,
-    free_run,
-    free_signal,
+    free_run_child,
     free_sleep,
     free_thread,
+    free_wait_for_signal,
     gather,
     program,
     pure,
@@ -276,7 +276,7 @@ class Wait(Part):
             case "sleep":
                 return _buys_nothing(free_sleep(2 * here.tick))
             case "signal":
-                return _buys_nothing(free_signal(self.name).timeout(HOUR))
+                return _buys_nothing(free_wait_for_signal(self.name).timeout(HOUR))
             case "cron":
                 return _buys_nothing(free_cron("* * * * *"))
 
@@ -313,7 +313,7 @@ class Around(Part):
             case "short deadline":
                 return sequence.timeout(6 * here.tick)
             case "child":
-                return free_run(sequence)
+                return free_run_child(sequence)
             case "fork":
                 return beside_fork(
                     run_parts(order, self.parts[:1]), in_sequence(order, self.parts[1:])
@@ -415,7 +415,7 @@ def undo(order: str, refund: Refund, charges: tuple[Charge, ...]) -> Do[None, An
         case "sleep":
             yield from free_sleep(20 * here.tick)
         case "approval":
-            yield from free_signal(refund.name)
+            yield from free_wait_for_signal(refund.name)
         case "tolerated error":
             yield from free_call(close_connection).exit()
         case "bug":
@@ -427,7 +427,7 @@ def undo(order: str, refund: Refund, charges: tuple[Charge, ...]) -> Do[None, An
         case "sequence" | "gather":
             yield from work
         case "child":
-            yield from free_run(work)
+            yield from free_run_child(work)
         case "joined fork":
             fork = yield from work.fork()
             yield from fork.join()

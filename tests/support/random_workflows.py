@@ -18,8 +18,8 @@ from effactor import (
     Succeeded,
     free_call,
     free_log,
-    free_signal,
     free_sleep,
+    free_wait_for_signal,
     gather,
     program,
     pure,
@@ -119,9 +119,9 @@ class Outside:
             case "sleep":
                 yield from free_sleep(node.seconds)
             case "signal":
-                yield from free_signal(SIGNAL)
+                yield from free_wait_for_signal(SIGNAL)
             case "expired wait":
-                yield from free_signal("never").timeout(node.seconds).attempt()
+                yield from free_wait_for_signal("never").timeout(node.seconds).attempt()
             case "log":
                 yield from free_log("debug", node.label)
             case "raise":

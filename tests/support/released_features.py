@@ -38,9 +38,9 @@ from effactor import (
     free_call,
     free_join,
     free_lookup,
-    free_signal,
     free_stop,
     free_tell,
+    free_wait_for_signal,
     gather,
     handler,
     perform,
@@ -60,7 +60,7 @@ from effactor.programs import (
     free_cron,
     free_patched,
     free_progress,
-    free_run,
+    free_run_child,
     free_start,
     free_thread,
     step_attempt,
@@ -229,7 +229,7 @@ def noted(name: str) -> Do[Any, Any]:
 
 @program
 def waiting() -> Do[Any, Any]:
-    return (yield from free_signal("go"))
+    return (yield from free_wait_for_signal("go"))
 
 
 @program
@@ -240,25 +240,27 @@ def declining() -> Do[Any, Any]:
 @program
 def parent() -> Do[Any, Any]:
     yield from free_start(waiting(), id="independent")
-    ended = yield from free_run(noted("child"))
-    failed = yield from free_run(declining(), id="failed child").exit()
-    return ended, repr(failed), (yield from free_run(waiting(), id="child"))
+    ended = yield from free_run_child(noted("child"))
+    failed = yield from free_run_child(declining(), id="failed child").exit()
+    return ended, repr(failed), (yield from free_run_child(waiting(), id="child"))
 
 
 @program
 def yearly() -> Do[Any, Any]:
     expression = "0 3 1 7 *" if Deployed.number == 1 else "0 4 1 7 *"
-    yield from race(free_cron(expression, zone="Europe/Berlin"), free_signal("go"))
+    yield from race(free_cron(expression, zone="Europe/Berlin"), free_wait_for_signal("go"))
 
 
 @program
 def cleaning() -> Do[Any, Any]:
-    yield from free_signal("never").ensure(free_run(waiting(), id="child of a cleanup"))
+    yield from free_wait_for_signal("never").ensure(
+        free_run_child(waiting(), id="child of a cleanup")
+    )
 
 
 @program
 def failing_cleanup() -> Do[Any, Any]:
-    yield from pure(1).ensure(free_call(raise_at_first, 9)).ensure(free_signal("go"))
+    yield from pure(1).ensure(free_call(raise_at_first, 9)).ensure(free_wait_for_signal("go"))
 
 
 @program
@@ -271,20 +273,20 @@ def writing() -> Do[Any, Any]:
 @program
 def patched(*, is_first: bool) -> Do[Any, Any]:
     if is_first:
-        yield from free_signal("begin")
+        yield from free_wait_for_signal("begin")
         return Again(patched(is_first=False))
     yield from free_progress({"done": 1})
     yield from free_call(report)
     is_new = yield from free_patched("new")
-    item = yield from free_signal("item", Item)
-    yield from free_signal("go")
+    item = yield from free_wait_for_signal("item", Item)
+    yield from free_wait_for_signal("go")
     return is_new, item
 
 
 @program
 def limited() -> Do[Any, Any]:
     yield from Limit("rate", 5, per=3600).with_permit(free_call(attempt_number))
-    return (yield from Limit("single", 1).with_permit(free_signal("go")))
+    return (yield from Limit("single", 1).with_permit(free_wait_for_signal("go")))
 
 
 @program
@@ -296,14 +298,14 @@ def retrying() -> Do[Any, Any]:
     yield from race(fail("pause").retry(spaced(9)), pure(1))
     yield from gather([free_thread(attempt_number).timeout(600)] * 2)
     values = yield from free_call(rare_values)
-    yield from free_signal("go")
+    yield from free_wait_for_signal("go")
     return number, [each for each in values if each is not dataclasses.MISSING]
 
 
 @program
 def impatient() -> Do[Any, Any]:
     """It is stuck at a timeout, which the second deployment removes."""
-    go = free_signal("go")
+    go = free_wait_for_signal("go")
     return (yield from (go.timeout(0.01).or_defect() if Deployed.number == 1 else go))
 
 
@@ -318,7 +320,7 @@ def resumed() -> Do[Any, Any]:
 def edited() -> Do[Any, Any]:
     """The second deployment does not fit it."""
     yield from free_call(effect, "wrong" if Deployed.number == 2 else "right")
-    return (yield from free_signal("go"))
+    return (yield from free_wait_for_signal("go"))
 
 
 @program
@@ -334,9 +336,9 @@ def other_steps() -> Do[Any, Any, Any]:
 
 @program
 def in_rounds() -> Do[Any, Any]:
-    if (yield from free_signal("job")) == "fail":
+    if (yield from free_wait_for_signal("job")) == "fail":
         yield from fail("of a round")
-    return (yield from free_signal("go"))
+    return (yield from free_wait_for_signal("go"))
 
 
 PROGRAMS: Final[list[Any]] = [

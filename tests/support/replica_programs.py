@@ -22,9 +22,9 @@ from effactor import (
     Program,
     free_ask,
     free_call,
-    free_run,
-    free_signal,
+    free_run_child,
     free_sleep,
+    free_wait_for_signal,
     gather,
     handler,
     program,
@@ -168,7 +168,7 @@ def through(*gates: str) -> Do[int]:
 
 @program
 def charge_and_refund() -> Do[None, Any]:
-    yield from race(add("card", 999, pauses=True), free_signal("refund"))
+    yield from race(add("card", 999, pauses=True), free_wait_for_signal("refund"))
     # Not at the card: its new version would stop the first attempt to store the late charge, and
     # timing would decide about the second.
     yield from add("refunds", 1)
@@ -225,10 +225,12 @@ class Receipt(NamedTuple):
 @program
 def order(name: str, card: str, sleep: float) -> Do[Receipt, Any]:
     yield from free_call(work, f"{name} accept")
-    children = [free_run(parcel(f"{name} parcel {number}", card)) for number in range(PARCELS)]
+    children = [
+        free_run_child(parcel(f"{name} parcel {number}", card)) for number in range(PARCELS)
+    ]
     packing = yield from gather(children)
     yield from free_sleep(sleep)
-    paid = yield from free_signal("paid", int)
+    paid = yield from free_wait_for_signal("paid", int)
     yield from free_call(work, f"{name} ship")
     return Receipt(paid, list(packing))
 

@@ -9,10 +9,10 @@ from effactor import (
     Program,
     Succeeded,
     free_call,
-    free_run,
-    free_signal,
+    free_run_child,
     free_sleep,
     free_start,
+    free_wait_for_signal,
     program,
     traverse,
 )
@@ -68,7 +68,7 @@ def bill_day(gateway: Gateway, day: date) -> Do[dict[str, int], NoAnswer]:
     def bill(customer: str) -> Do[None]:
         invoice = invoice_id(day, customer)
         # With `exit`, an invoice that fails or is cancelled does not cancel the others.
-        end = yield from free_run(collect(gateway, invoice, customer), id=invoice).exit()
+        end = yield from free_run_child(collect(gateway, invoice, customer), id=invoice).exit()
         counts[end.value.value if isinstance(end, Succeeded) else "failed"] += 1
         yield from free_progress(dict(counts))
 
@@ -94,7 +94,7 @@ def collect(gateway: Gateway, invoice: str, customer: str) -> Do[Outcome, NoAnsw
 @program
 def wait_for_outcome(gateway: Gateway, charge: Charge) -> Do[Outcome, NoAnswer]:
     """Wait for the webhook, and ask if none comes. Silence is no reason to charge again."""
-    webhook = free_signal(outcome_signal(charge), Outcome).timeout(WEBHOOK_TIMEOUT)
+    webhook = free_wait_for_signal(outcome_signal(charge), Outcome).timeout(WEBHOOK_TIMEOUT)
     question = answered(free_call(gateway.outcome, charge))
     while True:
         outcome = yield from webhook.or_else(question)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
-from effactor import Do, fail, free_run, free_signal, program
+from effactor import Do, fail, free_run_child, free_wait_for_signal, program
 from effactor.errors import Failed
 
 if TYPE_CHECKING:
@@ -15,9 +15,9 @@ if TYPE_CHECKING:
 @program
 def sync(tenant: object = None) -> Do[object, Any]:
     """Read one signal, whose value says how the round ends."""
-    wanted = yield from free_signal("wanted", str)
+    wanted = yield from free_wait_for_signal("wanted", str)
     if wanted == "wait":
-        yield from free_signal("go")
+        yield from free_wait_for_signal("go")
     elif wanted == "bug":
         raise KeyError(wanted)
     elif wanted != "ok":
@@ -27,7 +27,7 @@ def sync(tenant: object = None) -> Do[object, Any]:
 
 @program
 def onboard() -> Do[object, Any]:
-    return (yield from free_run(sync(), id="child"))
+    return (yield from free_run_child(sync(), id="child"))
 
 
 async def run_rounds(durable: Durable, run: str, *values: str) -> None:

@@ -18,7 +18,7 @@ import httpx
 import sample_billing
 from typing_extensions import override
 
-from effactor import ActorSystem, Do, free_call, free_signal, program
+from effactor import ActorSystem, Do, free_call, free_wait_for_signal, program
 from effactor.coordination import Limit
 from effactor.interpreters import Durable, simulate
 from effactor.programs import checkpoint, free_progress
@@ -118,7 +118,7 @@ async def write_report(pages: int) -> list[str]:
 def _approved_report() -> Do[None]:
     yield from free_call(write_report, 3)
     yield from free_progress({"pages": 3, "approved": False})
-    yield from free_signal("approved")
+    yield from free_wait_for_signal("approved")
 
 
 @program

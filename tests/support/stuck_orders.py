@@ -19,10 +19,10 @@ from effactor import (
     fail,
     free_ask,
     free_call,
-    free_run,
-    free_signal,
+    free_run_child,
     free_start,
     free_tell,
+    free_wait_for_signal,
     gather,
     perform,
     program,
@@ -203,7 +203,7 @@ def hold_queue() -> Do[None]:
 
 @program
 def wait_for_ever() -> Do[Any]:
-    return (yield from free_signal("never"))
+    return (yield from free_wait_for_signal("never"))
 
 
 def large_call() -> AnyProgram:
@@ -280,7 +280,7 @@ def discarding(run: str) -> Do[None]:
 @program
 def after_deploy(before: AnyProgram, after: AnyProgram) -> Do[Any, Any, Any]:
     yield from before
-    yield from free_signal("deployed")
+    yield from free_wait_for_signal("deployed")
     return (yield from after)
 
 
@@ -353,12 +353,12 @@ CAUSES: Final[dict[str, Cause]] = {
     "step-in-finally": Cause(
         _CODE, "finally", lambda run: packing_in_finally(run) if is_broken() else nothing(run)
     ),
-    "large-child": Cause(_CODE, "1 MiB", lambda _: free_run(large_call())),
+    "large-child": Cause(_CODE, "1 MiB", lambda _: free_run_child(large_call())),
     "large-start": Cause(_CODE, "1 MiB", lambda _: free_start(large_call())),
     "unstorable-child": Cause(
-        _CODE, "Unencodable", lambda _: free_run(print_book(object() if is_broken() else 1))
+        _CODE, "Unencodable", lambda _: free_run_child(print_book(object() if is_broken() else 1))
     ),
-    "unlisted-child": Cause(_CODE, _UNLISTED, lambda _: free_run(unlisted())),
+    "unlisted-child": Cause(_CODE, _UNLISTED, lambda _: free_run_child(unlisted())),
     "unlisted-start": Cause(_CODE, _UNLISTED, lambda _: free_start(unlisted())),
     "cleanup-step": Cause("A step of a cleanup has", "no carrier", refunding=raising_step),
     "cleanup-failure": Cause(
@@ -368,9 +368,11 @@ CAUSES: Final[dict[str, Cause]] = {
     ),
     "cleanup-bug": Cause(_CLEANUP_CODE, "KeyError", refunding=bug),
     "cleanup-large-child": Cause(
-        _CLEANUP_CODE, "1 MiB", refunding=lambda _: free_run(large_call())
+        _CLEANUP_CODE, "1 MiB", refunding=lambda _: free_run_child(large_call())
     ),
-    "cleanup-unlisted": Cause(_CLEANUP_CODE, _UNLISTED, refunding=lambda _: free_run(unlisted())),
+    "cleanup-unlisted": Cause(
+        _CLEANUP_CODE, _UNLISTED, refunding=lambda _: free_run_child(unlisted())
+    ),
     "unstorable": Cause(_NO_OUTCOME, "has had its effect", unstorable_step),
     "unstorable-checkpoint": Cause(
         _NO_OUTCOME, "has had its effect", lambda run: free_call(get_receipt_in_checkpoint, run)
@@ -507,7 +509,7 @@ def beside_healthy_fork(selling: AnyProgram) -> Do[None, Any, Any]:
 def order(name: str, run: str) -> Do[Any, Any, Any]:
     selling = sell(name, run).on_error(refund(name, run))
     if SHOP.place == "round":
-        yield from free_signal("job")
+        yield from free_wait_for_signal("job")
     yield from (beside_healthy_fork(selling) if SHOP.place == "fork" else selling)
     result = CAUSES[name].result
     return None if result is None else result()
@@ -525,4 +527,4 @@ def call_of(name: str, run: str) -> AnyProgram:
 
 @program
 def parent(name: str, run: str) -> Do[Any, Any, Any]:
-    return (yield from free_run(call_of(name, run), id=run))
+    return (yield from free_run_child(call_of(name, run), id=run))

@@ -24,10 +24,10 @@ from effactor import (
     Do,
     free_ask,
     free_call,
-    free_run,
-    free_signal,
+    free_run_child,
     free_sleep,
     free_start,
+    free_wait_for_signal,
     handler,
     program,
     virtual,
@@ -100,10 +100,10 @@ def child(name: str, round_: int) -> Do[int, Any]:
 def rounds(run: str, count: int) -> Do[list[int], Any]:
     seen: list[int] = []
     for round_ in range(count):
-        yield from free_signal("go")
+        yield from free_wait_for_signal("go")
         name = f"{run}.{round_}"
         telling = free_ask(virtual(Diary, run), name)
-        said, _ = yield from zip_(free_run(child(name, round_)), telling)
+        said, _ = yield from zip_(free_run_child(child(name, round_)), telling)
         seen.append(said)
     return seen
 

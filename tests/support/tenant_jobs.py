@@ -23,9 +23,9 @@ from effactor import (
     bracket,
     fail,
     free_call,
-    free_run,
-    free_signal,
+    free_run_child,
     free_sleep,
+    free_wait_for_signal,
     program,
     race,
 )
@@ -72,7 +72,7 @@ class _Round(NamedTuple):
         return free_call(write_note, text, self.pace / 4).uninterruptible()
 
     def next_signal(self) -> Program[Any, Any]:
-        return race(*(free_signal(name) for name in NAMES))
+        return race(*(free_wait_for_signal(name) for name in NAMES))
 
 
 @program
@@ -95,7 +95,7 @@ def in_shape(this: _Round, shape: str) -> Do[Again | None, Any]:
         case "again":
             return Again(scan(this.tenant, this.pace, round_id=this.id))
         case "child":
-            yield from free_run(scan_page(this.pace))
+            yield from free_run_child(scan_page(this.pace))
         case "latest":
             work = free_sleep(this.pace * 3)
             yield from race(work, this.next_signal().bind(this.note))

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any
 import httpx
 from fastapi import FastAPI
 
-from effactor import ActorSystem, Do, free_call, free_signal, program
+from effactor import ActorSystem, Do, free_call, free_wait_for_signal, program
 from effactor.interpreters import Durable, ui
 from effactor.programs import step_key
 
@@ -69,7 +69,7 @@ def bill(ledger: Ledger, order: str, refunds: bool = False) -> Do[str]:  # noqa:
 def approval(value: object = None, steps: int = 1, name: str = "approved") -> Do[list[object]]:
     for _ in range(steps):
         yield from free_call(echo, value)
-    return [(yield from free_signal(name)), (yield from free_signal(name))]
+    return [(yield from free_wait_for_signal(name)), (yield from free_wait_for_signal(name))]
 
 
 @program

@@ -6,9 +6,9 @@ python upgraded_shop.py URL
 import asyncio
 import sys
 
-from effactor import ActorSystem, Do, free_signal, free_thread, program
+from effactor import ActorSystem, Do, free_thread, free_wait_for_signal, program
 from effactor.interpreters import Durable
-from effactor.programs import free_run, step_key
+from effactor.programs import free_run_child, step_key
 
 
 def book(run: str, what: str) -> str:
@@ -28,10 +28,10 @@ def delivery(run: str) -> Do[str]:
 
 @program
 def fulfil(run: str) -> Do[str]:
-    wrapping = yield from free_signal("wrapping", str)
+    wrapping = yield from free_wait_for_signal("wrapping", str)
     yield from free_thread(book, run, wrapping)
-    yield from free_signal("packed")
-    return (yield from free_run(delivery(run)))
+    yield from free_wait_for_signal("packed")
+    return (yield from free_run_child(delivery(run)))
 
 
 @program

@@ -27,9 +27,9 @@ from effactor import (
     Timeout,
     free_ask,
     free_call,
-    free_signal,
     free_sleep,
     free_tell,
+    free_wait_for_signal,
     gather,
     handler,
     program,
@@ -321,11 +321,15 @@ def test_the_clean_up_of_a_dead_process_is_silent(monkeypatch: pytest.MonkeyPatc
 def test_signals_are_stored_once_and_again_continues_with_another_program() -> None:
     @program
     def second(first: int) -> Do[list[int]]:
-        return [first, (yield from free_signal("n")), (yield from free_signal("n"))]
+        return [
+            first,
+            (yield from free_wait_for_signal("n")),
+            (yield from free_wait_for_signal("n")),
+        ]
 
     @program
     def main() -> Do[Again]:
-        return Again(second((yield from free_signal("n"))))
+        return Again(second((yield from free_wait_for_signal("n"))))
 
     def check(outcome: object) -> None:
         assert outcome == Succeeded([1, 2, 3])
@@ -342,7 +346,7 @@ def test_signals_are_stored_once_and_again_continues_with_another_program() -> N
 @program
 def ends(how: str) -> Do[None, Any]:
     if how == "waits":
-        yield from free_signal("never")
+        yield from free_wait_for_signal("never")
     while how == "sleeps":
         yield from free_sleep(1)
     while how == "spins":

@@ -16,10 +16,10 @@ from effactor import (
     Succeeded,
     free_ask,
     free_call,
-    free_run,
-    free_signal,
+    free_run_child,
     free_sleep,
     free_start,
+    free_wait_for_signal,
     gather,
     program,
     virtual,
@@ -194,7 +194,7 @@ def test_without_a_check_a_defect_of_any_run_fails_the_sweep() -> None:
 
 @program
 def waits() -> Do[None]:
-    yield from free_signal("paid")
+    yield from free_wait_for_signal("paid")
 
 
 @program
@@ -239,12 +239,12 @@ def test_a_client_that_starts_nothing_does_not_pass() -> None:
 
 @program
 def sells_twice() -> Do[None]:
-    yield from gather([free_run(sell_within_limit()), free_start(sell_within_limit())])
+    yield from gather([free_run_child(sell_within_limit()), free_start(sell_within_limit())])
 
 
 @program
 def has_a_child() -> Do[None]:
-    yield from free_run(attempts(), id="child")
+    yield from free_run_child(attempts(), id="child")
 
 
 def test_one_program_is_checked_after_its_children_and_the_runs_that_it_has_started() -> None:
@@ -351,7 +351,7 @@ def charge(cents: int, currency: str = "USD") -> None:
 def version_of_buy(**options: str) -> Callable[[int], Program[None, Any, Any]]:
     @program
     def buy(cents: int) -> Do[None]:
-        yield from free_signal("approved")
+        yield from free_wait_for_signal("approved")
         yield from free_call(charge, cents, **options)
 
     return buy

@@ -19,10 +19,10 @@ from effactor import (
     fail,
     free_ask,
     free_call,
-    free_run,
-    free_signal,
+    free_run_child,
     free_sleep,
     free_thread,
+    free_wait_for_signal,
     gather,
     handler,
     program,
@@ -131,7 +131,7 @@ def order() -> Do[str]:
 
 @program
 def order_with_deadline() -> Do[str, Any]:
-    sell = free_call(charge).then(free_signal("shipped").timeout(86400))
+    sell = free_call(charge).then(free_wait_for_signal("shipped").timeout(86400))
     refund_in_time: Program[None, Any] = free_call(refund).timeout(30).retry(3)
     try:
         yield from sell.on_error(refund_in_time)
@@ -152,12 +152,12 @@ CLEANUPS: dict[str, Program[Any, Any]] = {
     "timeout": free_call(refund).timeout(30),
     "or_defect": free_call(refund).refine(OSError).retry(3).or_defect(),
     "gather": gather([free_call(refund), free_call(int)]),
-    "child": free_run(undo()),
+    "child": free_run_child(undo()),
     "endless retry": free_call(refund).retry(spaced(60), on=ConnectionError),
     "exit": free_call(refund).exit(),
     "bug": free_call(int, "no number").then(free_call(refund)),
     "hangs": free_call(asyncio.sleep, 300).timeout(30).then(free_call(refund)),
-    "signal": free_signal("approved").timeout(30).then(free_call(refund)),
+    "signal": free_wait_for_signal("approved").timeout(30).then(free_call(refund)),
 }
 
 
@@ -279,7 +279,7 @@ def payment() -> Do[None, Any]:
 @program
 def order_with_child() -> Do[str, Any]:
     try:
-        yield from free_run(payment()).on_error(free_call(refund))
+        yield from free_run_child(payment()).on_error(free_call(refund))
     except ConnectionError:
         return "not sold"
     return "sold"

@@ -25,9 +25,9 @@ from effactor import (
     free_ask,
     free_call,
     free_now,
-    free_signal,
     free_sleep,
     free_uuid,
+    free_wait_for_signal,
     handler,
     perform,
     program,
@@ -229,7 +229,7 @@ def trusts_its_hold(has_bug: bool) -> Do[None]:
 def forgets_the_timeout(has_bug: bool) -> Do[None, Timeout]:
     yield from free_call(charge)
     try:
-        yield from free_signal("approved").timeout(DAY)
+        yield from free_wait_for_signal("approved").timeout(DAY)
     except Timeout:
         if not has_bug:
             yield from free_call(refund)
@@ -241,10 +241,10 @@ def forgets_the_timeout(has_bug: bool) -> Do[None, Timeout]:
 def charges_again_after_a_reminder(has_bug: bool) -> Do[None, Timeout]:
     yield from free_call(charge)
     try:
-        yield from free_signal("approved").timeout(DAY)
+        yield from free_wait_for_signal("approved").timeout(DAY)
     except Timeout:
         try:
-            yield from free_signal("approved").timeout(7 * DAY)
+            yield from free_wait_for_signal("approved").timeout(7 * DAY)
         except Timeout:
             yield from free_call(refund)
             return
@@ -262,7 +262,7 @@ def pay_back(has_bug: bool) -> None:
 def refunds_after_its_timeout(has_bug: bool) -> Do[None, Timeout]:
     yield from free_call(charge)
     try:
-        yield from free_signal("approved").timeout(DAY)
+        yield from free_wait_for_signal("approved").timeout(DAY)
     except Timeout:
         yield from free_call(pay_back, has_bug)
 

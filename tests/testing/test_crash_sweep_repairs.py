@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 import pytest
 from lives import as_main
 
-from effactor import Do, Program, Succeeded, free_call, free_run, free_thread, program
+from effactor import Do, Program, Succeeded, free_call, free_run_child, free_thread, program
 from effactor.errors import RunStuck
 from effactor.interpreters import crash_sweep
 from effactor.programs import step_attempt, step_key
@@ -67,7 +67,7 @@ def test_a_trial_whose_lost_answer_is_not_retried_is_checked_too() -> None:
 
 @program
 def parent(for_each_attempt: bool) -> Do[None, Any]:
-    yield from free_run(order("refine", for_each_attempt))
+    yield from free_run_child(order("refine", for_each_attempt))
 
 
 @pytest.mark.search
@@ -126,7 +126,7 @@ def bad() -> Do[None]:
 
 @program
 def forgiving() -> Do[None]:
-    yield from free_run(bad()).exit()
+    yield from free_run_child(bad()).exit()
 
 
 @pytest.mark.search

@@ -11,10 +11,10 @@ from effactor import (
     Do,
     Succeeded,
     free_call,
-    free_run,
-    free_signal,
+    free_run_child,
     free_sleep,
     free_thread,
+    free_wait_for_signal,
     program,
 )
 from effactor.interpreters import Durable, DurableClient, Verdict, crash_sweep
@@ -39,9 +39,9 @@ def corrupt_child() -> Do[None]:
 
 @program
 def sync() -> Do[str, Any]:
-    file = yield from free_signal("file", str)
+    file = yield from free_wait_for_signal("file", str)
     if file == "hides a bug":
-        yield from free_run(corrupt_child()).exit()
+        yield from free_run_child(corrupt_child()).exit()
     yield from free_call(upload, file)
     return file
 

@@ -17,8 +17,8 @@ from effactor import (
     Timeout,
     catch,
     free_call,
-    free_signal,
     free_sleep,
+    free_wait_for_signal,
     program,
     pure,
     race,
@@ -41,7 +41,7 @@ def note(_value: object = None) -> None:
 @program
 def approval() -> Do[str, Timeout]:
     try:
-        yield from free_signal("approved").timeout(3600)
+        yield from free_wait_for_signal("approved").timeout(3600)
     except Timeout:
         return "expired"
     return "approved"
@@ -82,13 +82,13 @@ def test_the_search_lets_a_signal_come_at_both_ends_of_a_downtime(
 @program
 def waits(how: str) -> Do[Any, Timeout]:
     if how == "beside a step":
-        return (yield from race(free_signal("go"), free_call(wait_for_ever)))
+        return (yield from race(free_wait_for_signal("go"), free_call(wait_for_ever)))
     while how == "with reminders":
         try:
-            return (yield from free_signal("go").timeout(60))
+            return (yield from free_wait_for_signal("go").timeout(60))
         except Timeout:
             continue
-    return (yield from free_signal("go"))
+    return (yield from free_wait_for_signal("go"))
 
 
 async def wait_for_ever() -> int:
@@ -302,8 +302,8 @@ def test_an_upgrade_of_only_a_helper_is_named_as_not_tried() -> None:
 def test_a_signal_comes_late_although_the_program_first_waits_for_another() -> None:
     @program
     def order() -> Do[Any, Any]:
-        yield from free_signal("confirmed")
-        yield from free_signal("in stock").timeout(60)
+        yield from free_wait_for_signal("confirmed")
+        yield from free_wait_for_signal("in stock").timeout(60)
 
     def has_succeeded(outcome: object) -> bool:
         return outcome == Succeeded(None)

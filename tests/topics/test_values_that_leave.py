@@ -26,7 +26,7 @@ from returns.maybe import Maybe, Nothing, Some
 from returns.result import Failure, Result, Success
 from typing_extensions import override
 
-from effactor import Actor, ActorRef, ActorSystem, Message, free_signal, program, virtual
+from effactor import Actor, ActorRef, ActorSystem, Message, free_wait_for_signal, program, virtual
 from effactor.interpreters import Durable, MemoryBroker, RedisMailbox, simulate
 from effactor.stream_agents import App, StreamT
 from effactor.topics import Codec, topic
@@ -295,7 +295,7 @@ def actor_that_replies_with_the_value(message: type[Any]) -> Any:
 
 @program
 def wait_for_a_signal() -> Any:
-    return (yield from free_signal("go"))
+    return (yield from free_wait_for_signal("go"))
 
 
 async def through_a_store(message: Any, file: Path) -> Any:

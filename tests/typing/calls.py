@@ -20,11 +20,11 @@ from effactor import (
     free_log,
     free_now,
     free_random,
-    free_signal,
     free_sleep,
     free_stop,
     free_thread,
     free_uuid,
+    free_wait_for_signal,
     from_result,
     program,
     pure,
@@ -48,11 +48,11 @@ assert_type(free_call(fetch, "http://x"), Program[bytes])
 assert_type(free_call(fetch, url="http://x"), Program[bytes])
 assert_type(free_call(lambda: 1), Program[int])
 
-assert_type(free_signal("paid"), Program[Any])
-assert_type(free_signal("paid", UUID), Program[UUID])
-assert_type(free_signal("paid", list[int]), Program[list[int]])
-assert_type(free_signal("paid", int | None), Program[int | None])
-assert_type(free_signal("paid", Literal["yes", "no"]), Program[Literal["yes", "no"]])
+assert_type(free_wait_for_signal("paid"), Program[Any])
+assert_type(free_wait_for_signal("paid", UUID), Program[UUID])
+assert_type(free_wait_for_signal("paid", list[int]), Program[list[int]])
+assert_type(free_wait_for_signal("paid", int | None), Program[int | None])
+assert_type(free_wait_for_signal("paid", Literal["yes", "no"]), Program[Literal["yes", "no"]])
 assert_type(free_call(dict[str, int]), Program[dict[str, int]])
 assert_type(free_call(fetch, "http://x").refine(OSError), Program[bytes, OSError])
 free_call(price)  # type: ignore[call-overload]  # pyright: ignore[reportCallIssue]

@@ -8,7 +8,7 @@ from typing import Any, Never, assert_type
 from rows import Sql
 from vocabulary import NoStock
 
-from effactor import Do, Program, free_run, free_start, program, pure
+from effactor import Do, Program, free_run_child, free_start, program, pure
 from effactor.coordination import Limit
 from effactor.interpreters import Durable, DurableClient, ProgressEntry
 from effactor.programs import Again, free_cron, free_progress, step_progress
@@ -37,10 +37,10 @@ def nightly() -> Do[Again]:
     return Again(nightly())
 
 
-assert_type(free_run(plain()), Program[int])
-assert_type(free_run(failing(), id="a"), Program[str | None, NoStock, Sql])
-assert_type(free_run(paging(3)), Program[int, NoStock])
-assert_type(free_run(nightly()), Program[Any])
+assert_type(free_run_child(plain()), Program[int])
+assert_type(free_run_child(failing(), id="a"), Program[str | None, NoStock, Sql])
+assert_type(free_run_child(paging(3)), Program[int, NoStock])
+assert_type(free_run_child(nightly()), Program[Any])
 assert_type(free_start(plain()), Program[str])
 assert_type(free_start(failing()), Program[str, Never, Sql])
 assert_type(free_progress({"sent": 1}), Program[None])

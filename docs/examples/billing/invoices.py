@@ -10,11 +10,11 @@ from sqlalchemy.ext.asyncio import AsyncSession
 from effactor import (
     Do,
     Program,
-    free_run,
-    free_signal,
+    free_run_child,
     free_sleep,
     free_start,
     free_thread,
+    free_wait_for_signal,
     gather,
     program,
 )
@@ -87,7 +87,7 @@ def nightly(gateway: Gateway, after: datetime | None = None) -> Do[Again]:
 def bill_day(gateway: Gateway, day: date) -> Do[None]:
     invoices = yield from open_invoices(day)
     # With `exit`, an invoice that fails or is cancelled does not cancel the others.
-    yield from gather([free_run(collect(gateway, each), id=each).exit() for each in invoices])
+    yield from gather([free_run_child(collect(gateway, each), id=each).exit() for each in invoices])
 
 
 @program
@@ -105,7 +105,7 @@ def collect(gateway: Gateway, invoice_id: str) -> Do[None]:
 @program
 def wait_for_outcome(gateway: Gateway, charge: Charge) -> Do[Outcome]:
     """Wait for the webhook, and ask if none comes. Silence is no reason to charge again."""
-    webhook = free_signal(outcome_signal(charge), Outcome).timeout(WEBHOOK_TIMEOUT)
+    webhook = free_wait_for_signal(outcome_signal(charge), Outcome).timeout(WEBHOOK_TIMEOUT)
     question = answered(free_thread(gateway.outcome, charge))
     while True:
         outcome = yield from webhook.or_else(question)

@@ -4,7 +4,7 @@ from sqlalchemy.ext.asyncio import AsyncSession
 
 from chat_agent import Assistant, Decisions, Question, Reply, ToolCall
 from chat_table import Turn, TurnId, sessions
-from effactor import Do, free_signal, program
+from effactor import Do, free_wait_for_signal, program
 from effactor.flow import agent
 from effactor.programs import free_progress, free_uuid
 from effactor.sqlalchemy import transaction
@@ -30,7 +30,7 @@ def ask_user(call: ToolCall) -> Do[bool]:
     approval = str((yield from free_uuid()))
     request = {"id": approval, "tool": call.tool, "args": call.args}
     yield from free_progress({"type": "approval", "data": request})
-    approved = yield from free_signal(approval, bool)
+    approved = yield from free_wait_for_signal(approval, bool)
     yield from free_progress({"type": "decision", "data": {"id": approval, "approved": approved}})
     return approved
 

@@ -2,7 +2,7 @@
 
 from typing_extensions import override
 
-from effactor import Do, free_call, free_signal, program
+from effactor import Do, free_call, free_wait_for_signal, program
 from effactor.programs import step_key
 
 
@@ -29,5 +29,5 @@ class BankWithBug(Bank):
 @program
 def pay(bank: Bank, card: str) -> Do[str]:
     receipt = yield from free_call(bank.charge, card)
-    yield from free_signal("settled")  # the webhook of the bank
+    yield from free_wait_for_signal("settled")  # the webhook of the bank
     return receipt

@@ -12,7 +12,7 @@ own: for unions of classes, registered types, secrets, and floats that are not f
 * `records`: dataclasses, attrs, structs, named tuples, typed dicts, exceptions; unknown keys
 * `pydantic_types`: models, secrets and pydantic's other types
 * `unions`: which member some data is, and when `"$type"` is written
-* `signal_types`: converts the value of a signal to the type that `free_signal` declares
+* `signal_types`: converts the value of a signal to the type that `free_wait_for_signal` declares
 
 Invariants:
 

@@ -1,4 +1,4 @@
-"""`SignalType`: validates and converts a signal's value to the type given to `free_signal`."""
+"""`SignalType`: validates and converts a signal's value to the type that a wait declares."""
 
 from __future__ import annotations
 
@@ -31,8 +31,8 @@ class SignalType:
         """Raise `TypeError` if JSON cannot be converted to this type."""
         self._name = repr(annotation) if isinstance(annotation, str) else format_type(annotation)
         refusal = (
-            "free_signal: type must consist of builtin types, standard values such as datetime, "
-            f"enums, literals and classes with fields, got {self._name}"
+            "free_wait_for_signal: type must consist of builtin types, standard values such as "
+            f"datetime, enums, literals and classes with fields, got {self._name}"
         )
         way_out = "declare the type of its JSON, and convert that in the program"
         try:

@@ -42,7 +42,7 @@ Steps (see `fibers/attempts.py` for how the attempts of a `retry` share a key):
 
 Child runs and limits:
 
-* `run_programs`: what `free_run`, `free_start` and `Limit` do in a run, and on an interrupt
+* `run_programs`: what `free_run_child`, `free_start` and `Limit` do in a run, and on an interrupt
 * `run_steps`: the four steps that an engine performs for them, and their reserved signals
 * `child_ids`: the default id of a child run
 * `own_permits`: notices a run that may be waiting for its own permit

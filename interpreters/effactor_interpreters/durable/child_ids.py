@@ -1,4 +1,4 @@
-"""The ids of the runs that `free_run` and `free_start` start."""
+"""The ids of the runs that `free_run_child` and `free_start` start."""
 
 from __future__ import annotations
 

@@ -231,12 +231,12 @@ class DurableClient:
         start: Program[Any, Any, Any] | None = None,
         connection: object = None,
     ) -> None:
-        """Store a signal for a run. It waits there for its `free_signal`.
+        """Store a signal for a run. It waits there for its `free_wait_for_signal`.
 
         Args:
             id: The run.
-            name: The name that its `free_signal` has.
-            value: The value that `free_signal` returns.
+            name: The name that its `free_wait_for_signal` has.
+            value: The value that `free_wait_for_signal` returns.
             key: The id of the delivery, such as that of a webhook's event. A run gets one signal
                 for each key.
             start: A call of one of the `programs`. It begins a new round if the id has no

@@ -1,6 +1,6 @@
 """The steps for child runs and limits, and what an engine must do for each step.
 
-`run_programs` builds `free_run`, `free_start` and `Limit` from four steps and from reserved
+`run_programs` builds `free_run_child`, `free_start` and `Limit` from four steps and from reserved
 signals, whose names users cannot use. The engine itself performs each `EngineStep`; the `Performer`
 does not know them.
 
@@ -12,10 +12,10 @@ uninterruptible. They must have no effect if the process has lost the run to ano
 code has changed since `check_start` accepted the call. The outcome is `succeeded(values, id)`.
 
 * If the run is not awaited (`free_start`): start an independent run, unless the id exists.
-* If the run is awaited (`free_run`): start a child. If the id exists and this step did not create
-  it, the outcome is `died(values, id_taken_error(id))`. When the child ends, in whatever way and
-  after any number of `Again`s, send the signal `exit_signal(id)` to the parent once. Its body is
-  the child's encoded exit: `Ending.body`, or an encoded `Interrupted()` if the child was
+* If the run is awaited (`free_run_child`): start a child. If the id exists and this step did not
+  create it, the outcome is `died(values, id_taken_error(id))`. When the child ends, in whatever way
+  and after any number of `Again`s, send the signal `exit_signal(id)` to the parent once. Its body
+  is the child's encoded exit: `Ending.body`, or an encoded `Interrupted()` if the child was
   terminated. The signal may arrive before the step's outcome.
 
 `CancelRun`. Store the child's cancellation, unless the child has ended, and do not wait. The
@@ -231,7 +231,7 @@ def _is_entry_of(start: StartRun, entry: JournalEntry, values: Values) -> bool:
 def _encoded_call(
     start: StartRun, programs: Programs, seed: str, trace: dict[str, str] | None
 ) -> ProgramCall:
-    where = "free_run" if start.is_awaited else "free_start"
+    where = "free_run_child" if start.is_awaited else "free_start"
     return programs.call_of(where, start.call, seed, trace, is_cleanup=start.is_cleanup)
 
 
@@ -255,11 +255,11 @@ def run_to_start(step: DurableStep, programs: Programs) -> RunToStart:
 
 
 def id_taken_error(child: str) -> ValueError:
-    """Return the error that `free_run` raises if the id *child* is already taken."""
+    """Return the error that `free_run_child` raises if the id *child* is already taken."""
     return ValueError(
-        f"free_run: a run with the id {quoted(child)} exists; leave out id=, choose a new one, or "
-        "use free_start, which starts a run once for each id; in a workflow that has rounds or "
-        "returns Again, make a new id each time, for example from free_uuid()"
+        f"free_run_child: a run with the id {quoted(child)} exists; leave out id=, choose a new "
+        "one, or use free_start, which starts a run once for each id; in a workflow that has "
+        "rounds or returns Again, make a new id each time, for example from free_uuid()"
     )
 
 

@@ -1,4 +1,4 @@
-"""`SignalValues`: converts a signal to the type that `free_signal` expects, or sets it aside.
+"""`SignalValues`: converts a signal to the type that its wait expects, or sets it aside.
 
 The type is part of the code, and a deployment may change it. So the journal records each decision.
 

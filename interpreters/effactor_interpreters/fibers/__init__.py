@@ -13,7 +13,7 @@ The engine:
 * `effects`: finds the nearest handler of an effect or an operation
 * `coordination`: waits for queues, semaphores, deferreds and signals; an interrupted waiter
 * `limits`: `Limit` in memory, outside of durable runs
-* `in_place`: `free_run`, `Limit` and `free_progress` outside of durable runs
+* `in_place`: `free_run_child`, `Limit` and `free_progress` outside of durable runs
 * `signal_types`: makes the value of a signal fit its declared type
 
 Running without an actor system, and what interpreters implement:

@@ -1,4 +1,4 @@
-"""Make the value of a signal fit the type that `free_signal` declares."""
+"""Make the value of a signal fit the type that `free_wait_for_signal` declares."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ def _signal_type(annotation: Any) -> SignalType:
 
 @lru_cache(maxsize=256)
 def _cached_signal_type(annotation: Any) -> SignalType:
-    import_optional("free_signal with a type", "msgspec", "msgspec", "topics")
+    import_optional("free_wait_for_signal with a type", "msgspec", "msgspec", "topics")
     from effactor.topics._json.signal_types import SignalType
 
     return SignalType(annotation)

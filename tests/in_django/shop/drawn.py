@@ -28,11 +28,11 @@ from effactor import (
     Program,
     fail,
     free_call,
-    free_run,
-    free_signal,
+    free_run_child,
     free_sleep,
     free_start,
     free_thread,
+    free_wait_for_signal,
     gather,
     program,
     pure,
@@ -237,7 +237,7 @@ def in_body(function: Callable[[], object]) -> Program[Any, Any]:
 
 def as_child(lane: str, node: Node, call: Program[Any, Any]) -> Program[Any, Any]:
     # The default id of a child is random, and so would differ between two workers.
-    return free_run(call, id=f"{lane}/child-{node.number}")
+    return free_run_child(call, id=f"{lane}/child-{node.number}")
 
 
 def unlisted(lane: str, node: Node) -> Program[Any, Any]:
@@ -277,10 +277,10 @@ def expiring(endless: Program[Any, Any]) -> Program[Any, Any]:
 
 WAITS: Final[dict[str, Callable[[str, Node], Program[Any, Any]]]] = {
     "sleep": lambda _lane, _node: free_sleep(SHORT),
-    "expired signal": lambda _lane, _node: expiring(free_signal("never")),
+    "expired signal": lambda _lane, _node: expiring(free_wait_for_signal("never")),
     "expired step": lambda _lane, _node: expiring(free_call(hang)),
-    "signal": lambda _lane, node: free_signal(f"go-{node.number}"),
-    "signal in time": lambda _lane, node: free_signal(f"go-{node.number}").timeout(LONG),
+    "signal": lambda _lane, node: free_wait_for_signal(f"go-{node.number}"),
+    "signal in time": lambda _lane, node: free_wait_for_signal(f"go-{node.number}").timeout(LONG),
 }
 TIMERS: Final = frozenset({"sleep", "expired signal", "expired step", "rate"})
 """The kinds that wait for a short time, other than in the backoff of a `retry`."""
@@ -304,7 +304,7 @@ def queued_job(lane: str, node: Node) -> Do[Any, Any]:
 
 @program
 def round_of(lane: str, node: Node) -> Do[Any, Any]:
-    work = yield from free_signal("work")
+    work = yield from free_wait_for_signal("work")
     yield from free_thread(record, lane, f"work {work}")
     return (yield from build(f"{lane}/{work}", node))
 

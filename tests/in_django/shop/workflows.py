@@ -7,7 +7,7 @@ from typing import Any
 from django.db import connection
 from django.db.models import F
 
-from effactor import Do, Program, Timeout, free_call, free_signal, free_thread, program
+from effactor import Do, Program, Timeout, free_call, free_thread, free_wait_for_signal, program
 from effactor.django import atomic
 from shop.models import Order
 
@@ -24,7 +24,7 @@ def pay(order: int, cents: int) -> None:
 def fulfil(order: int) -> Do[str]:
     yield from pay(order, 1)
     try:
-        cents = yield from free_signal("shipped").timeout(3 * DAY)
+        cents = yield from free_wait_for_signal("shipped").timeout(3 * DAY)
     except Timeout:
         yield from pay(order, -1)
         return "refunded"
@@ -34,12 +34,12 @@ def fulfil(order: int) -> Do[str]:
 
 @program
 def echo(values: list[int]) -> Do[list[int]]:
-    return [*values, *(yield from free_signal("value"))]
+    return [*values, *(yield from free_wait_for_signal("value"))]
 
 
 @program
 def top_up(order: int) -> Do[None]:
-    yield from pay(order, (yield from free_signal("cents", int)))
+    yield from pay(order, (yield from free_wait_for_signal("cents", int)))
 
 
 def hold_connection(seconds: float) -> int:

@@ -17,7 +17,7 @@ import pytest
 from effort import seeds
 from waiting import until
 
-from effactor import ActorSystem, Do, free_call, free_run, free_signal, program
+from effactor import ActorSystem, Do, free_call, free_run_child, free_wait_for_signal, program
 from effactor.interpreters import Durable
 from effactor_interpreters.simulation.choices.conditions import Conditions
 from effactor_interpreters.simulation.sandbox.guard import guarded
@@ -37,12 +37,12 @@ _opened: list[Durable] = []
 
 @program
 def receiver() -> Do[Any, Any, Any]:
-    return (yield from free_signal("go"))
+    return (yield from free_wait_for_signal("go"))
 
 
 @program
 def parent(run: str) -> Do[Any, Any, Any]:
-    child = yield from free_run(receiver(), id=run).fork()
+    child = yield from free_run_child(receiver(), id=run).fork()
     answer = yield from free_call(send, "signal", run, "parent")
     yield from child.join()
     return answer

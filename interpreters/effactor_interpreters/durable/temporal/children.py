@@ -41,7 +41,7 @@ class ChildOrder(NamedTuple):
         position: The step's position.
         id: The new run's id.
         call: The new run's program call.
-        is_awaited: True for `free_run`. Otherwise the child may outlive its parent.
+        is_awaited: True for `free_run_child`. Otherwise the child may outlive its parent.
         format: The storage format version with which the child run starts.
     """
 

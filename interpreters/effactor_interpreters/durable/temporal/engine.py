@@ -778,7 +778,7 @@ async def _stored_state(reader: WorkflowReader) -> StoredState:
 
 
 def _awaited_children(reader: WorkflowReader) -> list[str]:
-    """List the ids of the unfinished `free_run` children. Runs from `free_start` are left out."""
+    """List the ids of the unfinished awaited children. Runs from `free_start` are left out."""
     children = reader.description.raw_description.pending_children
     abandon = ParentClosePolicy.PARENT_CLOSE_POLICY_ABANDON
     return sorted(child.workflow_id for child in children if child.parent_close_policy != abandon)

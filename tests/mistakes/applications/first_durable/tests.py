@@ -2,7 +2,7 @@ import asyncio
 
 import pytest
 
-from effactor import Succeeded, free_signal
+from effactor import Succeeded, free_wait_for_signal
 from effactor.interpreters import Durable, dry_run
 from shop import charge, fulfil, refund
 
@@ -26,6 +26,6 @@ async def test_an_order_that_never_ships_is_refunded(sim):
 
 
 def test_the_result_names_the_payment():
-    answers = {charge: "payment-2", free_signal("shipped"): None}
+    answers = {charge: "payment-2", free_wait_for_signal("shipped"): None}
     trace = dry_run(fulfil("order-7"), answers=answers)
     assert trace.outcome == Succeeded("shipped, paid with payment-2")

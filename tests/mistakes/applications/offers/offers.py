@@ -2,7 +2,15 @@
 
 from datetime import UTC, datetime, timedelta
 
-from effactor import free_call, free_now, free_run, free_signal, free_sleep, free_uuid, program
+from effactor import (
+    free_call,
+    free_now,
+    free_run_child,
+    free_sleep,
+    free_uuid,
+    free_wait_for_signal,
+    program,
+)
 from effactor.coordination import Limit
 from effactor.programs import step_key
 
@@ -44,10 +52,10 @@ def offer(customer: str):
     made = yield from free_now()
     code = yield from free_uuid()
     yield from free_call(mail, customer, f"your code is {code}")
-    yield from free_signal("accepted")
+    yield from free_wait_for_signal("accepted")
     now = yield from free_now()
     if now > made + VALID_FOR:
         return "expired"
-    contract = yield from free_run(draw_up(customer))
+    contract = yield from free_run_child(draw_up(customer))
     yield from free_call(mail, customer, f"please sign {contract}")
     return "honoured"
