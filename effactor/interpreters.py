@@ -31,9 +31,13 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.system.actor_system import ActorSystem
     from effactor_interpreters.runtime.system.tracing import trace_messages
     from effactor_interpreters.runtime.virtual.registry import VirtualActorRegistry
-    from effactor_interpreters.simulation.exploration.explore import Failure, Verdict, explore
+    from effactor_interpreters.simulation.exploration.explore import (
+        SimulationFailure,
+        Verdict,
+        explore,
+    )
     from effactor_interpreters.simulation.exploration.replay import replay
-    from effactor_interpreters.simulation.scenario.run import Run, simulate
+    from effactor_interpreters.simulation.scenario.run import SimulatedRun, simulate
     from effactor_interpreters.simulation.scenario.simulation import Simulation
     from effactor_interpreters.simulation.stepping.cancel_anywhere import cancel_anywhere
     from effactor_interpreters.testing.crash_sweep.sweep import crash_sweep
@@ -47,7 +51,6 @@ __all__ = [
     "DeadLetter",
     "Durable",
     "DurableClient",
-    "Failure",
     "Faults",
     "KafkaBroker",
     "MemoryBroker",
@@ -57,10 +60,11 @@ __all__ = [
     "RedisMailbox",
     "RedisRegistryStore",
     "Request",
-    "Run",
     "RunHistory",
     "RunStatus",
+    "SimulatedRun",
     "Simulation",
+    "SimulationFailure",
     "Stepping",
     "Trace",
     "Verdict",
@@ -85,7 +89,6 @@ _LAZY_NAMES = {
     "DeadLetter": "effactor_interpreters.runtime.state.dead_letters",
     "Durable": "effactor_interpreters.durable.interpreter",
     "DurableClient": "effactor_interpreters.durable.client",
-    "Failure": "effactor_interpreters.simulation.exploration.explore",
     "Faults": "effactor.faults._budget",
     "KafkaBroker": "effactor_interpreters.brokers.kafka.broker",
     "MemoryBroker": "effactor_interpreters.brokers.memory",
@@ -94,12 +97,13 @@ _LAZY_NAMES = {
     "RedisMailbox": "effactor_interpreters.redis.mailbox",
     "RedisRegistryStore": "effactor_interpreters.redis.registry_store",
     "Request": "effactor_interpreters.fibers.own_interpreters",
-    "Run": "effactor_interpreters.simulation.scenario.run",
     "RunHistory": "effactor_interpreters.durable.pages.history",
     "CheckedRuns": "effactor_interpreters.durable.checking",
     "ProgressEntry": "effactor_interpreters.durable.engine",
     "RunStatus": "effactor_interpreters.durable.engine",
+    "SimulatedRun": "effactor_interpreters.simulation.scenario.run",
     "Simulation": "effactor_interpreters.simulation.scenario.simulation",
+    "SimulationFailure": "effactor_interpreters.simulation.exploration.explore",
     "Stepping": "effactor_interpreters.fibers.own_interpreters",
     "Trace": "effactor.traces._trace",
     "Verdict": "effactor_interpreters.simulation.exploration.explore",

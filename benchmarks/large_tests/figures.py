@@ -16,7 +16,7 @@ from benchmarks.large_tests.shop import CULPRITS, shop
 from benchmarks.large_tests.styles import STYLES, Scenario
 from benchmarks.large_tests.timed import TIMED_RACES, TIMED_STYLES, TimedRace
 from benchmarks.measuring import Effort, Row
-from effactor.interpreters import Failure, explore
+from effactor.interpreters import SimulationFailure, explore
 
 TOPIC: Final = "large tests"
 
@@ -51,17 +51,17 @@ def named_in(text: str) -> set[int]:
     return {int(index) for index in re.findall(r"order_(\d+)", text)}
 
 
-def names_no_bystander(test: PlantedTest, failure: Failure) -> bool:
+def names_no_bystander(test: PlantedTest, failure: SimulationFailure) -> bool:
     """Tell whether the whole report names no workflow but the culprits."""
     return named_in(failure.explain(200)) <= test.culprits
 
 
-def names_only_culprits(test: PlantedTest, failure: Failure) -> bool:
+def names_only_culprits(test: PlantedTest, failure: SimulationFailure) -> bool:
     """Tell whether the cause names two culprits, and the whole report names no bystander."""
     return len(named_in(failure.race)) > 1 and names_no_bystander(test, failure)
 
 
-def names_every_culprit(test: PlantedTest, failure: Failure) -> bool:
+def names_every_culprit(test: PlantedTest, failure: SimulationFailure) -> bool:
     """Tell whether the cause names each racing workflow, and the timer or task that races too."""
     if isinstance(test.race, TimedRace) and not test.race.is_other_culprit_in(failure.race):
         return False

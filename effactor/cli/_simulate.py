@@ -33,7 +33,7 @@ from effactor_interpreters.simulation.exploration.explore import (
 from effactor_interpreters.simulation.exploration.replay import replay_checked
 from effactor_interpreters.simulation.reports.diagram import sequence
 from effactor_interpreters.simulation.scenario.arguments import as_test
-from effactor_interpreters.simulation.scenario.run import MAX_STEPS, Run
+from effactor_interpreters.simulation.scenario.run import MAX_STEPS, SimulatedRun
 from effactor_interpreters.simulation.strategies import STRATEGIES
 
 _COUNT = click.IntRange(min=1)
@@ -281,7 +281,7 @@ def replay(
     return SUCCESS if run.ok else FAILURE
 
 
-def _replay_report(target: str, run: Run[Any], *, whole_trace: bool) -> list[str]:
+def _replay_report(target: str, run: SimulatedRun[Any], *, whole_trace: bool) -> list[str]:
     error = run.error
     if error is None:
         ending = "no failure"

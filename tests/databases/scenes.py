@@ -12,7 +12,7 @@ from effactor.interpreters import simulate
 if TYPE_CHECKING:
     from collections.abc import AsyncGenerator, Callable, Coroutine
 
-    from effactor.interpreters import Run
+    from effactor.interpreters import SimulatedRun
 
 
 asyncpg: Any = import_module("asyncpg")
@@ -29,7 +29,7 @@ async def connected(url: str) -> AsyncGenerator[Any]:
         await connection.close()
 
 
-def run_once(scenario: Callable[[], Coroutine[Any, Any, Any]], *servers: str) -> Run[Any]:
+def run_once(scenario: Callable[[], Coroutine[Any, Any, Any]], *servers: str) -> SimulatedRun[Any]:
     """Simulate a scenario that must pass."""
     run = simulate(scenario, servers=servers)
     if run.error is not None:
@@ -37,7 +37,7 @@ def run_once(scenario: Callable[[], Coroutine[Any, Any, Any]], *servers: str) ->
     return run
 
 
-def told(run: Run[Any]) -> list[str]:
+def told(run: SimulatedRun[Any]) -> list[str]:
     """List what the trace says of requests and packets."""
     return [str(record.subject) for record in run.trace if record.kind == "io"]
 

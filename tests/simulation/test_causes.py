@@ -14,7 +14,7 @@ from common import Get, Put
 
 from effactor import Actor, ActorRef, Do, free_ask, free_stop, free_tell, handler, program
 from effactor.errors import AskFailed, AskTimeout, EscapedEffect, Livelock
-from effactor.interpreters import Failure, Faults, Simulation, explore
+from effactor.interpreters import Faults, Simulation, SimulationFailure, explore
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -37,7 +37,7 @@ class Counter(Actor[Get | Put]):
         self.puts += 1
 
 
-def failure_of(scenario: Callable[[Simulation], Any], **options: Any) -> Failure:
+def failure_of(scenario: Callable[[Simulation], Any], **options: Any) -> SimulationFailure:
     failure = explore(scenario, **options).failure
     assert failure is not None
     return failure

@@ -25,7 +25,7 @@ from effactor import (
     program,
 )
 from effactor.errors import AskFailed, AskTimeout, Deadlock, Violation
-from effactor.interpreters import Failure, Faults, Simulation, explore
+from effactor.interpreters import Faults, Simulation, SimulationFailure, explore
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -44,14 +44,14 @@ def lost_update(sim: Simulation) -> None:
     assert sim.actor(counter).n == 2, f"counted {sim.actor(counter).n}"
 
 
-def failure_of(scenario: Callable[[Simulation], Any], **options: Any) -> Failure:
+def failure_of(scenario: Callable[[Simulation], Any], **options: Any) -> SimulationFailure:
     failure = explore(scenario, **options).failure
     assert failure is not None
     return failure
 
 
 @pytest.fixture(scope="module")
-def lost() -> Failure:
+def lost() -> SimulationFailure:
     """Search once for all tests that only read the failure."""
     return failure_of(lost_update)
 
@@ -59,13 +59,13 @@ def lost() -> Failure:
 # ------------------------------------------------------------------ the slice
 
 
-def paths(failure: Failure) -> set[str]:
+def paths(failure: SimulationFailure) -> set[str]:
     kept = set(failure.relevant)
     return {p for r in failure.trace if r.step in kept for p in (r.source, r.target)}
 
 
 @pytest.mark.search
-def test_only_what_the_failure_depends_on_is_told(lost: Failure) -> None:
+def test_only_what_the_failure_depends_on_is_told(lost: SimulationFailure) -> None:
     counted = sorted({r.source for r in lost.trace if r.target == "/counter"})
     assert paths(lost) == {"/counter", *counted}
     text = lost.explain()
@@ -174,7 +174,7 @@ def test_the_slice_of_a_deadlock_is_that_of_who_waits() -> None:
 
 
 @pytest.mark.search
-def test_the_nearest_passing_run_is_told(lost: Failure) -> None:
+def test_the_nearest_passing_run_is_told(lost: SimulationFailure) -> None:
     first, later = lost.passing
     assert first == "if counter receives Set(1) from add_one#1 before Get() from add_one#3"
     assert re.fullmatch(r"then counter replies 1 to add_one#\d, not 0", later)
@@ -295,7 +295,7 @@ def test_a_story_fits_one_screen() -> None:
 # ------------------------------------------------------------------ the picture
 
 
-def rows(failure: Failure) -> list[str]:
+def rows(failure: SimulationFailure) -> list[str]:
     """Return the lines of the picture, without its columns."""
     lines = failure.explain().splitlines()
     end = next(i for i, line in enumerate(lines) if line.startswith("    x"))
@@ -319,7 +319,7 @@ class Monitor(Actor[Get]):
         return 0
 
 
-def failure_among_heartbeats(workflows: int) -> Failure:
+def failure_among_heartbeats(workflows: int) -> SimulationFailure:
     """Let each workflow add one, while a monitor waits to see 2."""
 
     def scenario(sim: Simulation) -> None:
@@ -545,7 +545,7 @@ def hostile(sim: Simulation) -> None:
 
 
 @pytest.mark.search
-def test_drawings_are_written_to_files(lost: Failure, tmp_path: Path) -> None:
+def test_drawings_are_written_to_files(lost: SimulationFailure, tmp_path: Path) -> None:
     source = lost.diagram()
     assert source.startswith("sequenceDiagram")
     assert source.count(": cause") == 3
@@ -558,7 +558,7 @@ def test_drawings_are_written_to_files(lost: Failure, tmp_path: Path) -> None:
 
 
 @pytest.mark.search
-def test_a_diagram_shows_hostile_text_as_text(lost: Failure) -> None:
+def test_a_diagram_shows_hostile_text_as_text(lost: SimulationFailure) -> None:
     source = failure_of(hostile).diagram()
     assert "<" not in source
     assert "script" in source

@@ -24,7 +24,7 @@ from effactor_interpreters.simulation.reports.story import _late_message, story_
 if TYPE_CHECKING:
     from pathlib import Path
 
-    from effactor.interpreters import Failure, Simulation
+    from effactor.interpreters import Simulation, SimulationFailure
 
 pytestmark = pytest.mark.search
 
@@ -39,13 +39,13 @@ def ask(sender: str, message: str, *, writes: bool) -> DiagramStep:
 
 
 @pytest.fixture(scope="module")
-def sold_twice() -> Failure:
+def sold_twice() -> SimulationFailure:
     """Search once for all tests that only read the failure."""
     return failure_of(two_buyers)
 
 
 def test_a_difference_between_two_runs_is_no_cause_without_an_experiment(
-    sold_twice: Failure,
+    sold_twice: SimulationFailure,
 ) -> None:
     take = ask("ada", "take", writes=True)
     look = ask("bob", "look", writes=False)
@@ -55,7 +55,7 @@ def test_a_difference_between_two_runs_is_no_cause_without_an_experiment(
     assert story_of(untried, index_steps([look, timer]), index_steps([look])) is None
 
 
-def test_a_run_that_fails_is_not_drawn_as_the_passing_one(sold_twice: Failure) -> None:
+def test_a_run_that_fails_is_not_drawn_as_the_passing_one(sold_twice: SimulationFailure) -> None:
     assert "✓ passes" not in replace(sold_twice, passing_token=sold_twice.token).html()
 
 
@@ -189,6 +189,6 @@ def test_the_page_says_if_the_run_that_it_draws_has_not_failed() -> None:
     assert "came between" not in page
 
 
-def test_the_key_explains_only_what_is_drawn(sold_twice: Failure, tmp_path: Path) -> None:
+def test_the_key_explains_only_what_is_drawn(sold_twice: SimulationFailure, tmp_path: Path) -> None:
     assert "Marked" in sold_twice.html()
     assert "Marked" not in two_payments(tmp_path / "wallet.db").html()

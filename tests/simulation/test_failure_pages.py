@@ -14,7 +14,7 @@ from failure_kinds import KINDS, failure_of, two_orders
 
 from effactor import Actor, ActorRef, Do, Message, free_ask, free_sleep, free_tell, handler, program
 from effactor.errors import AskFailed
-from effactor.interpreters import Failure, Simulation, cancel_anywhere, simulate
+from effactor.interpreters import Simulation, SimulationFailure, cancel_anywhere, simulate
 from effactor_interpreters.simulation.choices.servers import NO_SERVERS
 from effactor_interpreters.simulation.exploration.watching import observe
 
@@ -67,14 +67,14 @@ def oversold(sim: Simulation) -> None:
 
 
 @pytest.fixture(scope="module")
-def sold_twice() -> Failure:
+def sold_twice() -> SimulationFailure:
     """Search once for all tests that only read the failure."""
     return failure_of(oversold)
 
 
 @pytest.mark.search
 def test_the_page_says_how_to_replay_a_scenario_that_the_command_line_finds(
-    sold_twice: Failure,
+    sold_twice: SimulationFailure,
 ) -> None:
     assert f">effactor replay {__name__}:oversold {sold_twice.token}</pre>" in sold_twice.html()
     failure = failure_of(partial(oversold))
@@ -100,7 +100,7 @@ class Page(HTMLParser):
 
 
 @cache
-def failure_of_orders() -> Failure:
+def failure_of_orders() -> SimulationFailure:
     """Search once for two tests, because durable runs are slow to explore."""
     return failure_of(two_orders)
 
@@ -218,7 +218,7 @@ def test_the_name_of_a_program_does_not_make_its_timeout_that_of_a_durable_run()
 
 
 @pytest.mark.search
-def test_only_what_a_step_has_changed_is_shown(sold_twice: Failure) -> None:
+def test_only_what_a_step_has_changed_is_shown(sold_twice: SimulationFailure) -> None:
     page = sold_twice.html()
     runs = text_between(page, "<form", "</form>")
     assert "stock 0 → -1" in runs
@@ -373,7 +373,7 @@ def test_fields_that_are_no_part_of_the_repr_are_no_part_of_the_state() -> None:
 
 
 @pytest.mark.search
-def test_what_is_redacted_stands_nowhere_on_the_page(sold_twice: Failure) -> None:
+def test_what_is_redacted_stands_nowhere_on_the_page(sold_twice: SimulationFailure) -> None:
     assert "4111" in sold_twice.html()
 
     def without_cards(text: str) -> str:
@@ -398,7 +398,7 @@ def test_a_text_is_redacted_before_it_is_shortened() -> None:
 
 
 @pytest.mark.search
-def test_what_cannot_redact_is_refused(sold_twice: Failure) -> None:
+def test_what_cannot_redact_is_refused(sold_twice: SimulationFailure) -> None:
     with pytest.raises(ValueError, match=r"redact must be a regular expression, got '\('"):
         sold_twice.html(redact="(")
     with pytest.raises(
@@ -408,7 +408,7 @@ def test_what_cannot_redact_is_refused(sold_twice: Failure) -> None:
 
 
 @pytest.mark.search
-def test_hostile_text_is_text(sold_twice: Failure) -> None:
+def test_hostile_text_is_text(sold_twice: SimulationFailure) -> None:
     failure = replace(sold_twice, scenario="<script>alert(4)</script>")
     source = failure.html()
     page = Page(source)

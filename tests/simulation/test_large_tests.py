@@ -24,7 +24,7 @@ from benchmarks.large_tests.planted import RACES, plant
 from benchmarks.large_tests.styles import STYLES
 from benchmarks.large_tests.timed import TIMED_RACES, TIMED_STYLES
 from effactor import Do, gather, program
-from effactor.interpreters import Durable, Failure, Simulation, explore, replay
+from effactor.interpreters import Durable, Simulation, SimulationFailure, explore, replay
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -34,7 +34,7 @@ pytestmark = pytest.mark.search
 RACE_BY_NAME = {race.name: race for race in RACES}
 
 
-def failure_of(scenario: Callable[..., Any], **options: Any) -> Failure:
+def failure_of(scenario: Callable[..., Any], **options: Any) -> SimulationFailure:
     failure = explore(scenario, 500, **options).failure
     assert failure is not None
     return failure

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from effactor import Actor, free_ask, free_sleep, traverse
-from effactor.interpreters import Failure, Simulation, explore
+from effactor.interpreters import Simulation, SimulationFailure, explore
 
 
 class Seats(Actor[str]):
@@ -19,7 +19,7 @@ class Seats(Actor[str]):
         self.left -= 1
 
 
-def booking(names: list[str], pause: float = 0) -> Failure:
+def booking(names: list[str], pause: float = 0) -> SimulationFailure:
     def scenario(sim: Simulation) -> None:
         seats = sim.spawn(Seats, "seats")
         book = free_ask(seats, "take")

@@ -23,7 +23,7 @@ from effactor_interpreters.simulation.scenario.run import MAX_STEPS, Setup
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
-    from effactor.interpreters import Run, Simulation
+    from effactor.interpreters import SimulatedRun, Simulation
     from effactor_interpreters.simulation.choices.script import Chooser
     from effactor_interpreters.simulation.events.events import SimulatedEvent
 
@@ -58,7 +58,7 @@ def pollers_first(sim: Simulation) -> None:
 
 def run_with(
     chooser: Chooser, scenario: Callable[[Simulation], object], max_steps: int = MAX_STEPS
-) -> Run[Any]:
+) -> SimulatedRun[Any]:
     with guarded():
         return Setup(scenario, 0, max_steps, Conditions()).run(chooser)
 

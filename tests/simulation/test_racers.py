@@ -14,7 +14,7 @@ import pytest
 from hypothesis import Phase, given, settings
 
 from effactor import Actor, ActorRef, Do, free_ask, free_tell, program
-from effactor.interpreters import Failure, Simulation, explore, replay
+from effactor.interpreters import Simulation, SimulationFailure, explore, replay
 from effactor.testing import World, worlds
 from effactor_interpreters.simulation.choices.token import decode
 from effactor_interpreters.simulation.exploration import trials
@@ -85,7 +85,7 @@ TWO_BUYERS = shop([BROWSE, buy(), BROWSE, buy(), BROWSE], is_oversold)
 LOST_RACE = r"'count' from buy#\d came between 'count' and 'take' from buy#\d"
 
 
-def failure_of(scenario: Any, **options: Any) -> Failure:
+def failure_of(scenario: Any, **options: Any) -> SimulationFailure:
     failure = explore(scenario, 500, **options).failure
     assert failure is not None
     return failure

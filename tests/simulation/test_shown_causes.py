@@ -22,7 +22,7 @@ from effactor import (
     virtual,
 )
 from effactor.errors import AskTimeout
-from effactor.interpreters import Failure, Simulation, explore, replay
+from effactor.interpreters import Simulation, SimulationFailure, explore, replay
 from effactor.streams import stream_of
 from effactor_interpreters.fibers.timer_labels import run_timer_label
 from effactor_interpreters.simulation.events.timers import describe_firing
@@ -73,13 +73,13 @@ def among_visitors(
     return test
 
 
-def failure_of(scenario: Any, seed: int = 0) -> Failure:
+def failure_of(scenario: Any, seed: int = 0) -> SimulationFailure:
     failure = explore(scenario, 300, seed).failure
     assert failure is not None
     return failure
 
 
-def assert_names_no_visitor(failure: Failure) -> None:
+def assert_names_no_visitor(failure: SimulationFailure) -> None:
     for report in (
         failure.explain(200),
         failure.diagram(),

@@ -21,14 +21,14 @@ from effactor import (
     recurs,
     virtual,
 )
-from effactor.interpreters import Durable, Failure, Simulation, crash_sweep, explore
+from effactor.interpreters import Durable, Simulation, SimulationFailure, crash_sweep, explore
 
 if TYPE_CHECKING:
     from collections.abc import Callable
     from pathlib import Path
 
 
-def failure_of(scenario: Any, **options: Any) -> Failure:
+def failure_of(scenario: Any, **options: Any) -> SimulationFailure:
     failure = explore(scenario, **options).failure
     assert failure is not None
     return failure
@@ -84,7 +84,7 @@ async def two_visitors() -> None:
     assert len(loads) == 1, "loaded twice"
 
 
-def two_payments(file: Path) -> Failure:
+def two_payments(file: Path) -> SimulationFailure:
     async def reset() -> None:
         async with aiosqlite.connect(file) as db:
             await db.execute("CREATE TABLE IF NOT EXISTS wallet (balance)")
@@ -183,7 +183,7 @@ def pay_order(cents: int) -> Do[None]:
     yield from free_call(charge, cents)
 
 
-def swept_payment() -> Failure:
+def swept_payment() -> SimulationFailure:
     def charged_once() -> None:
         assert len(charges) <= 1, f"the customer was charged {charges} cents"
 
@@ -192,7 +192,7 @@ def swept_payment() -> Failure:
     return failure
 
 
-KINDS: dict[str, Callable[[Path], Failure]] = {
+KINDS: dict[str, Callable[[Path], SimulationFailure]] = {
     "actors": lambda _: failure_of(two_buyers),
     "asyncio": lambda _: failure_of(two_visitors),
     "statements": lambda folder: two_payments(folder / "wallet.db"),

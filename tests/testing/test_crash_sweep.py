@@ -38,7 +38,7 @@ from effactor import (
 )
 from effactor.actors._ref import Tell
 from effactor.errors import BadToken, Deadlock, Livelock, RunStuck
-from effactor.interpreters import Failure, Verdict, crash_sweep
+from effactor.interpreters import SimulationFailure, Verdict, crash_sweep
 from effactor.programs import Again, FailedWith, step_key
 from effactor.schedules import recurs
 from effactor_interpreters.durable.performer import Performer
@@ -107,7 +107,7 @@ def charged_once(body: Callable[[Provider], Any], **more: Any) -> Verdict:
     )
 
 
-def failure_of(verdict: Verdict) -> Failure:
+def failure_of(verdict: Verdict) -> SimulationFailure:
     assert not verdict
     assert verdict.failure is not None
     return verdict.failure

@@ -26,7 +26,7 @@ from effactor import (
 )
 from effactor.coordination import Limit
 from effactor.errors import BadToken, RunStuck
-from effactor.interpreters import Durable, Failure, Verdict, crash_sweep
+from effactor.interpreters import Durable, SimulationFailure, Verdict, crash_sweep
 from effactor.programs import Again, step_key
 
 if TYPE_CHECKING:
@@ -39,7 +39,7 @@ pytestmark = pytest.mark.search
 outside: dict[str, Any] = {}
 
 
-def failure_of(verdict: Verdict) -> Failure:
+def failure_of(verdict: Verdict) -> SimulationFailure:
     assert verdict.failure is not None, str(verdict)
     return verdict.failure
 

@@ -21,10 +21,10 @@ VERDICT = explore(never_many, schedules=10)
     ("value", "words"),
     [
         pytest.param(dry_run(PROGRAM, answers={"<tea>": 3}), "<tea>", id="Trace"),
-        pytest.param(simulate(never_many), "Run", id="Run"),
+        pytest.param(simulate(never_many), "SimulatedRun", id="SimulatedRun"),
         pytest.param(pure(len), "len", id="Flow"),
         pytest.param(VERDICT, "Violation", id="Verdict"),
-        pytest.param(VERDICT.failure, "Violation", id="Failure"),
+        pytest.param(VERDICT.failure, "Violation", id="SimulationFailure"),
     ],
 )
 def test_a_notebook_shows_a_value_without_a_network(value: Any, words: str) -> None:

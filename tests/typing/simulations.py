@@ -9,7 +9,7 @@ from typing import Any, assert_type
 from vocabulary import Counter, Get, Inc, Reserve, counter, shop
 
 from effactor import ActorRef, Effect, Program, free_ask, perform, pure
-from effactor.interpreters import Run, Simulation, Verdict, explore, replay, simulate
+from effactor.interpreters import SimulatedRun, Simulation, Verdict, explore, replay, simulate
 
 
 class Draw(Effect[int]):
@@ -51,20 +51,20 @@ def silent(sim: Simulation) -> None:
     sim.always(lambda: True)
 
 
-assert_type(simulate(count), Run[int])
-assert_type(simulate(pure("a"), seed=1, max_delay=math.inf), Run[str])
-assert_type(simulate(scenario), Run[int])
-assert_type(simulate(in_steps, 2), Run[str])
-assert_type(simulate(silent), Run[None])
-assert_type(simulate(without_actors), Run[str])
-assert_type(simulate(partial(loads, rows=3)), Run[int])
+assert_type(simulate(count), SimulatedRun[int])
+assert_type(simulate(pure("a"), seed=1, max_delay=math.inf), SimulatedRun[str])
+assert_type(simulate(scenario), SimulatedRun[int])
+assert_type(simulate(in_steps, 2), SimulatedRun[str])
+assert_type(simulate(silent), SimulatedRun[None])
+assert_type(simulate(without_actors), SimulatedRun[str])
+assert_type(simulate(partial(loads, rows=3)), SimulatedRun[int])
 assert_type(simulate(scenario).value, int | None)
-assert_type(simulate(lambda sim: sim.run(count)), Run[int])
+assert_type(simulate(lambda sim: sim.run(count)), SimulatedRun[int])
 
-assert_type(replay(count, "ef6:"), Run[int])
-assert_type(replay(scenario, "ef6:"), Run[int])
-assert_type(replay(in_steps, "ef6:"), Run[str])
-assert_type(replay(without_actors, "ef6:"), Run[str])
+assert_type(replay(count, "ef6:"), SimulatedRun[int])
+assert_type(replay(scenario, "ef6:"), SimulatedRun[int])
+assert_type(replay(in_steps, "ef6:"), SimulatedRun[str])
+assert_type(replay(without_actors, "ef6:"), SimulatedRun[str])
 
 assert_type(explore(count), Verdict)
 assert_type(explore(scenario, schedules=10, max_delay=0), Verdict)
@@ -81,4 +81,4 @@ def unfinished(sim: Simulation) -> Program[int]:
 
 
 # A scenario runs its programs itself; the one it returns is only a value.
-assert_type(simulate(unfinished), Run[Program[int]])
+assert_type(simulate(unfinished), SimulatedRun[Program[int]])

@@ -53,7 +53,7 @@ from effactor_interpreters.simulation.scenario.arguments import (
     check_count,
     scenario_name,
 )
-from effactor_interpreters.simulation.scenario.run import MAX_STEPS, Run, Scenario
+from effactor_interpreters.simulation.scenario.run import MAX_STEPS, Scenario, SimulatedRun
 from effactor_interpreters.simulation.scenario.simulation import Simulation
 from effactor_interpreters.simulation.strategies.pos import Priorities
 from effactor_interpreters.testing.session_summary import record_hits
@@ -238,7 +238,7 @@ class World:
     def _trials(self, scenario: Any, seed: int = 0) -> Trials:
         return Trials(scenario, seed, self._settings.max_steps, self._settings.conditions)
 
-    def _replay(self, scenario: Any) -> Run[Any]:
+    def _replay(self, scenario: Any) -> SimulatedRun[Any]:
         context = _build_context()
         if context is not self._context:
             # Hypothesis has started a new execution of the example, so replay the given tokens from
@@ -250,7 +250,7 @@ class World:
             return replay_checked(scenario, token, "strict", MAX_STEPS, NO_SERVERS, is_warm=False)
         return self._trials(scenario).in_default_order()
 
-    def _search(self, scenario: Any, numbers: Numbers) -> Run[Any]:
+    def _search(self, scenario: Any, numbers: Numbers) -> SimulatedRun[Any]:
         trials = self._trials(scenario, numbers.below(_SEEDS))
         with guarded():
             first = trials.run_once(chooser_of(self._settings.strategy, numbers), 0)
@@ -265,7 +265,7 @@ class World:
         report_warnings(found.warnings, found.warnings.refuted)
         return first if found.failing is None else found.failing
 
-    def _failure_report(self, scenario: Any, run: Run[Any]) -> str:
+    def _failure_report(self, scenario: Any, run: SimulatedRun[Any]) -> str:
         # When replaying a token, skip the analysis that reruns the scenario. The user may be in a
         # debugger, and expects a single run.
         if self._settings.source is None:

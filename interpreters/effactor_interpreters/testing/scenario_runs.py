@@ -26,7 +26,7 @@ from effactor_interpreters.simulation.choices.servers import real_servers
 from effactor_interpreters.simulation.choices.token import Recording, decode, is_of_later_release
 from effactor_interpreters.simulation.errors import BadToken, NonDeterminism, Violation
 from effactor_interpreters.simulation.exploration.explore import (
-    Failure,
+    SimulationFailure,
     explore,
     failure_of,
     failure_with_racers,
@@ -52,7 +52,7 @@ if TYPE_CHECKING:
     from collections.abc import Generator, Iterator
 
     from effactor_interpreters.simulation.exploration.explore import Verdict
-    from effactor_interpreters.simulation.scenario.run import Run
+    from effactor_interpreters.simulation.scenario.run import SimulatedRun
     from effactor_interpreters.testing.server_options import ServerOptions
     from effactor_interpreters.testing.shared_loops import SharedLoopWatch
 
@@ -88,7 +88,7 @@ class ItemSearch:
         self._limit = TimeLimit(item)
         # The first failure that the search has found. We keep it in an attribute, so that we can
         # still report it if the time limit interrupts the search afterwards.
-        self._failure: Failure | None = None
+        self._failure: SimulationFailure | None = None
         self._page: Path | None = None
         # Whether the test has already run once. If so, a replay skips its warm-up run, which would
         # print the test's output twice.
@@ -145,7 +145,7 @@ class ItemSearch:
             self._refuse_shared_loop(failure)
             self._failure = failure
 
-    def _use_of_shared_loop(self, failure: Failure) -> str:
+    def _use_of_shared_loop(self, failure: SimulationFailure) -> str:
         """Describe how the test used a shared fixture's real event loop; "" if it did not."""
         if self._watch.use or not self._watch.fixtures:
             return self._watch.use
@@ -154,7 +154,7 @@ class ItemSearch:
             return "it waits for a task or a future"
         return ""
 
-    def _refuse_shared_loop(self, failure: Failure) -> None:
+    def _refuse_shared_loop(self, failure: SimulationFailure) -> None:
         """Fail with an explanation if the test used the real event loop of a shared fixture.
 
         In that case the schedule is not at fault, so no replay token is reported.
@@ -195,7 +195,9 @@ class ItemSearch:
             f"{self._settings['schedules']:,} schedules"
         )
 
-    def _replay(self, token: str, mode: Literal["strict", "guided"] = "strict") -> Run[Any]:
+    def _replay(
+        self, token: str, mode: Literal["strict", "guided"] = "strict"
+    ) -> SimulatedRun[Any]:
         scenario = as_test("replay", self._scenario)
         check_count("replay", "max_steps", self._steps)
         servers = real_servers("replay", self._servers.urls, self._servers.reset)
@@ -204,7 +206,7 @@ class ItemSearch:
         self._limit.check()
         return run
 
-    def _allowed_trials(self, run: Run[Any]) -> Trials:
+    def _allowed_trials(self, run: SimulatedRun[Any]) -> Trials:
         """Return a `Trials` object for repeating *run* with the test's `order` and `max_delay`.
 
         *run* itself used the `order` and `max_delay` of a saved replay token. Those settings might
@@ -225,7 +227,7 @@ class ItemSearch:
             )
             return []
 
-    def _explore(self) -> Failure | None:
+    def _explore(self) -> SimulationFailure | None:
         __tracebackhide__ = True
         arguments = dict(self._settings)
         is_limited = _exceeds(arguments.get("budget"), self._limit.budget)
@@ -262,7 +264,7 @@ class ItemSearch:
             self._note_limit(verdict.runs)
         return self._failure_in(verdict)
 
-    def _failure_in(self, verdict: Verdict) -> Failure | None:
+    def _failure_in(self, verdict: Verdict) -> SimulationFailure | None:
         """Return the verdict's failure, if any. Note untested faults for the session summary."""
         item = self._item
         finding = self._finding
@@ -284,7 +286,7 @@ class ItemSearch:
         finding.out_of_reach = dict(verdict.out_of_reach)
         return None
 
-    def _replay_saved(self, entry: SavedToken) -> Failure | None:
+    def _replay_saved(self, entry: SavedToken) -> SimulationFailure | None:
         """Replay a saved token, and return the failure if the test still fails.
 
         Otherwise, add a note to the summary that says whether the token now passes or is outdated.
@@ -334,7 +336,7 @@ class ItemSearch:
         else:
             self._page = path
 
-    def _fail_again(self, failure: Failure) -> BaseException | None:
+    def _fail_again(self, failure: SimulationFailure) -> BaseException | None:
         """Rerun the failing schedule without suppressing output, so that pytest can show it.
 
         Return the new run's exception, or None if the run did not fail in the same way.
@@ -352,7 +354,7 @@ class ItemSearch:
         )
         return None
 
-    def _raise(self, failure: Failure, error: BaseException) -> NoReturn:
+    def _raise(self, failure: SimulationFailure, error: BaseException) -> NoReturn:
         __tracebackhide__ = True
         if _is_finding(error):
             self._finding.story = _failure_report(self._item, failure, self._page)
@@ -451,13 +453,13 @@ def _name_of_page(item: pytest.Function) -> str:
     return f"{name}-{crc32(item.nodeid.encode(errors='replace')):08x}.html"
 
 
-def _command(item: pytest.Function, failure: Failure) -> str:
+def _command(item: pytest.Function, failure: SimulationFailure) -> str:
     path = os.path.relpath(item.path, item.config.invocation_params.dir)
     test = shlex.quote(f"{path}::{name_of(item)}")
     return f"pytest {test} --effactor-replay={failure.token}"
 
 
-def _failure_report(item: pytest.Function, failure: Failure, page: Path | None) -> str:
+def _failure_report(item: pytest.Function, failure: SimulationFailure, page: Path | None) -> str:
     """Format the failure report, ending with the pytest command that replays the failure."""
     command = f"  replay:  {_command(item, failure)}"
     if page is not None:

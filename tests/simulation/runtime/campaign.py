@@ -30,7 +30,7 @@ from simulation.runtime import (
 )
 from simulation.runtime.play import Play
 
-from effactor.interpreters import Failure, Simulation, explore
+from effactor.interpreters import Simulation, SimulationFailure, explore
 
 Scenario = Callable[[Play], Coroutine[Any, Any, None]]
 
@@ -72,7 +72,7 @@ class Report:
     scenario: str
     schedules: int = 0
     distinct: int = 0
-    failure: Failure | None = None
+    failure: SimulationFailure | None = None
     seen: Counter[str] = field(default_factory=Counter[str])
 
     def explain(self) -> str:

@@ -1,6 +1,7 @@
 """Run a scenario many times: under new schedules, or again from a token.
 
-* `explore`: `explore`, its defaults, `Verdict` and `Failure`; the share of runs that are audited
+* `explore`: `explore`, its defaults, `Verdict` and `SimulationFailure`; the share of runs that are
+  audited
 * `search_loop`: proposes and runs schedules until one fails, or the budget is used up
 * `trials`: runs or repeats one schedule; the warm-up; turns the garbage collector off
 * `audit`: runs a schedule twice to find nondeterminism, and guesses its cause

@@ -18,7 +18,11 @@ from effactor._internal.canonical import canonical
 from effactor.programs._names import format_value
 from effactor.traces._record import TraceRecord, describe_record
 from effactor_interpreters.simulation.errors import NonDeterminism
-from effactor_interpreters.simulation.scenario.run import Run, repeatable_end, repeatable_trace
+from effactor_interpreters.simulation.scenario.run import (
+    SimulatedRun,
+    repeatable_end,
+    repeatable_trace,
+)
 from effactor_interpreters.simulation.servers.connections import LEFTOVER_STATE
 
 if TYPE_CHECKING:
@@ -60,7 +64,9 @@ _MINUTE: Final = 60
 """How close a number must be to a monotonic clock, in seconds, to count as a reading of it."""
 
 
-def difference(first: Run[Any], again: Callable[[], Run[Any]]) -> NonDeterminism | None:
+def difference(
+    first: SimulatedRun[Any], again: Callable[[], SimulatedRun[Any]]
+) -> NonDeterminism | None:
     """Run a schedule again, and return an error for the first difference, or None.
 
     If only the second run fails, its exception becomes the error's `__cause__`.
@@ -76,7 +82,7 @@ def difference(first: Run[Any], again: Callable[[], Run[Any]]) -> NonDeterminism
     return found
 
 
-def _is_server_choice(first: Run[Any], second: Run[Any]) -> bool:
+def _is_server_choice(first: SimulatedRun[Any], second: SimulatedRun[Any]) -> bool:
     """Return whether a real server's own nondeterminism explains why two runs differ.
 
     That is the case if neither run failed, and the runs are identical up to the point where the
@@ -93,7 +99,7 @@ def _is_server_choice(first: Run[Any], second: Run[Any]) -> bool:
     return one == two
 
 
-def _difference(first: Run[Any], second: Run[Any]) -> NonDeterminism | None:
+def _difference(first: SimulatedRun[Any], second: SimulatedRun[Any]) -> NonDeterminism | None:
     one = first.recorded.trace.records
     two = second.recorded.trace.records
     for index, (a, b) in enumerate(zip_longest(_texts(first), _texts(second))):
@@ -118,7 +124,7 @@ def _difference(first: Run[Any], second: Run[Any]) -> NonDeterminism | None:
     return None
 
 
-def contradiction(failing: Run[Any]) -> NonDeterminism:
+def contradiction(failing: SimulatedRun[Any]) -> NonDeterminism:
     """Return the error for a schedule that passed earlier but fails now.
 
     The error gets the traceback of the failing run's exception.
@@ -132,7 +138,7 @@ def contradiction(failing: Run[Any]) -> NonDeterminism:
     return found.with_traceback(None if error is None else error.__traceback__)
 
 
-def _texts(run: Run[Any]) -> list[tuple[Any, ...]]:
+def _texts(run: SimulatedRun[Any]) -> list[tuple[Any, ...]]:
     return [_text(record) for record in repeatable_trace(run)]
 
 

@@ -25,7 +25,7 @@ from effactor_interpreters.simulation.shrinking.shrink import same_finding
 
 if TYPE_CHECKING:
     from effactor_interpreters.simulation.exploration.trials import ReducedRun, Trials
-    from effactor_interpreters.simulation.scenario.run import Run
+    from effactor_interpreters.simulation.scenario.run import SimulatedRun
 
 _RETRY_SCHEDULES: Final = 200
 """How many schedules we try in order to reproduce a failure under stricter conditions, such as
@@ -42,7 +42,7 @@ class _Candidate(NamedTuple):
 
 
 def reduce_failure(
-    trials: Trials, found: SearchOutcome, failing: Run[Any], deadline: float | None
+    trials: Trials, found: SearchOutcome, failing: SimulatedRun[Any], deadline: float | None
 ) -> ReducedRun:
     """Shrink and explain the failure of a search."""
     best = _Candidate(trials, found.draw, trials.shrink_failure(failing, found.draw, deadline))

@@ -1,8 +1,8 @@
 """`replay`: run a scenario again from its token, even if the program has changed.
 
 A guided replay makes one run, and applies each deviation and fault wherever its recorded events
-occur again. It does not guess: `Run.misaligned` counts the deviations and faults that could not be
-applied.
+occur again. It does not guess: `SimulatedRun.misaligned` counts the deviations and faults that
+could not be applied.
 
 Rejected: searching for the most similar positions. A new exploration finds the failure too.
 """
@@ -34,9 +34,9 @@ from effactor_interpreters.simulation.scenario.arguments import (
 )
 from effactor_interpreters.simulation.scenario.run import (
     MAX_STEPS,
-    Run,
     Scenario,
     Setup,
+    SimulatedRun,
     warn_unless_read,
 )
 from effactor_interpreters.simulation.scenario.simulation import Simulation
@@ -51,7 +51,7 @@ def replay(
     max_steps: int = MAX_STEPS,
     servers: Sequence[str] = (),
     reset: Callable[[], object] | None = None,
-) -> Run[A]: ...
+) -> SimulatedRun[A]: ...
 @overload
 def replay(
     scenario: Callable[[], Coroutine[Any, Any, A]],
@@ -61,7 +61,7 @@ def replay(
     max_steps: int = MAX_STEPS,
     servers: Sequence[str] = (),
     reset: Callable[[], object] | None = None,
-) -> Run[A]: ...
+) -> SimulatedRun[A]: ...
 @overload
 def replay(
     scenario: Callable[[Simulation], A],
@@ -71,7 +71,7 @@ def replay(
     max_steps: int = MAX_STEPS,
     servers: Sequence[str] = (),
     reset: Callable[[], object] | None = None,
-) -> Run[A]: ...
+) -> SimulatedRun[A]: ...
 @overload
 def replay(
     scenario: Callable[[], A],
@@ -81,7 +81,7 @@ def replay(
     max_steps: int = MAX_STEPS,
     servers: Sequence[str] = (),
     reset: Callable[[], object] | None = None,
-) -> Run[A]: ...
+) -> SimulatedRun[A]: ...
 def replay(
     scenario: Program[Any, Any] | Scenario,
     token: str,
@@ -90,18 +90,18 @@ def replay(
     max_steps: int = MAX_STEPS,
     servers: Sequence[str] = (),
     reset: Callable[[], object] | None = None,
-) -> Run[Any]:
+) -> SimulatedRun[Any]:
     """Run a program or scenario again from a token.
 
     Faults are replayed too.
 
     Args:
         scenario: The program or scenario of the token.
-        token: `Run.token` or `Failure.token`.
+        token: `SimulatedRun.token` or `SimulationFailure.token`.
         mode: `"strict"` needs the same events as in the recorded run, up to the last deviation or
             fault of the token. `"guided"` is for code that has changed: it finds the same events
-            where they are now, and uses the default order for the rest. `Run.misaligned` counts
-            the deviations and faults whose events were not found.
+            where they are now, and uses the default order for the rest. `SimulatedRun.misaligned`
+            counts the deviations and faults whose events were not found.
         max_steps: As in `explore`. If the recorded run has reached its limit, pass the same number.
         servers: URLs of real Postgres and Redis servers that the scenario may reach, as for
             `explore`. A token does not hold them.
@@ -109,9 +109,10 @@ def replay(
             first run only warms up, as in `explore`.
 
     Returns:
-        The run. `Run.error` is the exception of the scenario. If the code has changed and a strict
-        replay is impossible, it is a `NonDeterminism` with the first difference. As in `explore`,
-        a scenario function that returns False fails; `Run.value` is still False.
+        The run. `SimulatedRun.error` is the exception of the scenario. If the code has changed and
+        a strict replay is impossible, it is a `NonDeterminism` with the first difference. As in
+        `explore`, a scenario function that returns False fails; `SimulatedRun.value` is still
+        False.
 
     Raises:
         BadToken: If the token cannot be read, or a strict replay gets the token of another
@@ -137,7 +138,7 @@ def replay_checked(
     *,
     is_warm: bool,
     is_command_line: bool = False,
-) -> Run[Any]:
+) -> SimulatedRun[Any]:
     """Like `replay`, but with arguments that are already validated.
 
     Set *is_warm* to skip the warm-up run if the scenario has already run in this process. With
@@ -174,7 +175,7 @@ def replay_checked(
 
 
 def _mismatch(
-    run: Run[Any], recording: Recording, *, is_command_line: bool
+    run: SimulatedRun[Any], recording: Recording, *, is_command_line: bool
 ) -> NonDeterminism | None:
     """Return an error that says how a strict replay differs from its token, or None."""
     error = run.error

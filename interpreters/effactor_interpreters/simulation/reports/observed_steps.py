@@ -40,7 +40,7 @@ if TYPE_CHECKING:
     from collections.abc import Collection, Hashable, Mapping, Sequence
 
     from effactor.traces._record import TraceRecord
-    from effactor_interpreters.simulation.scenario.run import Run
+    from effactor_interpreters.simulation.scenario.run import SimulatedRun
 
 VARIABLES: Final = "shared variables"
 _LOCKS: Final = "locks"
@@ -84,7 +84,7 @@ class ObservedRun(NamedTuple):
         repeated: The operations that ran both before and after a crash.
     """
 
-    run: Run[Any]
+    run: SimulatedRun[Any]
     observer: StepObserver
     error: BaseException | None
     deviations: Sequence[str]

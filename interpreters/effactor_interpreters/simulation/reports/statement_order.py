@@ -38,7 +38,7 @@ if TYPE_CHECKING:
     from effactor.traces._record import TraceRecord
     from effactor_interpreters.simulation.choices.script import Chooser
     from effactor_interpreters.simulation.events.events import SimulatedEvent
-    from effactor_interpreters.simulation.scenario.run import Run
+    from effactor_interpreters.simulation.scenario.run import SimulatedRun
 
 _MAX_SENDERS: Final = 6
 """How many tasks we examine at most when searching for the two racing statements.
@@ -57,7 +57,7 @@ _WORD: Final = re.compile(r"\w+")
 
 
 class StatementRun(EndedRun, Protocol):
-    """The parts of a `Run` that `statement_cause` needs.
+    """The parts of a `SimulatedRun` that `statement_cause` needs.
 
     This is a protocol because `pytest --races` gets its runs from another process.
     """
@@ -281,7 +281,7 @@ def written_table(statement: str) -> str:
     return name.rpartition(".")[2].strip('"').lower()
 
 
-def with_statements(run: Run[Any], relevant: tuple[int, ...]) -> tuple[int, ...]:
+def with_statements(run: SimulatedRun[Any], relevant: tuple[int, ...]) -> tuple[int, ...]:
     """Return the numbers of the records to show for a run that used a database.
 
     All statements are shown, because any of them may have changed what a later statement read. We
@@ -312,7 +312,7 @@ def with_statements(run: Run[Any], relevant: tuple[int, ...]) -> tuple[int, ...]
     return tuple(sorted(shown))
 
 
-def without_details(run: Run[Any]) -> tuple[int, ...]:
+def without_details(run: SimulatedRun[Any]) -> tuple[int, ...]:
     """Return the numbers of the records to show for a run that was not analyzed.
 
     This only hides low-level database traffic. An empty tuple means "show all records".
@@ -322,7 +322,7 @@ def without_details(run: Run[Any]) -> tuple[int, ...]:
     return with_statements(run, tuple(record.step for record in run.recorded.trace))
 
 
-def noise_in(run: Run[Any]) -> set[int]:
+def noise_in(run: SimulatedRun[Any]) -> set[int]:
     """Return the record numbers of empty transactions, which say nothing about a failure."""
     ordered = _statements(run).values()
     return _empty_transactions([r for r in ordered if r.subject.role is RequestRole.STATEMENT])

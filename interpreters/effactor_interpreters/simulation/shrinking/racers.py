@@ -54,7 +54,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Container, Iterator, Sequence
 
     from effactor_interpreters.simulation.choices.script import Chooser
-    from effactor_interpreters.simulation.scenario.run import Run
+    from effactor_interpreters.simulation.scenario.run import SimulatedRun
     from effactor_interpreters.simulation.workflows.tracking import (
         Workflow,
         WorkflowTracker,
@@ -97,7 +97,7 @@ class Explanation(NamedTuple):
 
 
 class _TrackedRun(NamedTuple):
-    run: Run[Any]
+    run: SimulatedRun[Any]
     tracker: WorkflowTracker
 
     def records(self) -> dict[YieldPoint, list[TraceRecord]]:
@@ -156,7 +156,9 @@ class _NeededTimeout(NamedTuple):
 
 
 def find_racers(
-    failing: Run[Any], repeat: Callable[[Chooser], Run[Any]], run: Callable[[Chooser], Run[Any]]
+    failing: SimulatedRun[Any],
+    repeat: Callable[[Chooser], SimulatedRun[Any]],
+    run: Callable[[Chooser], SimulatedRun[Any]],
 ) -> Explanation | None:
     """Explain the race behind a failure, or else say which workflows are still suspected.
 
@@ -179,7 +181,7 @@ def find_racers(
 
 
 def _explain_at_depth(
-    original: _TrackedRun, run: Callable[[Chooser], Run[Any]]
+    original: _TrackedRun, run: Callable[[Chooser], SimulatedRun[Any]]
 ) -> Explanation | None:
     tracker = original.tracker
     workflows = {point.workflow for point in tracker.points}
@@ -231,7 +233,10 @@ class _Experiments:
     """Reruns a failing run with its workflows interleaved in other orders."""
 
     def __init__(
-        self, original: _TrackedRun, order: Sequence[YieldPoint], run: Callable[[Chooser], Run[Any]]
+        self,
+        original: _TrackedRun,
+        order: Sequence[YieldPoint],
+        run: Callable[[Chooser], SimulatedRun[Any]],
     ) -> None:
         self._original = original
         self._run = run

@@ -42,7 +42,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
 
     from effactor_interpreters.simulation.events.events import Key, SimulatedEvent
-    from effactor_interpreters.simulation.scenario.run import Run
+    from effactor_interpreters.simulation.scenario.run import SimulatedRun
     from effactor_interpreters.simulation.workflows.tracking import WorkflowTracker, YieldPoint
 
 
@@ -169,7 +169,7 @@ class ShrinkResult(NamedTuple):
         is_cut_short: Whether time ran out before shrinking had finished.
     """
 
-    run: Run[Any]
+    run: SimulatedRun[Any]
     reruns: int
     is_cut_short: bool
 
@@ -185,7 +185,7 @@ def same_finding(one: BaseException | None, other: BaseException | None) -> bool
 
 
 def track_workflows(
-    failing: Run[Any], repeat: Callable[[Chooser], Run[Any]]
+    failing: SimulatedRun[Any], repeat: Callable[[Chooser], SimulatedRun[Any]]
 ) -> Iterator[WorkflowTracker]:
     """Rerun a failing run, and yield a `WorkflowTracker` for each depth of the task tree.
 
@@ -211,10 +211,10 @@ def track_workflows(
 
 
 def shrink(
-    failing: Run[Any],
-    repeat: Callable[[ScriptChooser], Run[Any]],
-    run: Callable[[Chooser], Run[Any]],
-    steer: Callable[[Chooser, Script], Run[Any]],
+    failing: SimulatedRun[Any],
+    repeat: Callable[[ScriptChooser], SimulatedRun[Any]],
+    run: Callable[[Chooser], SimulatedRun[Any]],
+    steer: Callable[[Chooser, Script], SimulatedRun[Any]],
     *,
     deadline: float | None = None,
 ) -> ShrinkResult:
@@ -268,12 +268,12 @@ class _Shrinker:
         has_held_back: Whether `hold_back_each` has already run.
     """
 
-    best: Run[Any]
-    repeat: Callable[[ScriptChooser], Run[Any]]
-    run: Callable[[Chooser], Run[Any]]
-    steer: Callable[[Chooser, Script], Run[Any]]
+    best: SimulatedRun[Any]
+    repeat: Callable[[ScriptChooser], SimulatedRun[Any]]
+    run: Callable[[Chooser], SimulatedRun[Any]]
+    steer: Callable[[Chooser, Script], SimulatedRun[Any]]
     deadline: float
-    minimal: Run[Any] | None = None
+    minimal: SimulatedRun[Any] | None = None
     taken: int = 0
     steps: int = 0
     tried: set[Script] = field(default_factory=set[Script])
@@ -314,14 +314,14 @@ class _Shrinker:
             return False
         return self._accept(self.repeat(ScriptChooser(script, "guided")))
 
-    def _count(self, run: Run[Any]) -> None:
+    def _count(self, run: SimulatedRun[Any]) -> None:
         self.taken += 1
         if isinstance(run.error, Livelock):
             self.steps += run.steps
         if self.taken % _RUNS_BETWEEN_COLLECTIONS == 0:
             gc.collect(1)  # the caller has disabled automatic garbage collection
 
-    def _accept(self, run: Run[Any]) -> bool:
+    def _accept(self, run: SimulatedRun[Any]) -> bool:
         self._count(run)
         if not same_finding(run.error, self.best.error) or _size(run) >= _size(self.best):
             return False
@@ -487,7 +487,7 @@ class _Shrinker:
                     break
 
 
-def _size(run: Run[Any]) -> tuple[int, bool, int, int, int]:
+def _size(run: SimulatedRun[Any]) -> tuple[int, bool, int, int, int]:
     """Return a sort key for failing runs, by which simpler runs come first."""
     script = run.recorded.script.without_plan()
     indices = sum(deviation.index for deviation in script.deviations)

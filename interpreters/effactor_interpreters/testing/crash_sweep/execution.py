@@ -56,7 +56,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.durable.interpreter import Durable
     from effactor_interpreters.durable.state_machine import Machine
     from effactor_interpreters.runtime.outbox.receivers import Need
-    from effactor_interpreters.simulation.scenario.run import Run
+    from effactor_interpreters.simulation.scenario.run import SimulatedRun
     from effactor_interpreters.simulation.scenario.simulation import Simulation
     from effactor_interpreters.testing.crash_sweep.points import PassedPoint
     from effactor_interpreters.testing.crash_sweep.subject import (
@@ -179,7 +179,7 @@ class Execution:
 
     # ------------------------------------------------------------ running the simulated processes
 
-    def run(self) -> Run[Any]:
+    def run(self) -> SimulatedRun[Any]:
         """Run the trial. Call this within `guarded()`.
 
         Exceptions from `reset` propagate.

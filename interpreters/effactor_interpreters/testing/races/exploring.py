@@ -15,8 +15,8 @@ from effactor_interpreters.simulation.choices.conditions import Conditions
 from effactor_interpreters.simulation.choices.servers import real_servers
 from effactor_interpreters.simulation.exploration.explore import (
     AUDITED_SHARE,
-    Failure,
     SearchRequest,
+    SimulationFailure,
     Verdict,
     fail_unless_read,
     failure_of,
@@ -86,7 +86,7 @@ def explore_races(
         max_delay: The limit on the total delay of calls, in seconds; see `explore`. Serial runs
             have no delays, so a timeout that a delay causes is a finding.
         budget: Time limit for the search, in seconds; None for no limit.
-        token: `Failure.token`, to run only that schedule.
+        token: `SimulationFailure.token`, to run only that schedule.
 
     Returns:
         A verdict, as `explore` returns it.
@@ -142,7 +142,7 @@ def _search(
     return _with_remarks(verdict, race_search)
 
 
-def _with_command(failure: Failure) -> Failure:
+def _with_command(failure: SimulationFailure) -> SimulationFailure:
     return replace(failure, command=f'{_WHERE}(..., token="{failure.token}")')
 
 

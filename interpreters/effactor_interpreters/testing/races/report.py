@@ -18,7 +18,11 @@ from zlib import crc32
 
 from effactor._internal.quoting import text_of
 from effactor_interpreters.fibers.source_lines import is_user_file
-from effactor_interpreters.simulation.exploration.explore import Failure, failure_of, with_cause
+from effactor_interpreters.simulation.exploration.explore import (
+    SimulationFailure,
+    failure_of,
+    with_cause,
+)
 from effactor_interpreters.simulation.exploration.watching import observe
 from effactor_interpreters.simulation.reports.failure_page import compare_runs
 from effactor_interpreters.simulation.scenario.run import MAX_STEPS
@@ -142,7 +146,7 @@ def frames_from_user(error: BaseException) -> list[FrameSummary]:
     return frames[own[-1] if own else 0 :]
 
 
-def _cause(failure: Failure, root: Path) -> Iterator[str]:
+def _cause(failure: SimulationFailure, root: Path) -> Iterator[str]:
     assert failure.observe is not None
     story = compare_runs(failure, failure.observe).story
     if story is None:
@@ -164,7 +168,9 @@ def _shown_path(path: Path, root: Path) -> Path:
     return path.relative_to(root) if path.is_relative_to(root) else path
 
 
-def _written_page(failure: Failure, identity: str, name: PairName, options: ReportOptions) -> str:
+def _written_page(
+    failure: SimulationFailure, identity: str, name: PairName, options: ReportOptions
+) -> str:
     words = re.sub(r"\W+", "_", name.text, flags=re.ASCII)[:60].strip("_")
     try:
         page = options.pages() / f"{words}-{crc32(identity.encode(errors='replace')):08x}.html"

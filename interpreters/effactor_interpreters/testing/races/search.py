@@ -18,7 +18,7 @@ from effactor_interpreters.simulation.errors import NotComparable
 from effactor_interpreters.simulation.exploration.search_loop import SearchOutcome, search
 from effactor_interpreters.simulation.exploration.trials import Trials, without_gc
 from effactor_interpreters.simulation.scenario.arguments import as_scenario
-from effactor_interpreters.simulation.scenario.run import MAX_STEPS, Run, Setup
+from effactor_interpreters.simulation.scenario.run import MAX_STEPS, Setup, SimulatedRun
 from effactor_interpreters.testing.races.errors import RaceFound
 from effactor_interpreters.testing.races.outcomes import Outcome
 from effactor_interpreters.testing.races.serial_outcomes import SerialOutcomes, check_restored
@@ -39,9 +39,9 @@ CONFIRMATIONS: Final = 3
 class SerialRunFailed(Exception):
     """The sequential runs failed or were inconsistent. `run.error` gives the reason."""
 
-    def __init__(self, run: Run[Any]) -> None:
+    def __init__(self, run: SimulatedRun[Any]) -> None:
         super().__init__()
-        self.run: Run[Any] = run
+        self.run: SimulatedRun[Any] = run
 
 
 class RaceSearch:
@@ -70,7 +70,7 @@ class RaceSearch:
         self.listed: dict[str, RaceFound] = {}
         self.counts: Counter[str] = Counter()
         self._scenario = scenario
-        self._runs: dict[Order, list[Run[list[Outcome]]]] = {}
+        self._runs: dict[Order, list[SimulatedRun[list[Outcome]]]] = {}
         self._failing_kinds = {"data", "error"}
 
         def explore_races(sim: Simulation) -> None:
@@ -90,7 +90,7 @@ class RaceSearch:
 
     # ------------------------------------------------------------ sequential runs
 
-    def run_in_order(self, order: Order, variant: int) -> Run[list[Outcome]]:
+    def run_in_order(self, order: Order, variant: int) -> SimulatedRun[list[Outcome]]:
         """Run the operations sequentially in *order*, without saving the outcome for comparison."""
 
         def explore_races(sim: Simulation) -> list[Outcome]:
