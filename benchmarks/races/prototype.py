@@ -139,7 +139,7 @@ def has_race(database: Database, requests: Sequence[Request]) -> bool:
         assert any(count >= done and state == theirs for count, theirs in allowed)
 
     reset = partial(restore, 1000)
-    return not explore(concurrently, schedules=30, budget=40, servers=[URL], reset=reset).ok
+    return not explore(concurrently, schedules=30, time_limit=40, servers=[URL], reset=reset).ok
 
 
 def main() -> None:

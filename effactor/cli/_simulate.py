@@ -88,7 +88,7 @@ _RESET = click.option(
     default=MAX_STEPS,
     help="How many events of a run to explore. A run twice as long is a livelock.",
 )
-@click.option("--budget", type=_SECONDS, metavar="SECONDS", help="Time limit for the search.")
+@click.option("--time-limit", type=_SECONDS, metavar="SECONDS", help="Time limit for the search.")
 @click.option(
     "--html",
     type=click.Path(dir_okay=False, writable=True, path_type=Path),
@@ -115,7 +115,7 @@ def simulate(
     effactor simulate shop:never_oversold
     effactor simulate shop:oversells --schedules 10000 --seed 7 --strategy random
     effactor simulate shop:never_oversold --faults shop:CRASHES
-    effactor simulate shop:never_oversold --schedules 1000000 --budget 600
+    effactor simulate shop:never_oversold --schedules 1000000 --time-limit 600
 
     Exit status 1 means that a schedule failed.
     """  # noqa: D301 - \b is click's mark for lines to keep
@@ -187,7 +187,7 @@ def _request_of(scenario: Any, options: dict[str, Any]) -> SearchRequest:
             seed=options["seed"],
             strategy=options["strategy"],
             max_steps=options["max_steps"],
-            budget=options["budget"],
+            time_limit=options["time_limit"],
         )
     except (TypeError, ValueError) as error:
         raise WrongInput(str(error)) from None

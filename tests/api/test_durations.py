@@ -156,7 +156,7 @@ def test_the_simulator_takes_a_timedelta() -> None:
         sim.settle(within=MINUTE)
         sim.advance(MINUTE)
 
-    assert explore(scenario, schedules=2, max_delay=MINUTE, budget=MINUTE).ok
+    assert explore(scenario, schedules=2, max_delay=MINUTE, time_limit=MINUTE).ok
 
 
 def waited_for(wait: Program[Any, Any]) -> Program[timedelta]:

@@ -310,7 +310,7 @@ def test_ctrl_c_ends_with_130(shell: Shell) -> None:
 
 def test_the_other_arguments_of_explore_are_options_too(shell: Shell) -> None:
     result = shell.effactor(
-        "simulate", "race:fine", "--strategy", "deviations(2)", "--budget", "60"
+        "simulate", "race:fine", "--strategy", "deviations(2)", "--time-limit", "60"
     )
     assert result.status == 0
     assert result.err == ""
@@ -342,7 +342,7 @@ def test_a_page_that_cannot_be_written_costs_nothing_else(shell: Shell) -> None:
     [
         (["--strategy", "deviations(x)"], "strategy must be one of portfolio, "),
         (["--faults", "race:fine"], "faults must be Faults(...), as in Faults(crash=True), got <f"),
-        (["--budget", "0"], "--budget"),
+        (["--time-limit", "0"], "--time-limit"),
         (["--redact", "("], "'(' is not a regular expression"),
         (["--html", "nowhere/at.html"], "there is no folder 'nowhere'"),
     ],

@@ -117,8 +117,8 @@ def test_a_deadlock_of_three_is_not_drawn_as_one_of_two(url: str) -> None:
     async def scenario() -> None:
         await asyncio.gather(*map(lock_two, range(3)))
 
-    # The budget ends the shrinking, in which each deadlock takes real time.
-    failure = explore(scenario, 1, budget=1, servers=[url], reset=partial(reset, url)).failure
+    # The time limit ends the shrinking, in which each deadlock takes real time.
+    failure = explore(scenario, 1, time_limit=1, servers=[url], reset=partial(reset, url)).failure
     assert failure is not None
     assert "deadlock detected" in str(failure.error)
     assert "lock_two#3 waits for the lock of lock_two#2" not in failure.explain(width=200)
@@ -196,7 +196,9 @@ def test_a_race_inside_of_one_statement_is_found(url: str, arguments: tuple[int,
     async def scenario() -> None:
         assert "INSERT 0 0" in await asyncio.gather(add(3), add(4)), "inserted twice"
 
-    failure = explore(scenario, 3, budget=1e-9, servers=[url], reset=partial(reset, url)).failure
+    failure = explore(
+        scenario, 3, time_limit=1e-9, servers=[url], reset=partial(reset, url)
+    ).failure
     assert failure is not None
     assert "inserted twice" in str(failure.error)
     assert " committed `INSERT INTO account" in failure.conflict, "although no time was left"
@@ -331,7 +333,7 @@ def test_a_task_can_be_cancelled_after_its_commit_and_before_the_reply(url: str)
             balance = await connection.fetchval("SELECT max(balance) FROM account")
         assert not (task.cancelled() and balance == 0), "cancelled, and yet committed"
 
-    verdict = explore(scenario, 60, servers=[url], reset=partial(reset, url), budget=60)
+    verdict = explore(scenario, 60, servers=[url], reset=partial(reset, url), time_limit=60)
     assert "cancelled, and yet committed" in str(verdict)
 
 

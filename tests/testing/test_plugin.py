@@ -237,7 +237,7 @@ def test_runs(): assert len(runs) == EXPECTED
         ("--effactor-schedules=0", "must be a whole number of at least 1, got '0'"),
         ("--effactor-seed=-1", "must be a whole number of at least 0, got '-1'"),
         ("--effactor-strategy=luck", "strategy must be one of portfolio, random"),
-        ("--effactor-budget=0", "must be a number of seconds above 0, got '0'"),
+        ("--effactor-time-limit=0", "must be a number of seconds above 0, got '0'"),
     ],
 )
 def test_a_wrong_option_is_refused_at_once(session: Session, argument: str, said: str) -> None:

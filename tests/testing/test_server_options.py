@@ -83,7 +83,7 @@ def test_a_failure_with_the_servers_of_a_mark_is_replayed(
     session: Session, monkeypatch: pytest.MonkeyPatch, redis_server: RedisServer
 ) -> None:
     monkeypatch.setenv("COUNTER_URL", f"{redis_server.url}/7")
-    result = session(COUNTER, "-krace", "--effactor-budget=0.01")
+    result = session(COUNTER, "-krace", "--effactor-time-limit=0.01")
     result.stdout.fnmatch_lines(["E *assert b'1' == b'2'"])
     replayed = session(COUNTER, *command_of(result))
     replayed.stdout.fnmatch_lines(["E *assert b'1' == b'2'"])

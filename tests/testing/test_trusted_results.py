@@ -147,7 +147,7 @@ async def test_once(service): assert made == [False]
 ENDLESS = """
 import asyncio
 
-@pytest.mark.explore(schedules=10**9, budget=1000)
+@pytest.mark.explore(schedules=10**9, time_limit=1000)
 async def test_many(): await asyncio.gather(*[asyncio.sleep(1) for _ in range(20)])
 """
 

@@ -11,7 +11,7 @@ The plugin's modules, from the highest level to the lowest:
 * `scenarios`: turns a pytest or unittest test into a scenario; recreates fixtures for each schedule
 * `pytest_internals`: checks that pytest has the private names that the plugin uses
 * `shared_loops`: detects that a test uses the real event loop of a shared fixture
-* `time_limit`: enforces pytest-timeout's limit during a search, and derives the time budget from it
+* `time_limit`: enforces pytest-timeout's limit during a search, and gives the search a part of it
 * `stash_keys`: the keys under which these modules share data about a test
 * `options`: search settings from the command line, the mark and the configuration file; the default
   of `schedules`

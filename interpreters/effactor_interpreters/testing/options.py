@@ -59,7 +59,7 @@ _PARSERS: Final[dict[str, Callable[[str], Any]]] = {
     "schedules": _reader(int, "a whole number of at least 1", lambda number: number >= 1),
     "seed": _reader(int, "a whole number of at least 0", lambda number: number >= 0),
     "strategy": _strategy,
-    "budget": _reader(float, "a number of seconds above 0", lambda seconds: seconds > 0),
+    "time_limit": _reader(float, "a number of seconds above 0", lambda seconds: seconds > 0),
     "order": _reader(str, "'asyncio' or 'any'", lambda order: order in {"asyncio", "any"}),
     "max_delay": _reader(float, "a number of seconds from 0 to inf", lambda seconds: seconds >= 0),
     "jitter": _reader(float, "a fraction from 0 to 1", lambda fraction: 0 <= fraction <= 1),
@@ -68,7 +68,7 @@ _HELP: Final = {
     "schedules": f"number of schedules to try for each explored test (default: {SCHEDULES})",
     "seed": "seed of the schedules (default: 0); the same seed tries the same schedules",
     "strategy": "how to choose the schedules (default: portfolio)",
-    "budget": "time limit for the schedules of a test, in seconds",
+    "time_limit": "time limit for the schedules of a test, in seconds",
     "order": "order of ready tasks: asyncio or any (default: any)",
     "max_delay": "seconds by which calls may be late in one run (default: 1)",
     "jitter": "fraction of its time by which a sleep may be longer; 0 keeps the exact order",
@@ -193,7 +193,7 @@ def mark_arguments(item: pytest.Item) -> dict[str, Any]:
                 said = f"has no argument {name!r}; {hint}it has {', '.join(known)}"
                 pytest.fail(f"pytest.mark.explore {said}", pytrace=False)
         arguments |= mark.kwargs
-    for name in ("max_delay", "budget"):
+    for name in ("max_delay", "time_limit"):
         if isinstance(arguments.get(name), timedelta):
             arguments[name] = arguments[name].total_seconds()
     return arguments

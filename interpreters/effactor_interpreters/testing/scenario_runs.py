@@ -230,9 +230,9 @@ class ItemSearch:
     def _explore(self) -> SimulationFailure | None:
         __tracebackhide__ = True
         arguments = dict(self._settings)
-        is_limited = _exceeds(arguments.get("budget"), self._limit.budget)
+        is_limited = _exceeds(arguments.get("time_limit"), self._limit.search_seconds)
         if is_limited:
-            arguments["budget"] = self._limit.budget
+            arguments["time_limit"] = self._limit.search_seconds
         line = _progress(self._item, arguments)
 
         def progress(runs: int, steps: int) -> None:
@@ -260,7 +260,7 @@ class ItemSearch:
                 line.end()
         self._is_warm = True
         is_cut_short = verdict.runs < arguments["schedules"] and not verdict.exhausted
-        if is_limited and verdict.ok and is_cut_short and self._limit.is_budget_spent:
+        if is_limited and verdict.ok and is_cut_short and self._limit.is_search_time_spent:
             self._note_limit(verdict.runs)
         return self._failure_in(verdict)
 
@@ -361,14 +361,14 @@ class ItemSearch:
         raise error.with_traceback(_without_internal_frames(error.__traceback__))
 
 
-def _exceeds(budget: object, longest: float) -> bool:
-    """Return whether the time budget is longer than *longest*. None means unlimited.
+def _exceeds(time_limit: object, longest: float) -> bool:
+    """Return whether *time_limit* is longer than *longest*. None means unlimited.
 
-    A budget of the wrong type returns False, so that `explore` gets to reject it.
+    A limit of the wrong type returns False, so that `explore` gets to reject it.
     """
-    if budget is None:
+    if time_limit is None:
         return longest < math.inf
-    return isinstance(budget, int | float) and budget > longest
+    return isinstance(time_limit, int | float) and time_limit > longest
 
 
 def _chain(error: BaseException) -> Iterator[BaseException]:

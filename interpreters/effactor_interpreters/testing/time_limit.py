@@ -6,9 +6,9 @@ and enforce the full limit ourselves from the start of the search. This is neede
 pytest-timeout works that way:
 https://github.com/pytest-dev/pytest-timeout/blob/2.4.0/pytest_timeout.py
 
-The search gets a quarter of the limit as its budget, and `explore` may take another quarter to
-minimize a failure. Budgets are only checked between runs, so SIGALRM interrupts a run that is still
-going at the limit.
+The search gets a quarter of the limit as its `time_limit`, and `explore` may take another quarter
+to minimize a failure. These are only checked between runs, so SIGALRM interrupts a run that is
+still going at the limit.
 
 Invariants:
 
@@ -76,7 +76,7 @@ class TimeLimit:
         self._last_run_ended = self._began
 
     @property
-    def budget(self) -> float:
+    def search_seconds(self) -> float:
         """The seconds available for trying schedules: a quarter of the time limit."""
         return self.seconds / 4
 
@@ -92,8 +92,8 @@ class TimeLimit:
         return interrupted > others and interrupted * self.runs > _STUCK_FACTOR * others
 
     @property
-    def is_budget_spent(self) -> bool:
-        return perf_counter() - self._began >= self.budget
+    def is_search_time_spent(self) -> bool:
+        return perf_counter() - self._began >= self.search_seconds
 
     def check(self) -> None:
         """Raise `SearchInterrupted` if the time limit has expired.

@@ -2,7 +2,7 @@
 
 * `explore`: `explore`, its defaults, `Verdict` and `SimulationFailure`; the share of runs that are
   audited
-* `search_loop`: proposes and runs schedules until one fails, or the budget is used up
+* `search_loop`: proposes and runs schedules until one fails, or a limit is reached
 * `trials`: runs or repeats one schedule; the warm-up; turns the garbage collector off
 * `audit`: runs a schedule twice to find nondeterminism, and guesses its cause
 * `reduction`: tries to reproduce a failure without delays, and in asyncio's order

@@ -45,7 +45,7 @@ def explore_races(
     schedules: int = 200,
     seed: int = 0,
     max_delay: Duration = 0.0,
-    budget: Duration | None = None,
+    time_limit: Duration | None = None,
     token: str | None = None,
 ) -> Verdict:
     """Check that concurrent operations always have the same outcome as in some serial order.
@@ -85,7 +85,7 @@ def explore_races(
         seed: An integer from 0 to 2**1024. The same seed tries the same schedules.
         max_delay: The limit on the total delay of calls, in seconds; see `explore`. Serial runs
             have no delays, so a timeout that a delay causes is a finding.
-        budget: Time limit for the search, in seconds; None for no limit.
+        time_limit: Time limit for the search, in seconds; None for no limit.
         token: `SimulationFailure.token`, to run only that schedule.
 
     Returns:
@@ -101,17 +101,17 @@ def explore_races(
     _check_arguments(operations, setup, observe)
     check_seed(_WHERE, seed)
     check_count(_WHERE, "schedules", schedules)
-    if budget is not None:
-        budget = in_seconds(_WHERE, "budget", budget)
+    if time_limit is not None:
+        time_limit = in_seconds(_WHERE, "time_limit", time_limit)
     real = real_servers(_WHERE, servers, reset)
     conditions = Conditions(max_delay=to_seconds(max_delay), servers=real).checked(_WHERE)
     scenario = RaceScenario(operations, Databases(), setup, observe)
     race_search = RaceSearch(scenario, conditions, seed, AUDITED_SHARE)
-    return fail_unless_read(_WHERE, _search(race_search, schedules, budget, token))
+    return fail_unless_read(_WHERE, _search(race_search, schedules, time_limit, token))
 
 
 def _search(
-    race_search: RaceSearch, schedules: int, budget: float | None, token: str | None
+    race_search: RaceSearch, schedules: int, time_limit: float | None, token: str | None
 ) -> Verdict:
     trials = race_search.trials
     real = trials.conditions.servers
@@ -128,7 +128,7 @@ def _search(
                 failure = None if run.ok else _with_command(failure_of(run, trials.scenario))
                 return Verdict(run.ok, 1, exhausted=False, failure=failure, bound=None, distinct=1)
             plans = [race_search.statement_orders(), trials.plan(_STRATEGY)]
-            deadline = None if budget is None else perf_counter() + budget
+            deadline = None if time_limit is None else perf_counter() + time_limit
             found = race_search.search(plans, schedules, deadline)
         except SerialRunFailed as failed:
             failure = failure_of(failed.run, trials.scenario)
@@ -136,7 +136,7 @@ def _search(
             return Verdict(ok=False, runs=0, exhausted=False, failure=failure, bound=None)
         if found.interleaving is Interleaving.NEVER:
             found.warnings.add([NEVER_INTERLEAVED])
-        verdict = verdict_of(SearchRequest(trials, schedules, _STRATEGY, budget), found)
+        verdict = verdict_of(SearchRequest(trials, schedules, _STRATEGY, time_limit), found)
     if verdict.failure is not None:
         return replace(verdict, failure=_with_command(verdict.failure))
     return _with_remarks(verdict, race_search)
