@@ -109,7 +109,7 @@ class ActorContext(Orchestration, Scheduling, Protocol):
         ...
 
     def stop_self(
-        self, mode: Literal["graceful", "current", "now"] = "graceful"
+        self, mode: Literal["graceful", "after_current", "now"] = "graceful"
     ) -> Coroutine[Any, Any, None]:
         """Stop this actor after it has handled the earlier messages; see `ref.stop`."""
         ...
@@ -407,7 +407,7 @@ class Actor(Generic[M_contra]):
         return self.context.spawn(actor, name, **options)
 
     def stop_self(
-        self, mode: Literal["graceful", "current", "now"] = "graceful"
+        self, mode: Literal["graceful", "after_current", "now"] = "graceful"
     ) -> Coroutine[Any, Any, None]:
         """Stop this actor after it has handled the earlier messages.
 

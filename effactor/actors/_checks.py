@@ -38,7 +38,7 @@ def check_options(where: str, options: object) -> None:
 
 
 def check_stop_mode(where: str, mode: object) -> None:
-    check_choice(where, "mode", mode, ("graceful", "current", "now"))
+    check_choice(where, "mode", mode, ("graceful", "after_current", "now"))
 
 
 def is_name(name: object) -> bool:

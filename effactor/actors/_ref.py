@@ -65,7 +65,7 @@ M_contra = TypeVar("M_contra", contravariant=True, default=Any)
 VIRTUAL_ROOT = "/virtual/"
 """The prefix of every virtual actor's path."""
 
-HowToStop = Literal["graceful", "current", "now"]
+HowToStop = Literal["graceful", "after_current", "now"]
 """The type of `stop`'s `mode` argument. Public signatures spell out the three values instead."""
 
 
@@ -414,16 +414,16 @@ class ActorRef(Generic[M_contra], metaclass=_RefType):
 
         return free_ask_stream(self, message, timeout=timeout, credits=credits, options=options)
 
-    async def stop(self, mode: Literal["graceful", "current", "now"] = "graceful") -> None:
+    async def stop(self, mode: Literal["graceful", "after_current", "now"] = "graceful") -> None:
         """Request that the actor stops: `await ref.stop()`. To wait for its end, use `join`.
 
         Args:
-            mode: `"graceful"` handles all earlier messages first, `"current"` finishes only the
-                current message, `"now"` interrupts the current message.
+            mode: `"graceful"` handles all earlier messages first, `"after_current"` finishes only
+                the current message, `"now"` interrupts the current message.
         """
         await self._binding.stop(mode)
 
-    def stop_nowait(self, mode: Literal["graceful", "current", "now"] = "graceful") -> None:
+    def stop_nowait(self, mode: Literal["graceful", "after_current", "now"] = "graceful") -> None:
         """Request that the actor stops, from code without `await`, such as a callback.
 
         Args:
@@ -464,7 +464,9 @@ class ActorRef(Generic[M_contra], metaclass=_RefType):
             check_options("free_tell", options)
         return Tell(self, message, options)
 
-    def free_stop(self, mode: Literal["graceful", "current", "now"] = "graceful") -> Program[None]:
+    def free_stop(
+        self, mode: Literal["graceful", "after_current", "now"] = "graceful"
+    ) -> Program[None]:
         """Return `free_stop(ref)`."""
         check_stop_mode("free_stop", mode)
         return Stop(self, mode)
@@ -552,7 +554,7 @@ class Stop(Operation[None]):
 
     Attributes:
         ref: The actor.
-        mode: `"graceful"`, `"current"` or `"now"`.
+        mode: `"graceful"`, `"after_current"` or `"now"`.
     """
 
     ref: ActorRef[Any]

@@ -116,13 +116,13 @@ class Self(Operation[R_co]):
 
 
 def free_stop(
-    ref: ActorRef[Any], mode: Literal["graceful", "current", "now"] = "graceful"
+    ref: ActorRef[Any], mode: Literal["graceful", "after_current", "now"] = "graceful"
 ) -> Program[None]:
     """Request that an actor stops. To wait for its end, use `free_join`.
 
     Args:
         ref: The actor. If it has already stopped, nothing happens.
-        mode: `"graceful"` handles all earlier messages first, `"current"` finishes only the
+        mode: `"graceful"` handles all earlier messages first, `"after_current"` finishes only the
             current message, `"now"` interrupts the current message.
 
     Returns:

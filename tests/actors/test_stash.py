@@ -295,7 +295,7 @@ def test_an_ask_cancelled_while_set_aside_is_not_handled_again(world: World) -> 
     assert log == ["ann waits", "bob waits", "bob passes"]
 
 
-@pytest.mark.parametrize("mode", ["graceful", "current", "now"])
+@pytest.mark.parametrize("mode", ["graceful", "after_current", "now"])
 def test_a_stop_fails_asks_and_makes_dead_letters_of_tells(world: World, mode: Any) -> None:
     async def body(system: ActorSystem) -> Any:
         door = await system.spawn(Door, "door")
@@ -321,7 +321,7 @@ def test_a_handler_that_is_the_last_puts_nothing_back(world: World) -> None:
         asks = await knock(door, "ann")
         last = asyncio.ensure_future(door.ask(Open("slow")))
         await asyncio.sleep(0.5)
-        await door.stop("current")
+        await door.stop("after_current")
         return await outcome(asks[0]), await last
 
     got, n = world.run(body)

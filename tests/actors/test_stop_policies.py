@@ -401,7 +401,7 @@ def test_a_policy_outlives_a_restart(world: World) -> None:
     assert LOG == ["started", "stopped", "started", "stopped"]
 
 
-@pytest.mark.parametrize("mode", ["graceful", "current", "now"])
+@pytest.mark.parametrize("mode", ["graceful", "after_current", "now"])
 def test_a_stop_by_hand_comes_first(world: World, mode: Any) -> None:
     async def body(system: ActorSystem) -> None:
         ref = await system.spawn(Idle)

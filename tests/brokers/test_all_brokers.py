@@ -232,7 +232,7 @@ def test_what_was_not_acknowledged_when_a_member_dies_comes_again(run: Any) -> N
 
 
 @pytest.mark.search
-@pytest.mark.parametrize("mode", ["graceful", "current"])
+@pytest.mark.parametrize("mode", ["graceful", "after_current"])
 def test_a_member_that_stops_between_messages_leaves_none_to_be_handled_twice(
     run: Any, mode: Any
 ) -> None:

@@ -72,9 +72,9 @@ def end(ref: ActorRef[Any]) -> Program[None]:
 
 
 @in_three_interpreters
-@pytest.mark.parametrize("mode", ["graceful", "current", "now"])
+@pytest.mark.parametrize("mode", ["graceful", "after_current", "now"])
 def test_an_ask_after_a_stop_fails(
-    interpreter: Interpreter, mode: Literal["graceful", "current", "now"]
+    interpreter: Interpreter, mode: Literal["graceful", "after_current", "now"]
 ) -> None:
     flow = free_spawn(Till).bind(lambda ref: free_stop(ref, mode).then(replies_of(ref)))
     assert interpreter(flow, ANSWERS) == [ActorStopped]

@@ -256,7 +256,7 @@ async def test_a_message_behind_stop_self_gets_actor_stopped(system: ActorSystem
     ref, lines = await placed(system, Hooked, mailbox=MemoryMailbox(5))
 
     async def stop(actor: Any) -> None:
-        await actor.stop_self("current")
+        await actor.stop_self("after_current")
         await asyncio.sleep(0.01)  # in the simulator, a stop takes a step
 
     ref.tell_nowait(Do(stop))

@@ -289,7 +289,7 @@ async def test_hooks_run_before_those_of_the_actor_the_outermost_first(system: A
     assert log == ["a stopped", "b stopped", "stopped"]
 
 
-@pytest.mark.parametrize("mode", ["graceful", "current", "now"])
+@pytest.mark.parametrize("mode", ["graceful", "after_current", "now"])
 def test_on_stopped_runs_once_however_the_actor_stops(world: World, mode: Any) -> None:
     log: list[str] = []
 

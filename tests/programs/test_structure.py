@@ -262,7 +262,7 @@ def test_yield_of_a_program_is_what_the_type_checkers_refuse() -> None:
         (lambda: free_ask(ref, "m", timeout="1"), "timeout must be a number of seconds"),  # type: ignore[call-overload]  # pyright: ignore[reportArgumentType, reportCallIssue]
         (lambda: free_sleep(float("nan")), "duration must be a finite number"),
         (lambda: free_sleep(None), "duration must be a number of seconds or a timedelta, got None"),  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
-        (lambda: free_stop(ref, "later"), 'mode must be "graceful", "current" or "now"'),  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
+        (lambda: free_stop(ref, "later"), 'mode must be "graceful", "after_current" or "now"'),  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
         (lambda: free_spawn(effactor.Actor()), "got the instance"),  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
         (lambda: free_spawn(effactor.Actor, "a#b"), "must not be empty nor contain"),
         (lambda: free_lookup("a"), "path must look like"),

@@ -109,7 +109,7 @@ async def test_an_ask_of_an_actor_that_is_killed_completes(system: ActorSystem) 
         await ask
 
 
-@pytest.mark.parametrize("mode", ["current", "now"])
+@pytest.mark.parametrize("mode", ["after_current", "now"])
 def test_asks_that_wait_when_their_actor_stops_complete(world: World, mode: Any) -> None:
     async def body(system: ActorSystem) -> Any:
         worker = await system.spawn(Worker)

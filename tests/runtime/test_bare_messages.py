@@ -84,7 +84,7 @@ class Lasting(Actor[float | ActorRef[Any]]):
 
     @handler
     async def leave(self, message: ActorRef[Any]) -> str:
-        await message.stop("current")
+        await message.stop("after_current")
         with pytest.raises(ActorStopped):
             await message.ask(0.0)
         return "done"

@@ -599,7 +599,7 @@ def test_a_stop_after_the_current_ones_refuses_what_waits(world: World) -> None:
         ref = await system.spawn(lambda: Hub(log), concurrency=2)
         naps = [begin(ref.ask(Nap(2.0, n))) for n in range(4)]
         await asyncio.sleep(1.0)
-        await ref.stop("current")
+        await ref.stop("after_current")
         await ref.join()
         return [await outcome(nap) for nap in naps]
 
@@ -609,7 +609,7 @@ def test_a_stop_after_the_current_ones_refuses_what_waits(world: World) -> None:
     assert log.events[-1] == "stopped 1"
 
 
-@pytest.mark.parametrize("first", [None, "graceful", "current", "fail"])
+@pytest.mark.parametrize("first", [None, "graceful", "after_current", "fail"])
 def test_a_stop_now_cancels_every_handler(world: World, first: Any) -> None:
     log = Log()
 

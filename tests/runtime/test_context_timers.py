@@ -131,7 +131,7 @@ def test_ticks_do_not_pile_up_for_a_slow_actor(world: World) -> None:
     assert log == [(1, 10), (1, 45), (1, 80), (1, 115)]
 
 
-@pytest.mark.parametrize("mode", ["graceful", "current", "now"])
+@pytest.mark.parametrize("mode", ["graceful", "after_current", "now"])
 def test_the_timers_end_when_their_actor_stops(world: World, mode: Any) -> None:
     async def body(system: ActorSystem, clock: Any, other: Any) -> Any:
         once = await clock.ask(schedule_once(10, Tick(1), other))
@@ -190,7 +190,7 @@ def test_a_tick_in_the_mailbox_of_an_actor_that_stops_is_a_dead_letter(world: Wo
 
         await clock.tell(busy)
         await asyncio.sleep(15)
-        await clock.stop("current")
+        await clock.stop("after_current")
         await clock.join()
         return [(d.message, d.target) for d in system.dead_letters]
 

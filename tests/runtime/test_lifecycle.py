@@ -296,7 +296,7 @@ def test_graceful_stop_handles_what_was_sent_before(world: World) -> None:
     assert log[-2:] == ["w slept", "w stopped"]
 
 
-@pytest.mark.parametrize("mode", ["current", "now"])
+@pytest.mark.parametrize("mode", ["after_current", "now"])
 def test_other_stops_refuse_what_is_queued(world: World, mode: Any) -> None:
     async def body(system: ActorSystem) -> Any:
         ref = await system.spawn(Worker, "w")
@@ -313,7 +313,7 @@ def test_other_stops_refuse_what_is_queued(world: World, mode: Any) -> None:
         return first
 
     first = world.run(body)
-    if mode == "current":
+    if mode == "after_current":
         assert first == "slept"
     else:
         assert isinstance(first, ActorStopped)
@@ -321,7 +321,7 @@ def test_other_stops_refuse_what_is_queued(world: World, mode: Any) -> None:
     assert log[-2:] == ["w slept", "w stopped"]
 
 
-@pytest.mark.parametrize("mode", ["graceful", "current", "now"])
+@pytest.mark.parametrize("mode", ["graceful", "after_current", "now"])
 def test_an_actor_may_stop_itself(world: World, mode: Any) -> None:
     async def body(system: ActorSystem) -> Any:
         ref = await system.spawn(Worker)
@@ -336,7 +336,7 @@ def test_an_actor_may_stop_itself(world: World, mode: Any) -> None:
 @in_one_world
 async def test_an_unknown_stop_mode_is_refused(system: ActorSystem) -> None:
     ref = await system.spawn(Worker)
-    with pytest.raises(ValueError, match='mode must be "graceful", "current" or "now"'):
+    with pytest.raises(ValueError, match='mode must be "graceful", "after_current" or "now"'):
         await ref.stop("later")  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
 
 
@@ -779,7 +779,7 @@ async def test_an_actor_that_is_told_to_stop_now_is_not_alive_any_more(system: A
     ref = await system.spawn(Worker)
     slow = asyncio.ensure_future(ref.ask(Job("sleep", 5)))
     await asyncio.sleep(1)
-    await ref.stop("current")
+    await ref.stop("after_current")
     await asyncio.sleep(1)
     assert not ref.is_alive
     with pytest.raises(ActorStopped):

@@ -207,7 +207,7 @@ async def test_a_fast_mailbox_never_evicts(system: ActorSystem) -> None:
 # ---------------------------------------------------------------- stops, with senders that wait
 
 
-@pytest.mark.parametrize("mode", ["current", "now"])
+@pytest.mark.parametrize("mode", ["after_current", "now"])
 async def test_senders_that_wait_for_room_learn_that_the_actor_stopped(
     system: ActorSystem, mode: Any
 ) -> None:
@@ -572,7 +572,7 @@ async def test_what_is_set_aside_comes_before_the_mail_and_takes_no_room(
         assert await produce(ref) == [0, 1, 2, 3, 4, "end"]
 
 
-@pytest.mark.parametrize("mode", ["graceful", "current", "now"])
+@pytest.mark.parametrize("mode", ["graceful", "after_current", "now"])
 async def test_what_is_set_aside_is_refused_when_the_actor_stops(
     system: ActorSystem, mode: Any
 ) -> None:
@@ -966,7 +966,7 @@ async def test_a_tell_that_a_later_incarnation_has_no_room_for_is_not_lost_unsee
     await asyncio.sleep(0.01)
     for name in ("second", "third"):  # the mailbox is that of the next incarnation
         await registry.tell(Worker, "w", Job(name), mailbox=Shelves(TightShelf()))
-    await (await system.get_actor(virtual(Worker, "w").path)).stop("current")
+    await (await system.get_actor(virtual(Worker, "w").path)).stop("after_current")
     await asyncio.sleep(10)
     [dead_letter] = system.dead_letters
     assert dead_letter.message == Job("third")
@@ -1063,7 +1063,7 @@ def test_threads_that_tell_while_the_actor_stops_leave_dead_letters() -> None:
         threads = [threading.Thread(target=produce, args=(who,)) for who in range(4)]
         for thread in threads:
             thread.start()
-        await ref.stop("current")
+        await ref.stop("after_current")
         await ref.join()
         await joined(threads)
         await asyncio.sleep(0)

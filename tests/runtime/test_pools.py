@@ -200,7 +200,7 @@ def test_what_waits_when_the_last_worker_stops_is_refused(world: World) -> None:
         waiting = [begin(ref.ask(Job())) for _ in range(3)]
         await asyncio.sleep(0.0)
         worker: ActorRef[Any] = await system.get_actor("/pool/1")
-        await worker.stop("current")
+        await worker.stop("after_current")
         await ref.join()
         return await slow, [await outcome(ask) for ask in waiting]
 
@@ -363,7 +363,7 @@ def test_a_worker_that_cannot_be_made_fails_the_spawn(world: World) -> None:
     assert isinstance(world.run(body), KeyError)
 
 
-@pytest.mark.parametrize("mode", ["graceful", "current", "now"])
+@pytest.mark.parametrize("mode", ["graceful", "after_current", "now"])
 def test_a_pool_stops_in_every_mode(world: World, mode: Any) -> None:
     log = Log()
 
@@ -380,7 +380,7 @@ def test_a_pool_stops_in_every_mode(world: World, mode: Any) -> None:
         return took, [await outcome(ask) for ask in asks]
 
     took, results = world.run(body)
-    done = {"graceful": 4, "current": 2, "now": 0}[mode]
+    done = {"graceful": 4, "after_current": 2, "now": 0}[mode]
     assert sum(isinstance(result, str) for result in results) == done
     assert sum(isinstance(result, ActorStopped) for result in results) == 4 - done
     assert (took < 1) == (mode == "now")
@@ -388,7 +388,7 @@ def test_a_pool_stops_in_every_mode(world: World, mode: Any) -> None:
         assert log.events.count(f"stopped {path}") == 1
 
 
-@pytest.mark.parametrize("first", ["graceful", "current"])
+@pytest.mark.parametrize("first", ["graceful", "after_current"])
 def test_a_second_stop_now_cuts_the_workers_short(world: World, first: Any) -> None:
     log = Log()
 

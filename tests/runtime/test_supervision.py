@@ -474,7 +474,7 @@ class SlowEnd(Child):
 
 def test_on_stopped_is_neither_interrupted_nor_run_twice(world: World) -> None:
     async def body(system: ActorSystem) -> None:
-        for mode in ("graceful", "current", "now"):
+        for mode in ("graceful", "after_current", "now"):
             ref = await system.spawn(SlowEnd, mode)
             await ref.stop(mode)
             impatient = asyncio.ensure_future(ref.join())
@@ -493,7 +493,7 @@ def test_on_stopped_is_neither_interrupted_nor_run_twice(world: World) -> None:
     ]
 
 
-@pytest.mark.parametrize("mode", ["graceful", "current", "now"])
+@pytest.mark.parametrize("mode", ["graceful", "after_current", "now"])
 def test_a_stop_does_not_interrupt_the_on_stopped_of_a_restart(world: World, mode: Any) -> None:
     async def body(system: ActorSystem) -> None:
         ref = await system.spawn(SlowEnd)
@@ -1097,7 +1097,7 @@ def test_where_the_back_off_is_over_the_actor_stops(world: World) -> None:
     assert Child.made["c"] == 3
 
 
-@pytest.mark.parametrize("mode", ["current", "now"])
+@pytest.mark.parametrize("mode", ["after_current", "now"])
 def test_a_stop_during_a_back_off_ends_it_at_once(world: World, mode: Any) -> None:
     async def body(system: ActorSystem) -> float:
         clock = asyncio.get_running_loop().time
@@ -1271,7 +1271,7 @@ class Waits(Child):
         await self._hook("start")
 
 
-@pytest.mark.parametrize("mode", ["graceful", "current", "now", "shutdown", "impatient"])
+@pytest.mark.parametrize("mode", ["graceful", "after_current", "now", "shutdown", "impatient"])
 @pytest.mark.parametrize("moment", [1, 3, 5, 7])
 def test_a_stop_in_the_middle_of_a_restart_runs_each_hook_at_most_once(
     world: World, mode: Any, moment: float
@@ -1328,7 +1328,7 @@ def test_a_failing_actor_that_is_told_to_stop_is_not_restarted_first(world: Worl
         ref = await system.spawn(Late)
         asked = asyncio.ensure_future(ref.ask(Children()))
         await asyncio.sleep(1)
-        await ref.stop("current")
+        await ref.stop("after_current")
         await ref.join()
         with pytest.raises(ValueError):  # noqa: PT011 - whatever it says
             await asked
@@ -1480,7 +1480,7 @@ def test_whatever_crashes_when_hooks_balance_and_nothing_is_lost(
 
         clients = [asyncio.ensure_future(client(number)) for number in range(3)]
         if system_of(system).world.random.random() < 0.5:
-            await children[1].stop(("graceful", "current", "now")[Child.made["a"] % 3])
+            await children[1].stop(("graceful", "after_current", "now")[Child.made["a"] % 3])
         assert await asyncio.gather(*clients) == [4, 3, 2]
         await system.shutdown()
         assert not boss.is_alive

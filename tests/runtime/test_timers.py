@@ -146,7 +146,7 @@ def test_it_outlives_the_handler_and_the_run_that_set_it(world: World) -> None:
     assert log == [(1, 10), (2, 20)]
 
 
-@pytest.mark.parametrize("mode", ["graceful", "current", "now"])
+@pytest.mark.parametrize("mode", ["graceful", "after_current", "now"])
 def test_the_timers_of_an_actor_end_when_it_stops(world: World, mode: Any) -> None:
     async def body(system: ActorSystem) -> Any:
         clock = await system.spawn(Clock, "clock")

@@ -515,7 +515,7 @@ async def test_a_bounded_mailbox_loses_nothing_at_the_boundary(system: ActorSyst
     stopping = asyncio.create_task(registry.deactivate(Session, "s"))
     await asyncio.sleep(0)
     ref = ref_at(system_of(system), VirtualId.of(Session, "s").path)
-    await ref.stop("current")
+    await ref.stop("after_current")
     await asyncio.gather(*sends, stopping)
     await registry.deactivate_all()
     assert sorted(database["s"]) == list(range(8))
@@ -563,7 +563,7 @@ async def test_an_actor_that_stops_before_it_handles_anything_is_not_started_for
 
         async def on_started(self) -> None:
             Shy.made += 1
-            await self.context.self_ref.stop("current")
+            await self.context.self_ref.stop("after_current")
 
         def on_receive(self, message: str) -> str:
             return message
@@ -682,7 +682,7 @@ class Overlapping(Actor[Any], reentrant=True):
         return await message()
 
 
-@pytest.mark.parametrize("mode", ["graceful", "current"])
+@pytest.mark.parametrize("mode", ["graceful", "after_current"])
 async def test_a_handler_may_ask_its_own_id_while_the_actor_stops(
     system: ActorSystem, mode: HowToStop
 ) -> None:
@@ -860,7 +860,7 @@ async def test_an_actor_that_is_stopped_before_it_began_does_not_save(
 ) -> None:
     registry = VirtualActorRegistry(system)
     await registry.tell(Session, "s", 1)
-    await ref_at(system_of(system), VirtualId.of(Session, "s").path).stop("current")
+    await ref_at(system_of(system), VirtualId.of(Session, "s").path).stop("after_current")
     await asyncio.sleep(30)
     assert database == {"s": [1]}
     assert log[0] == "s starts"
@@ -1053,7 +1053,7 @@ async def test_messages_wait_while_a_virtual_actor_backs_off(system: ActorSystem
     await asyncio.sleep(1)
     ref: ActorRef[str] = await system.get_actor(PATH)
     log.clear()
-    await ref.stop("current")  # ends the wait, and the next incarnation gets the messages
+    await ref.stop("after_current")  # ends the wait, and the next incarnation gets the messages
     assert await waiting == 1
     assert log == ["made", "starts", "x 1"]
 

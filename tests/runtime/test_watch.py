@@ -101,7 +101,7 @@ def refs() -> list[ActorRef[Any]]:
     return [message.ref for _, message in heard]
 
 
-@pytest.mark.parametrize("mode", ["graceful", "current", "now"])
+@pytest.mark.parametrize("mode", ["graceful", "after_current", "now"])
 @pytest.mark.parametrize("what", ["watch", "free watch"])
 def test_a_watcher_hears_once_that_an_actor_was_stopped(world: World, mode: Any, what: str) -> None:
     async def body(system: ActorSystem) -> Any:

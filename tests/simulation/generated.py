@@ -218,7 +218,7 @@ class Overlapping(Node):
     concurrency = 2
 
 
-StopMode = Literal["graceful", "current", "now"]
+StopMode = Literal["graceful", "after_current", "now"]
 
 
 def read() -> int:
@@ -306,7 +306,7 @@ def operation(draw: random.Random, paths: list[str], *, rich: bool) -> Make:
         lambda shared: free_call(read).bind(lambda n: ask(shared).then(free_call(write, n + 1))),
     ]
     if rich:
-        mode: StopMode = draw.choice(["graceful", "current", "now"])
+        mode: StopMode = draw.choice(["graceful", "after_current", "now"])
         more: list[Make] = [
             lambda shared: free_stop(shared.refs[to], mode),
             lambda shared: free_join(shared.refs[to]).timeout(float(n)),

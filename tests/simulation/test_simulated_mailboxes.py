@@ -117,7 +117,7 @@ def scenario_of(
 
 
 @pytest.mark.parametrize("failing", [False, True], ids=["", "failing"])
-@pytest.mark.parametrize("mode", [None, "graceful", "current", "now"])
+@pytest.mark.parametrize("mode", [None, "graceful", "after_current", "now"])
 @pytest.mark.parametrize("order", get_args(Order))
 @pytest.mark.parametrize("overflow", get_args(Overflow))
 def test_each_message_is_handled_refused_or_a_dead_letter(

@@ -156,7 +156,7 @@ def fail(draw: Draw) -> s.Step:
 
 
 def stop(draw: Draw) -> s.Step:
-    return s.Stop(draw.actor(), draw.one_of("graceful", "current", "now"))
+    return s.Stop(draw.actor(), draw.one_of("graceful", "after_current", "now"))
 
 
 def look(draw: Draw) -> s.Step:

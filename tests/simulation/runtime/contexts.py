@@ -461,7 +461,7 @@ async def states_behind_messages(play: Play) -> None:
 
     play.begin("saves", saves())
     if play.chance(0.5):
-        again = "graceful" if play.chance(0.5) else play.random.choice(["current", "now"])
+        again = "graceful" if play.chance(0.5) else play.random.choice(["after_current", "now"])
         play.trouble([(4 * play.pause(), "stop", "a", again)])
     await play.finish()
 

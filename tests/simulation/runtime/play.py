@@ -173,7 +173,7 @@ class Play:
             else:
                 acts.append(("tell", further[place], job))
         if self.chance(stops):
-            acts.append(("stop", self.random.choice(["graceful", "current", "now"])))
+            acts.append(("stop", self.random.choice(["graceful", "after_current", "now"])))
         self.random.shuffle(acts)
         if failures and self.chance(fails):
             acts.append(("fail", self.random.choice(failures)))
@@ -299,7 +299,7 @@ class Play:
         for _ in range(count):
             name, drawn = self.random.choice(names), self.random.random()
             if drawn < 0.5:
-                mode = self.random.choice(["graceful", "current", "now"])
+                mode = self.random.choice(["graceful", "after_current", "now"])
                 steps.append((self.pause(), "stop", name, mode))
             elif drawn < 0.7:
                 steps.append((self.pause(), "crash", name))

@@ -360,7 +360,7 @@ async def topics_in_calm(play: Play) -> None:
     tasks = await office.publishers(make)
     for _ in range(play.random.randint(0, 3)):
         await asyncio.sleep(play.pause())
-        await _strikes(play, office, ("stop", "leave", "join"), ("graceful", "current"))
+        await _strikes(play, office, ("stop", "leave", "join"), ("graceful", "after_current"))
     for group in office.groups:
         await office.member(group)
     await asyncio.gather(*tasks)
@@ -409,7 +409,7 @@ async def _strikes(
     play: Play,
     office: Office,
     events: tuple[str, ...] = ("stop", "crash", "leave", "join"),
-    modes: tuple[Any, ...] = ("graceful", "current", "now"),
+    modes: tuple[Any, ...] = ("graceful", "after_current", "now"),
 ) -> None:
     """Let something happen to a member."""
     names = [name for name in play.refs if name.startswith(GROUPS)]

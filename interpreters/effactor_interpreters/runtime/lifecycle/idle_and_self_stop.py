@@ -27,7 +27,7 @@ def stop_by_policy(cell: Cell, why: str) -> None:
     """Stop an actor, because its own policy says so."""
     front = cell.front
     if front.is_alive:
-        request_stop(front, StopRequest("current", "", f"its stop policy: {why}"))
+        request_stop(front, StopRequest("after_current", "", f"its stop policy: {why}"))
 
 
 @final

@@ -85,7 +85,7 @@ _STOPS_PER_TURN: Final = 1000
 _BY_URGENCY: Final = ("drain", "after_current", "now")
 _STOP_MODES: Final[dict[ShutdownMode, HowToStop]] = {
     "drain": "graceful",
-    "after_current": "current",
+    "after_current": "after_current",
     "now": "now",
 }
 

@@ -160,7 +160,7 @@ def _stop_siblings(cell: Cell, decision: _Decision) -> None:
     for sibling in decision.siblings:
         why = f"stopped with {cell.full_path}, which was {decision.reason}"
         _end_service(sibling, why, _consumed_by(sibling))
-        request = StopRequest("current", cell.full_path, why)
+        request = StopRequest("after_current", cell.full_path, why)
         cell.system.world.deliver(sibling, request, urgent=True)
 
 
