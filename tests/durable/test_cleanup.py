@@ -160,6 +160,10 @@ CLEANUPS: Final[Bodies] = {
     "collect": gather([CHARGE.on_error(REFUND)], mode="collect").then(CHARGE),
     "refine outside": CHARGE.on_error(REFUND).refine(ConnectionError),
     "declared": CHARGE.on_error(REFUND.refine(ConnectionError)),
+    "declared in ensure": CHARGE.ensure(REFUND.refine(ConnectionError)),
+    "declared in a release": bracket(
+        pure(1), lambda _: CHARGE, lambda _: REFUND.refine(ConnectionError)
+    ),
     "no exception": CHARGE.on_error(REFUND.refine(ConnectionError).alt(str)),
     "turned into a failure": CHARGE.on_error(refund_or_fail()),
     "retried": CHARGE.on_error(REFUND.retry(1, on=ConnectionError)),

@@ -44,8 +44,8 @@ from effactor.streams import stream_of
 AnyProgram: TypeAlias = Program[Any, Any]
 Ending: TypeAlias = Callable[[Exception], AnyProgram]
 """Makes a program that ends with an error."""
-Guard: TypeAlias = Callable[[AnyProgram, Any], AnyProgram]
-"""Gives a program a cleanup. That is of any type, because many tests let it fail all the same."""
+Guard: TypeAlias = Callable[[AnyProgram, AnyProgram], AnyProgram]
+"""Gives a program a cleanup."""
 
 
 def say(word: object) -> Program[None]:
@@ -81,28 +81,27 @@ async def defect_of(system: ActorSystem, value: AnyProgram) -> BaseException:
 # ------------------------------------------------------------ the kinds of cleanups
 
 
-def with_ensure(body: AnyProgram, cleanup: Any) -> AnyProgram:
+def with_ensure(body: AnyProgram, cleanup: AnyProgram) -> AnyProgram:
     return body.ensure(cleanup)
 
 
-def with_on_error(body: AnyProgram, cleanup: Any) -> AnyProgram:
+def with_on_error(body: AnyProgram, cleanup: AnyProgram) -> AnyProgram:
     return body.on_error(cleanup)
 
 
-def with_on_interrupt(body: AnyProgram, cleanup: Any) -> AnyProgram:
+def with_on_interrupt(body: AnyProgram, cleanup: AnyProgram) -> AnyProgram:
     return body.on_interrupt(cleanup)
 
 
-def in_bracket(body: AnyProgram, cleanup: Program[Any, Any]) -> AnyProgram:
-    release: Any = cleanup
-    return bracket(pure(None), lambda _: body, lambda _: release)
+def in_bracket(body: AnyProgram, cleanup: AnyProgram) -> AnyProgram:
+    return bracket(pure(None), lambda _: body, lambda _: cleanup)
 
 
-def in_scope(body: AnyProgram, cleanup: Any) -> AnyProgram:
+def in_scope(body: AnyProgram, cleanup: AnyProgram) -> AnyProgram:
     return scoped(acquire_release(pure(None), lambda _: cleanup).then(body))
 
 
-def in_scope_with_fork(body: AnyProgram, cleanup: Any) -> AnyProgram:
+def in_scope_with_fork(body: AnyProgram, cleanup: AnyProgram) -> AnyProgram:
     return in_scope(never().fork().then(body), cleanup)
 
 
@@ -112,6 +111,10 @@ def with_finally(body: AnyProgram, cleanup: AnyProgram) -> Do[Any, Any]:
         return (yield from body)
     finally:
         yield from cleanup
+
+
+def in_stream(body: AnyProgram, cleanup: AnyProgram) -> AnyProgram:
+    return stream_of([1]).ensure(cleanup).for_each(lambda _: body)
 
 
 AFTER_SUCCESS: list[Guard] = [with_ensure, in_bracket, in_scope, in_scope_with_fork]
@@ -294,6 +297,29 @@ async def test_one_failed_cleanup_does_not_end_a_batch(system: ActorSystem) -> N
     assert isinstance(first, Died)
     assert cleanup_errors(first.defect) == (1, "not closed")
     assert second == Succeeded(None)
+
+
+@pytest.mark.parametrize("guard", [*AFTER_ERROR, in_stream])
+async def test_a_declared_failure_of_a_cleanup_is_a_defect_after_a_failure(
+    system: ActorSystem, guard: Guard
+) -> None:
+    value = guard(fail("declined"), fail("no refund"))
+    assert cleanup_errors(await defect_of(system, value)) == ("declined", "no refund")
+
+
+@pytest.mark.parametrize("guard", [*AFTER_SUCCESS, in_stream])
+async def test_a_declared_failure_of_a_cleanup_is_the_outcome_after_a_success(
+    system: ActorSystem, guard: Guard
+) -> None:
+    value = guard(pure("sold"), fail("not closed"))
+    assert await system.run_free(value.exit()) == FailedWith("not closed")
+
+
+@pytest.mark.parametrize("guard", [*AFTER_INTERRUPT, in_stream])
+def test_a_declared_failure_of_a_cleanup_is_a_defect_in_a_dry_run(guard: Guard) -> None:
+    outcome = dry_run(guard(free_sleep(5), fail("no refund")).timeout(1)).outcome
+    assert isinstance(outcome, Died)
+    assert cleanup_errors(outcome.defect) == (None, "no refund")
 
 
 def test_a_dry_run_has_the_same_defect() -> None:

@@ -513,10 +513,10 @@ def test_a_frozen_exception_is_a_defect_like_any_other(world: World) -> None:
     assert run(world, both).defect.__context__ == Frozen("x")
 
 
-def test_a_finalizer_that_fails_all_the_same_hides_no_defect(
+def test_a_finalizer_that_fails_hides_no_defect(
     world: World, caplog: pytest.LogCaptureFixture
 ) -> None:
-    failing: Any = fail("no")  # a finalizer's type forbids it
+    failing = fail("no")
     assert run(world, pure(1).ensure(failing).ensure(say("outer"))) == FailedWith("no")
     assert caplog.messages == []
     assert cleanup_errors(run(world, fail("first").ensure(failing)).defect) == ("first", "no")

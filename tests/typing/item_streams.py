@@ -85,5 +85,7 @@ async def loops(
 def endings(numbers: Stream[int], texts: Stream[str, KeyError]) -> None:
     assert_type(numbers.zip(texts), Stream[tuple[int, str], KeyError])
     assert_type(numbers.timeout(idle=1), Stream[int, Timeout])
+    assert_type(texts.ensure(fail(TornPage())), Stream[str, KeyError])
+    assert_type(numbers.ensure(perform(Sql()).timeout(5)), Stream[int, Never, Sql])
     assert_type(numbers.refine(OSError).take_while(bool), Stream[int, OSError])
     assert_type(texts.recover_with(lambda _: numbers), Stream[str | int])

@@ -88,7 +88,6 @@ get.bind(lambda n: n)  # type: ignore[arg-type, return-value]  # pyright: ignore
 get.then(lambda: safe)  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
 get.or_else(lambda: safe)  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
 get.bind_result(lambda n: n)  # type: ignore[arg-type, return-value]  # pyright: ignore[reportArgumentType]
-get.ensure(get)  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
 get.refine(str)  # type: ignore[type-var]  # pyright: ignore[reportCallIssue, reportArgumentType]
 
 

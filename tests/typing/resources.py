@@ -1,4 +1,4 @@
-"""Resources: a finalizer cannot fail, and its effects are the whole's."""
+"""Resources: a finalizer may fail, and only its effects become part of the whole's type."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ from effactor import (
     pure,
     scoped,
 )
-from effactor.errors import AskFailed
+from effactor.errors import AskFailed, Timeout
 from effactor.programs import acquire_release, never
 
 
@@ -46,6 +46,10 @@ def close(handle_: int) -> Program[None, Never, Close]:
     return perform(Close(handle_))
 
 
+def close_in_time(handle_: int) -> Program[None, Timeout, Close]:
+    return close(handle_).timeout(5)
+
+
 def read(handle_: int) -> Program[str, NoStock]:
     return fail(NoStock("x")) if handle_ else pure("text")
 
@@ -54,7 +58,7 @@ def failing(_: int) -> Program[int, AskFailed]:
     return get
 
 
-# ------------------------------------------------------------ ensure and on_interrupt
+# ------------------------------------------------------------ ensure, on_error and on_interrupt
 
 assert_type(get.ensure(log), Program[int, AskFailed])
 assert_type(get.ensure(close(1)), Program[int, AskFailed, Close])
@@ -64,9 +68,14 @@ assert_type(opened.on_interrupt(close(1)), Program[int, Never, Open | Close])
 assert_type(get.uninterruptible(), Program[int, AskFailed])
 assert_type(opened.uninterruptible(), Program[int, Never, Open])
 
-# A finalizer must not fail: recover in it.
-get.ensure(get)  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
-get.on_interrupt(get)  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
+# A finalizer may declare failures, with or without effects.
+assert_type(get.ensure(reserve), Program[int, AskFailed])
+assert_type(get.on_error(reserve), Program[int, AskFailed])
+assert_type(get.on_interrupt(reserve), Program[int, AskFailed])
+assert_type(log.on_error(reserve.timeout(5)), Program[None])
+assert_type(log.ensure(close(1).timeout(5)), Program[None, Never, Close])
+assert_type(get.on_error(close(1).timeout(5)), Program[int, AskFailed, Close])
+assert_type(opened.on_interrupt(close(1).timeout(5)), Program[int, Never, Open | Close])
 assert_type(get.ensure(get.attempt()), Program[int, AskFailed])
 assert_type(get.on_interrupt(get.or_else(pure(0))), Program[int, AskFailed])
 get.ensure(close)  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
@@ -80,8 +89,13 @@ assert_type(
     bracket(free_ask(shop, Pay(1)), lambda _: reserve, lambda _: free_sleep(1)),
     Program[int, AskFailed | NoStock | Declined],
 )
-# The release must not fail, and both take the resource.
-bracket(opened, read, failing)  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType, reportCallIssue]
+# The release may declare failures.
+assert_type(bracket(pure(1), lambda n: pure(n + 1), failing), Program[int])
+assert_type(bracket(pure(1), read, failing), Program[str, NoStock])
+assert_type(bracket(opened, close, failing), Program[None, Never, Open | Close])
+assert_type(bracket(opened, read, failing), Program[str, NoStock, Open])
+assert_type(bracket(pure(1), read, close_in_time), Program[str, NoStock, Close])
+# The use and the release are functions of the resource.
 bracket(pure("x"), read, close)  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType, reportCallIssue]
 bracket(pure(1), read, log)  # type: ignore[call-overload]  # pyright: ignore[reportArgumentType, reportCallIssue]
 
@@ -92,7 +106,8 @@ assert_type(tea, Program[int, Never, Open | Close])
 assert_type(scoped(tea.bind(read)), Program[str, NoStock, Open | Close])
 assert_type(scoped(never()), Program[Never])
 assert_type(acquire_release(get, lambda _: log), Program[int, AskFailed])
-acquire_release(pure(1), failing)  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType, reportCallIssue]
+assert_type(acquire_release(pure(1), failing), Program[int])
+assert_type(acquire_release(opened, close_in_time), Program[int, Never, Open | Close])
 scoped(read)  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
 
 

@@ -70,7 +70,7 @@ def checkout(shop: Shop, order: Order) -> Do[str, AskFailed | NoStock | Declined
     """Reserve the goods, charge the card, and record the sale. Without payment, release them."""
     yield from free_ask(shop.inventory, Reserve(order.id, order.sku, order.quantity))
     charge = free_ask(shop.payment, Charge(order.id, order.card, order.cents), timeout=2.0)
-    receipt = yield from charge.on_error(undo(shop, order).or_defect())
+    receipt = yield from charge.on_error(undo(shop, order))
     # The sale may be recorded although the reply is lost. A new checkout could cancel its charge.
     yield from free_ask(shop.ledger, Record(order.id, order.cents)).retry(until_replied)
     yield from free_publish(sold, Sold(order.id, order.customer, order.cents))

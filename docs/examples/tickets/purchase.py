@@ -36,7 +36,7 @@ def buy(payments: Payments, order: Order) -> Do[None, AskFailed | NoAnswer | Tak
     sell = free_ask(seat, Sell(order.id)).retry(UNTIL_ANSWERED)
 
     yield from free_ask(seat, Hold(order.id)).retry(UNTIL_ANSWERED)
-    yield from charge.retry(UNTIL_ANSWERED).then(sell).on_error(undo(payments, order).or_defect())
+    yield from charge.retry(UNTIL_ANSWERED).then(sell).on_error(undo(payments, order))
 
 
 @program
