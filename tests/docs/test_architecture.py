@@ -20,9 +20,10 @@ def test_each_module_that_it_names_exists() -> None:
     assert [file for file in files if not file.is_file()] == []
 
 
-def test_it_names_each_folder_of_the_runtime() -> None:
+def test_the_page_for_contributors_names_each_folder_of_the_runtime() -> None:
+    page = (Path(__file__).parents[2] / "CONTRIBUTING.md").read_text("utf-8")
     folders = [file.parent.name for file in (PACKAGE / "runtime").glob("*/__init__.py")]
-    assert [folder for folder in folders if f"`{folder}`" not in PAGE] == []
+    assert [folder for folder in folders if f"`{folder}`" not in page] == []
 
 
 def test_the_init_of_each_package_names_its_modules() -> None:
