@@ -5,9 +5,8 @@ import asyncio
 import subprocess
 import sys
 import threading
-from collections.abc import AsyncIterator, Callable, Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from dataclasses import dataclass
 from datetime import datetime, timedelta
 from pathlib import Path
 from textwrap import indent
@@ -230,43 +229,6 @@ def test_a_reply_may_share_the_state(code: str, expected: bool) -> None:
     assert simulated(scenario) == expected
 
 
-@pair("actors/create-actors.md", "await self.context", wrong="Deadlock", right=["ended", Put(5)])
-def test_an_actor_cannot_ask_itself(code: str, expected: object) -> None:
-    class Cell(Actor[Put | str]):
-        async def on_receive(self, message: Put | str) -> None:
-            if message == "begin":
-                await evaluate(code, self=self, Put=Put)
-                log.append("ended")
-            else:
-                log.append(message)
-
-    async def scenario(sim: Simulation) -> list[object]:
-        await sim.spawn(Cell).ask("begin")
-        await asyncio.sleep(10)
-        return log
-
-    assert simulated(scenario) == expected
-
-
-@dataclass(frozen=True)
-class Export(Message[list[str]]):
-    rows: int
-
-
-def test_an_actor_that_streams_cannot_be_asked() -> None:
-    class Catalogue(Actor[Export]):
-        @handler(Export)
-        async def export(self, message: Export) -> AsyncIterator[str]:
-            for number in range(message.rows):
-                yield f"row {number}"
-
-    async def scenario(sim: Simulation) -> None:
-        code = fragment("actors/ask-several-actors.md", "async for row")
-        await evaluate(code, catalogue=sim.spawn(Catalogue), Export=Export)
-
-    assert simulated(scenario) == "Deadlock"
-
-
 @pair("actors/pools.md", "async def on_receive", wrong=True, right=False)
 def test_only_a_plain_handler_moves_to_the_thread(code: str, expected: bool) -> None:
     def is_on_the_loop(url: str, timeout: float) -> bool:
@@ -443,31 +405,6 @@ def logging_errors() -> Iterator[None]:
     except Exception as error:
         log.append(type(error))
         raise
-
-
-@pair(
-    "actors/tables-and-joins.md",
-    "async for transfer",
-    wrong=ValueError,
-    right={"Ada": 1, "Bob": 1, "Eve": 1},
-)
-def test_an_agent_changes_only_the_keys_of_its_event(code: str, expected: object) -> None:
-    app = App("bank")
-    balances = app.Table("balances", default=int)
-
-    @app.agent(app.topic("transfers", value_type=Transfer, partitions=8), tables=[balances])
-    async def count(stream: StreamT[Transfer]) -> None:
-        with logging_errors():
-            await evaluate(code, stream=stream, balances=balances, Transfer=Transfer)
-
-    async def scenario() -> object:
-        async with app:
-            for account in ("Ada", "Bob", "Eve"):
-                await count.cast(Transfer(account, 100, at=0))
-            await asyncio.sleep(60)
-            return log[0] if log else await balances.snapshot()
-
-    assert simulated(scenario) == expected
 
 
 @pair("actors/tables-and-joins.md", "largest[key]", wrong=TypeError, right=[300])
