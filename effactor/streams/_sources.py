@@ -63,20 +63,24 @@ def replies(
     message: Query[M, list[A], E],
     *,
     timeout: Duration | None = None,
-    ahead: int = CREDITS,
+    credits: int = CREDITS,
 ) -> Stream[A, AskFailed | E]: ...
 @overload
 def replies(
-    ref: ActorRef[M], message: M, *, timeout: Duration | None = None, ahead: int = CREDITS
+    ref: ActorRef[M], message: M, *, timeout: Duration | None = None, credits: int = CREDITS
 ) -> Stream[Any, Any]: ...
 def replies(
-    ref: ActorRef[Any], message: Any, *, timeout: Duration | None = None, ahead: int = CREDITS
+    ref: ActorRef[Any],
+    message: Any,
+    *,
+    timeout: Duration | None = None,
+    credits: int = CREDITS,  # noqa: A002 - the standard term
 ) -> Stream[Any, Any]:
     """Create a stream from the streamed reply of an actor.
 
-    The arguments are those of `free_ask_stream`; *ahead* is its `credits`.
+    The arguments are those of `free_ask_stream`.
     """
-    return ReplyItems(free_ask_stream(ref, message, timeout=timeout, credits=ahead))
+    return ReplyItems(free_ask_stream(ref, message, timeout=timeout, credits=credits))
 
 
 def every(seconds: Duration) -> Stream[int]:

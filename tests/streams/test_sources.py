@@ -51,7 +51,7 @@ class Doubling(AgentActor[int, int]):
 async def test_replies_of_an_actor_are_a_stream(system: ActorSystem) -> None:
     book = await system.spawn(Book, "book")
     both = replies(book, Read(3)) & replies(book, Read(2)).map(lambda page: page + 10)
-    first = await system.run_free(replies(book, Read(9), ahead=1).take(2).to_list())
+    first = await system.run_free(replies(book, Read(9), credits=1).take(2).to_list())
     assert first == [0, 1]
     assert sorted(await system.run_free(both.to_list())) == [0, 1, 2, 10, 11]
 

@@ -689,7 +689,7 @@ class AskStream(Step):
 
     @override
     def program(self, stage: Stage, name: str) -> AnyProgram:
-        items = replies(stage.refs[self.to], StreamJob(stage, name, self.steps), ahead=self.ahead)
+        items = replies(stage.refs[self.to], StreamJob(stage, name, self.steps), credits=self.ahead)
         return items.map(partial(stage.note, name)).to_list()
 
     @override
