@@ -34,7 +34,7 @@ class OtherCron(NamedTuple):
 
 
 def free_cron(
-    expression: str, *, zone: str = "UTC", after: datetime | None = None
+    expression: str, *, timezone: tzinfo | str = "UTC", after: datetime | None = None
 ) -> Program[datetime]:
     """Sleep until the next time of a cron expression. It needs the extra `cron`.
 
@@ -50,7 +50,8 @@ def free_cron(
     Args:
         expression: Minute, hour, day, month and weekday, such as `"30 6 * * MON"`. With six fields,
             the first is the second.
-        zone: The time zone of the expression, such as `"Europe/Berlin"`.
+        timezone: The time zone of the expression: a name such as `"Europe/Berlin"`, a `ZoneInfo`,
+            or `datetime.UTC`.
         after: The result is the first time after this one; by default after now. If the result has
             passed, the program does not wait.
 
@@ -58,11 +59,12 @@ def free_cron(
         A program that returns the time that was due, with the zone's offset at that time.
 
     Raises:
-        ValueError: If *expression* is invalid or never matches, *zone* is unknown, or *after* has
-            no time zone.
+        ValueError: If *expression* is invalid or never matches, *timezone* is unknown or has no
+            name, or *after* has no time zone.
     """
     check_type("free_cron", "expression", expression, str, "a string such as '30 6 * * MON'")
-    check_type("free_cron", "zone", zone, str, "a name such as 'Europe/Berlin'")
+    check_type("free_cron", "timezone", timezone, tzinfo | str, "a name such as 'Europe/Berlin'")
+    zone = timezone if isinstance(timezone, str) else _name_of(timezone)
     check_type("free_cron", "after", after, datetime | None, "a datetime or None")
     if after is not None and after.utcoffset() is None:
         raise ValueError(
@@ -125,6 +127,19 @@ def _next_time(expression: str, zone: str, after: datetime) -> datetime:
     raise ValueError(wrong)
 
 
+def _name_of(zone: tzinfo) -> str:
+    if zone is UTC:
+        return "UTC"
+    from zoneinfo import ZoneInfo  # imported lazily to keep `import effactor` fast
+
+    if isinstance(zone, ZoneInfo) and zone.key:
+        return zone.key
+    raise ValueError(
+        "free_cron: timezone must have a name, which a durable run stores, "
+        f"got {quoted(zone)}; write a name such as 'Europe/Berlin'"
+    )
+
+
 def _zone_named(zone: str) -> tzinfo:
     if zone == "UTC":  # UTC works even if no time zone database is installed
         return UTC
@@ -134,6 +149,6 @@ def _zone_named(zone: str) -> tzinfo:
         return ZoneInfo(zone)
     except (KeyError, OSError, ValueError):
         raise ValueError(
-            f"free_cron: zone must be a name such as 'Europe/Berlin', got {quoted(zone)}; on a "
+            f"free_cron: timezone must be a name such as 'Europe/Berlin', got {quoted(zone)}; on a "
             "machine that knows no zones, such as Windows, pip install tzdata"
         ) from None

@@ -394,7 +394,7 @@ async def test_terminate_returns_permits_cancels_children_and_tells_the_parent(
 
 @program
 def catching_up(last: datetime = datetime(1999, 1, 1, 3, tzinfo=UTC)) -> Do[Again | None]:
-    due = yield from free_cron("0 3 * * *", zone="Asia/Tokyo", after=last)
+    due = yield from free_cron("0 3 * * *", timezone="Asia/Tokyo", after=last)
     yield from free_run_child(noting(f"{due:%d %H:%M%z}"))
     return Again(catching_up(due)) if due.day < 3 else None
 

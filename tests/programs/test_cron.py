@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from datetime import UTC, datetime, timedelta
+from datetime import UTC, datetime, timedelta, timezone
 from typing import TYPE_CHECKING, Any
+from zoneinfo import ZoneInfo
 
 import pytest
 from every_interpreter import dry, durable, live, simulation
@@ -20,7 +21,7 @@ def times(expression: str, start: str, number: int) -> Do[list[str]]:
     yield from free_sleep((datetime.fromisoformat(start) - (yield from free_now())).total_seconds())
     fired: list[str] = []
     for _ in range(number):
-        due = yield from free_cron(expression, zone="Europe/Berlin")
+        due = yield from free_cron(expression, timezone="Europe/Berlin")
         assert due == (yield from free_now())
         fired.append(f"{due:%d %H:%M%z}")
     return fired
@@ -71,8 +72,9 @@ def test_a_timer_that_fires_early_does_not_make_a_time_come_twice() -> None:
         ("daily", {}, "wrong number of fields"),
         ("0 0 31 2 *", {}, "with a time to come"),
         ("0 0 */30 2 MON#2", {}, "with a time to come"),
-        ("0 3 * * *", {"zone": "Europe/Berlim"}, "zone must be a name.*got 'Europe/Berlim'"),
-        ("0 3 * * *", {"zone": "../x"}, "zone must be a name"),
+        ("0 3 * * *", {"timezone": "Europe/Berlim"}, "timezone must be a name.*'Europe/Berlim'"),
+        ("0 3 * * *", {"timezone": "../x"}, "timezone must be a name"),
+        ("0 3 * * *", {"timezone": timezone(timedelta(hours=1))}, "timezone must have a name"),
         ("0 3 * * *", {"after": datetime.fromisoformat("2026-01-01")}, "must have a time zone"),
     ],
 )
@@ -81,3 +83,8 @@ def test_a_wrong_argument_is_refused_at_the_call(
 ) -> None:
     with pytest.raises(ValueError, match=text):
         _ = free_cron(expression, **options)
+
+
+def test_a_zone_may_be_an_object_as_for_the_crontab_of_an_app() -> None:
+    for zone, name in ((ZoneInfo("Asia/Tokyo"), "Asia/Tokyo"), (UTC, "UTC")):
+        assert free_cron("0 3 * * *", timezone=zone) == free_cron("0 3 * * *", timezone=name)

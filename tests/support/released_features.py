@@ -248,7 +248,7 @@ def parent() -> Do[Any, Any]:
 @program
 def yearly() -> Do[Any, Any]:
     expression = "0 3 1 7 *" if Deployed.number == 1 else "0 4 1 7 *"
-    yield from race(free_cron(expression, zone="Europe/Berlin"), free_wait_for_signal("go"))
+    yield from race(free_cron(expression, timezone="Europe/Berlin"), free_wait_for_signal("go"))
 
 
 @program

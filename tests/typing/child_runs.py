@@ -32,7 +32,7 @@ def paging(page: int) -> Do[int | Again, NoStock]:
 
 @program
 def nightly() -> Do[Again]:
-    assert_type((yield from free_cron("0 3 * * *", zone="Europe/Berlin")), datetime)
+    assert_type((yield from free_cron("0 3 * * *", timezone="Europe/Berlin")), datetime)
     assert_type((yield from free_start(paging(3), id="pages")), str)
     return Again(nightly())
 

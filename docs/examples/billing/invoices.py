@@ -77,7 +77,7 @@ async def close_invoice(session: AsyncSession, invoice_id: str, outcome: Outcome
 @program
 def nightly(gateway: Gateway, after: datetime | None = None) -> Do[Again]:
     # With `after`, the nights of a downtime are billed late, and none is skipped.
-    due = yield from free_cron("0 3 * * *", zone="Europe/Berlin", after=after)
+    due = yield from free_cron("0 3 * * *", timezone="Europe/Berlin", after=after)
     # A day takes a week if cards are declined, so the schedule does not wait for it.
     yield from free_start(bill_day(gateway, due.date()), id=day_id(due.date()))
     return Again(nightly(gateway, due))
