@@ -81,7 +81,7 @@ async def run_among_runs(scene: Scene) -> Step:
 async def sleep_among_sleepers(scene: Scene) -> Step:
     start_many(scene, free_sleep(HOUR))
     ref = await scene.system.spawn(Puppet)
-    timer = schedule_once(HOUR, ref, 0).bind(lambda timer: timer.cancel())
+    timer = schedule_once(HOUR, 0, ref).bind(lambda timer: timer.cancel())
     return running(scene, timer.then(free_sleep(0)).timeout(HOUR))
 
 

@@ -85,7 +85,7 @@ class CancelTimer(Operation[A_co]):
         return f"cancel {quoted(self.timer.message)} to {self.timer.ref.path}"
 
 
-def schedule_once(delay: Duration, ref: ActorRef[M], message: M) -> Program[Timer]:
+def schedule_once(delay: Duration, message: M, to: ActorRef[M]) -> Program[Timer]:
     """Send a message to an actor after a delay. The program continues immediately.
 
     The timer belongs to the actor that runs the program. It continues after the end of the handler,
@@ -94,8 +94,8 @@ def schedule_once(delay: Duration, ref: ActorRef[M], message: M) -> Program[Time
 
     Args:
         delay: Seconds, or a `timedelta`. A negative one counts as 0.
-        ref: The receiver. If it has stopped by then, the message is a dead letter.
         message: The message. Its sender is the actor or run that called `schedule_once`.
+        to: The receiver. If it has stopped by then, the message is a dead letter.
 
     Returns:
         A program that returns the timer.
@@ -104,5 +104,15 @@ def schedule_once(delay: Duration, ref: ActorRef[M], message: M) -> Program[Time
         ValueError: If *delay* is not finite.
     """
     delay = checked_delay("schedule_once", "delay", delay)
-    require_ref("schedule_once", ref)
-    return ScheduleOnce(delay, ref, message)
+    require_receiver("schedule_once", message, to)
+    return ScheduleOnce(delay, to, message)
+
+
+def require_receiver(where: str, message: object, to: object) -> None:
+    """Check that the receiver of a timer is a ref, and has not changed places with the message."""
+    if isinstance(message, ActorRef) and not isinstance(to, ActorRef):
+        raise TypeError(
+            f"{where}: to must be an ActorRef, got {quoted(to)}; the message comes before the "
+            f"receiver, so write {where}(seconds, message, to)"
+        )
+    require_ref(where, to, "to")

@@ -110,7 +110,7 @@ async def test_the_sender_of_what_a_timer_tells_is_whoever_set_it(system: ActorS
     class Sets(Actor[Any]):
         @handler(Pass)
         def on_pass(self, message: Pass) -> Program[Any]:
-            return schedule_once(1, message.to, Look()).then(pure(None))
+            return schedule_once(1, Look(), message.to).then(pure(None))
 
     looks = await system.spawn(Looks)
     sets = await system.spawn(Sets, "sets")

@@ -106,7 +106,7 @@ VALUES: dict[str, Callable[[float | timedelta], object]] = {
     "every": lambda length: every(length, pure(1)),
     "free_ask": lambda length: free_ask(NOBODY, "x", timeout=length),
     "free_ask_stream": lambda length: free_ask_stream(NOBODY, "x", timeout=length),
-    "schedule_once": lambda length: schedule_once(length, NOBODY, "x"),
+    "schedule_once": lambda length: schedule_once(length, "x", NOBODY),
     "spaced": lambda length: spaced(length).up_to(length),
     "fixed": lambda length: fixed(length).delays(2, durations=length),
     "exponential": lambda length: exponential(length, cap=length),

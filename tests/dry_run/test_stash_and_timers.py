@@ -21,7 +21,7 @@ CLOCK: ActorRef[Tick] = ActorRef.at("/clock")
 def waits() -> Do[tuple[int, bool]]:
     yield from stash()
     n = yield from unstash_all()
-    timer = yield from schedule_once(30, CLOCK, Tick(1))
+    timer = yield from schedule_once(30, Tick(1), CLOCK)
     in_time = yield from timer.cancel()
     return n, in_time
 
@@ -60,7 +60,7 @@ def test_scheduling_does_not_move_the_clock() -> None:
     @program
     def measures() -> Do[Any]:
         before = yield from free_now()
-        yield from schedule_once(30, CLOCK, Tick())
+        yield from schedule_once(30, Tick(), CLOCK)
         between = yield from free_now()
         yield from free_sleep(40)
         after = yield from free_now()
@@ -77,7 +77,7 @@ def test_answers_may_be_others() -> None:
 
 
 def test_each_dry_run_makes_timers_of_its_own() -> None:
-    one, two = (dry_run(schedule_once(5, CLOCK, Tick())) for _ in range(2))
+    one, two = (dry_run(schedule_once(5, Tick(), CLOCK)) for _ in range(2))
     assert one.outcome != two.outcome
     assert digest(one) == digest(two)
     assert one.records[0].subject == ScheduleOnce(5, CLOCK, Tick())

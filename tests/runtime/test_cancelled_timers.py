@@ -77,7 +77,7 @@ Start = Callable[[Alarm, ActorRef[Any]], Any]
 TIMERS: dict[str, Start] = {
     "context.schedule_once": lambda actor, to: actor.context.schedule_once(10, "ring", to),
     "context.every": lambda actor, to: actor.context.every(10, "ring", to),
-    "schedule_once": lambda _, to: schedule_once(10, to, "ring"),
+    "schedule_once": lambda _, to: schedule_once(10, "ring", to),
 }
 with_each_timer = pytest.mark.parametrize("start", TIMERS.values(), ids=TIMERS)
 

@@ -228,6 +228,8 @@ def test_wrong_arguments_are_errors_at_once(world: World) -> None:
                 context.schedule_once(float("nan"), Tick())
             with pytest.raises(TypeError, match="every: interval must be a number"):
                 context.every(None, Tick())
+            with pytest.raises(TypeError, match=r"write every\(seconds, message, to\)"):
+                context.every(5, other, Tick())
             with pytest.raises(ValueError, match="every: interval must be"):
                 context.every(0, Tick())
             with pytest.raises(TypeError, match=r"every: to must be an ActorRef.*ActorRef\.at"):

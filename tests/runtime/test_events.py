@@ -345,7 +345,7 @@ async def test_spans_link_what_pools_streams_timers_and_stashes_send(system: Act
             if message.how == "program":
                 return free_ask_stream(self.other, Job(2)).bind(lambda replies: replies.to_list())
             if message.how == "timer":
-                return schedule_once(5, self.other, Job(3))
+                return schedule_once(5, Job(3), self.other)
             if message.how == "context timer":
                 self.context.schedule_once(5, Job(4), self.other)
             elif message.how == "stash":

@@ -191,7 +191,7 @@ async def test_a_timer_whose_message_finds_no_room_leaves_a_dead_letter(
         ref = await system.spawn(Worker, mailbox=mailbox)
         first = await busy_for(ref, 2.0)
         await ref.tell(Job(1))
-        await system.run_free(schedule_once(1, ref, Job("late")))
+        await system.run_free(schedule_once(1, Job("late"), ref))
         await first
         assert await finished(ref) == [2.0, 1]
         assert "is full" in system.dead_letters.pop().reason

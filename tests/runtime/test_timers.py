@@ -44,7 +44,7 @@ class Clock(Actor[Tick | Act]):
 
     def on_stopped(self) -> Any:
         # This is slower than the timers, which have ended by then. The last one never fires.
-        return free_sleep(15).then(schedule_once(1, ActorRef.at("/other"), Tick(99)))
+        return free_sleep(15).then(schedule_once(1, Tick(99), ActorRef.at("/other")))
 
     @handler
     def tick(self, message: Tick) -> None:
@@ -55,10 +55,10 @@ class Clock(Actor[Tick | Act]):
         match message.what:
             case "schedule":
                 ref, delay, n = message.arg
-                return schedule_once(delay, ref, Tick(n))
+                return schedule_once(delay, Tick(n), ref)
             case "schedule me":
                 delay, n = message.arg
-                return free_self().bind(lambda me: schedule_once(delay, me, Tick(n)))
+                return free_self().bind(lambda me: schedule_once(delay, Tick(n), me))
             case "cancel":
                 return message.arg.cancel()
             case "crash":
@@ -88,9 +88,9 @@ def test_a_message_is_told_after_its_delay(world: World) -> None:
 
         @program
         def schedules() -> Do[Any]:
-            yield from schedule_once(30, clock, Tick(1))
-            yield from schedule_once(0, clock, Tick(0))
-            yield from schedule_once(12.0, ActorRef.at("/clock"), Tick(2))
+            yield from schedule_once(30, Tick(1), clock)
+            yield from schedule_once(0, Tick(0), clock)
+            yield from schedule_once(12.0, Tick(2), ActorRef.at("/clock"))
             return "at once", len(log)
 
         result = await system.run_free(schedules())
@@ -107,8 +107,8 @@ def test_cancel_says_whether_it_was_in_time(world: World) -> None:
 
         @program
         def cancels() -> Do[Any]:
-            early = yield from schedule_once(10, clock, Tick(1))
-            late = yield from schedule_once(1, clock, Tick(2))
+            early = yield from schedule_once(10, Tick(1), clock)
+            late = yield from schedule_once(1, Tick(2), clock)
             yield from free_sleep(5)
             first = yield from early.cancel()
             second = yield from early.cancel()
@@ -136,7 +136,7 @@ def test_it_outlives_the_handler_and_the_run_that_set_it(world: World) -> None:
     async def body(system: ActorSystem) -> Any:
         clock = await system.spawn(Clock, "clock")
         timer = await clock.ask(Act("schedule me", (10, 1)))
-        other = await system.run_free(schedule_once(20, clock, Tick(2)))
+        other = await system.run_free(schedule_once(20, Tick(2), clock))
         return repr(timer), repr(other)
 
     assert run(world, body) == (
@@ -177,7 +177,7 @@ def test_the_timers_of_an_actor_end_when_it_restarts(world: World) -> None:
 def test_the_timers_of_runs_end_with_the_system(world: World) -> None:
     async def body(system: ActorSystem) -> Any:
         clock = await system.spawn(Clock, "clock")
-        await system.run_free(schedule_once(10, clock, Tick(1)))
+        await system.run_free(schedule_once(10, Tick(1), clock))
         await system.shutdown()
         return len(system_of(system).timers)
 
@@ -188,8 +188,8 @@ def test_the_timers_of_runs_end_with_the_system(world: World) -> None:
 def test_a_message_for_nobody_is_a_dead_letter(world: World) -> None:
     async def body(system: ActorSystem) -> Any:
         clock = await system.spawn(Clock, "clock")
-        await system.run_free(schedule_once(10, clock, Tick(1)))
-        await system.run_free(schedule_once(20, ActorRef.at("/nobody"), Tick(2)))
+        await system.run_free(schedule_once(10, Tick(1), clock))
+        await system.run_free(schedule_once(20, Tick(2), ActorRef.at("/nobody")))
         await clock.stop()
         await asyncio.sleep(30)
         return [(d.message, d.target) for d in system.dead_letters]
@@ -204,8 +204,8 @@ def test_a_timer_is_equal_to_itself_alone_and_is_not_pickled() -> None:
     assert one != two
     assert one.cancel() == one.cancel() == CancelTimer(one)
     assert one.cancel() != two.cancel()
-    assert schedule_once(5, ref, Tick()) == ScheduleOnce(5, ref, Tick())
-    assert pickle.loads(pickle.dumps(schedule_once(5, ref, Tick()))) == ScheduleOnce(5, ref, Tick())
+    assert schedule_once(5, Tick(), ref) == ScheduleOnce(5, ref, Tick())
+    assert pickle.loads(pickle.dumps(schedule_once(5, Tick(), ref))) == ScheduleOnce(5, ref, Tick())
     with pytest.raises(TypeError, match="cannot be pickled"):
         pickle.dumps(one)
 
@@ -215,19 +215,31 @@ def test_a_delay_that_is_no_number_is_refused(delay: Any) -> None:
     with pytest.raises(
         TypeError, match="schedule_once: delay must be a number of seconds or a timedelta, got"
     ):
-        _ = schedule_once(delay, ActorRef.at("/clock"), Tick())
+        _ = schedule_once(delay, Tick(), ActorRef.at("/clock"))
 
 
 @pytest.mark.parametrize("delay", [float("-inf"), float("nan"), float("inf")])
 def test_a_delay_that_is_no_time_is_refused(delay: float) -> None:
     with pytest.raises(ValueError, match="schedule_once: delay must be a finite number"):
-        _ = schedule_once(delay, ActorRef.at("/clock"), Tick())
+        _ = schedule_once(delay, Tick(), ActorRef.at("/clock"))
 
 
 def test_a_target_that_is_no_ref_is_refused() -> None:
     wrong: Any = "/clock"
-    with pytest.raises(TypeError, match=r"schedule_once: ref must be an ActorRef.*ActorRef\.at"):
-        _ = schedule_once(5, wrong, Tick())
+    with pytest.raises(TypeError, match=r"schedule_once: to must be an ActorRef.*ActorRef\.at"):
+        _ = schedule_once(5, Tick(), wrong)
+
+
+def test_a_receiver_before_the_message_is_refused_with_the_right_order() -> None:
+    swapped: tuple[Any, Any] = (ActorRef.at("/clock"), Tick())
+    with pytest.raises(TypeError, match=r"got Tick.*write schedule_once\(seconds, message, to\)"):
+        _ = schedule_once(5, *swapped)
+
+
+def test_the_message_may_be_a_ref() -> None:
+    clock = ActorRef.at("/clock")
+    other = ActorRef.at("/other")
+    assert schedule_once(5, other, to=clock) == ScheduleOnce(5, clock, other)
 
 
 # ---------------------------------------------------------------- in the simulator
@@ -241,7 +253,7 @@ def test_the_trace_names_the_timer_and_its_sender() -> None:
         @program
         def work() -> Do[None, Any]:
             yield from free_tell(other, Act("schedule", (clock, 5, 1)))
-            timer = yield from schedule_once(2, clock, Tick(2))
+            timer = yield from schedule_once(2, Tick(2), clock)
             yield from timer.cancel()
 
         sim.run(work())
@@ -265,7 +277,7 @@ def test_the_trace_names_the_timer_and_its_sender() -> None:
 def test_the_sender_of_a_run_that_has_ended_is_that_run() -> None:
     def scenario(sim: Simulation) -> None:
         clock = sim.spawn(Clock, "clock")
-        sim.run(schedule_once(5, clock, Tick(1)).named("work"))
+        sim.run(schedule_once(5, Tick(1), clock).named("work"))
         sim.settle()
 
     records = simulate(scenario).trace.records
@@ -279,7 +291,7 @@ def test_a_timer_that_races_a_message_is_explored() -> None:
 
         @program
         def work() -> Do[None, Any]:
-            yield from schedule_once(0, clock, Tick(1))
+            yield from schedule_once(0, Tick(1), clock)
             yield from free_sleep(0)
             yield from free_tell(clock, Tick(2))
 

@@ -180,7 +180,7 @@ class Node(Actor[Any]):
     @handler
     @program
     def later(self, message: Later) -> Do[Timer]:
-        self.timer = yield from schedule_once(message.seconds, self.context.self_ref, Add(5))
+        self.timer = yield from schedule_once(message.seconds, Add(5), self.context.self_ref)
         return self.timer
 
     @handler

@@ -13,13 +13,13 @@ assert_type(stash(), Program[Any])
 assert_type(unstash_all(), Program[int, Never])
 stash(Get())  # type: ignore[call-arg]  # pyright: ignore[reportCallIssue]
 
-assert_type(schedule_once(5, counter, Get()), Program[Timer, Never])
+assert_type(schedule_once(5, Get(), counter), Program[Timer, Never])
 assert_type(counter, ActorRef[Inc | Get])
-assert_type(schedule_once(0.5, counter, Inc()).bind(Timer.cancel), Program[bool, Never])
-schedule_once(5, counter, Foreign())  # type: ignore[misc]  # pyright: ignore[reportArgumentType]
-schedule_once("5", counter, Get())  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
-schedule_once(5, "/counter", Get())  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
-schedule_once(5, Counter, Get())  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
+assert_type(schedule_once(0.5, Inc(), counter).bind(Timer.cancel), Program[bool, Never])
+schedule_once(5, Foreign(), counter)  # type: ignore[misc]  # pyright: ignore[reportArgumentType]
+schedule_once("5", Get(), counter)  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
+schedule_once(5, Get(), "/counter")  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
+schedule_once(5, Get(), Counter)  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
 
 
 class Patient(Actor[Inc | Get]):
@@ -33,7 +33,7 @@ class Patient(Actor[Inc | Get]):
     def get(self, message: Get) -> Do[int]:
         if not self.count:
             assert_type((yield from stash()), Any)
-        timer = yield from schedule_once(1, counter, Inc())
+        timer = yield from schedule_once(1, Inc(), counter)
         assert_type(timer, Timer)
         in_time = yield from timer.cancel()
         assert_type(in_time, bool)

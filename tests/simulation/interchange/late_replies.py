@@ -80,7 +80,7 @@ class ScheduleOnce(s.Step):
     @override
     def program(self, stage: s.Stage, name: str) -> s.AnyProgram:
         job = s.PlainJob(stage, name, ())
-        return schedule_once(self.seconds, stage.refs[self.to], job).then(pure(None))
+        return schedule_once(self.seconds, job, stage.refs[self.to]).then(pure(None))
 
 
 @dataclass(frozen=True)

@@ -108,7 +108,7 @@ class Clock(Worker):
                 match act:
                     case ("once", delay, other):
                         self._notes(life, delay, other)
-                        yield from schedule_once(delay, self.context.self_ref, other)
+                        yield from schedule_once(delay, other, self.context.self_ref)
                     case ("fail", kind):
                         raise FAILURES[kind]
                     case ("pause", seconds):

@@ -12,7 +12,7 @@ from effactor.actors._errors import ActorStopped
 from effactor.actors._ref import ActorRef, binding_of
 from effactor.actors._spawn_options import props
 from effactor.actors._supervision import StopMode
-from effactor.actors._timers import ScheduleOnce
+from effactor.actors._timers import ScheduleOnce, require_receiver
 from effactor.schedules._kinds import MIN_INTERVAL
 from effactor_interpreters.runtime.actors.finding import binding_for
 from effactor_interpreters.runtime.actors.spawning import spawn
@@ -194,7 +194,7 @@ class CellContext(Orchestrating):
     ) -> Scheduled:
         """Send a message after a delay."""
         cell = self._cell
-        ref = _timer_target("schedule_once", cell, to)
+        ref = _timer_target("schedule_once", cell, message, to)
         delay = checked_delay("schedule_once", "delay", delay)
         timer = Scheduled(cell, message, ref, "once")
         envelope = envelope_of(cell.system.current_cell())
@@ -205,16 +205,18 @@ class CellContext(Orchestrating):
         self, interval: Duration, message: object, to: ActorRef[Any] | None = None
     ) -> Recurring:
         """Send a message repeatedly, at each multiple of an interval from now."""
-        ref = _timer_target("every", self._cell, to)
+        ref = _timer_target("every", self._cell, message, to)
         interval = in_seconds("every", "interval", interval, least=MIN_INTERVAL)
         return Recurring(self._cell, interval, message, ref)
 
 
-def _timer_target(where: str, cell: Cell, to: ActorRef[Any] | None) -> ActorRef[Any]:
+def _timer_target(
+    where: str, cell: Cell, message: object, to: ActorRef[Any] | None
+) -> ActorRef[Any]:
     """Check that the actor may set a timer now, and return the receiver of the timer's message."""
     check_on_loop(cell.system, f"context.{where}")
     if to is not None:
-        require_ref(where, to, "to")
+        require_receiver(where, message, to)
     if cell.state == STOPPED:  # nothing would ever cancel a stopped actor's timer
         raise ActorStopped(cell.full_path, None, why_stopped(cell))
     return cell.ref if to is None else to
