@@ -136,7 +136,7 @@ async def tell_and_drop_the_oldest(scene: Scene) -> Step:
 
 @table.row("`tell` to a full mailbox that drops by priority", "messages")
 async def tell_and_drop_the_oldest_by_priority(scene: Scene) -> Step:
-    return await tell_when_full(scene, MemoryMailbox(scene.size, "drop_oldest", "priority"))
+    return await tell_when_full(scene, MemoryMailbox(scene.size, "drop_oldest", order="priority"))
 
 
 @table.row("`tell`, cancelled", "waiting senders")

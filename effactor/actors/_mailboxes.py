@@ -8,7 +8,7 @@ write another kind of mailbox, implement these two classes.
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from dataclasses import dataclass
+from dataclasses import KW_ONLY, dataclass
 from typing import Literal, Never, final, get_args
 
 from typing_extensions import override
@@ -77,6 +77,7 @@ class MemoryMailbox(Mailbox):
 
     capacity: int | None = None
     overflow: Overflow = "block"
+    _: KW_ONLY
     order: Order = "fifo"
     time_to_live: Duration | None = None
 
@@ -132,13 +133,15 @@ class ThreadedMailbox(Mailbox):
     Attributes:
         capacity: The maximum number of waiting messages; None for no limit.
         overflow: As in `MemoryMailbox`, except `"block"`, which is not allowed.
+        order: Only `"fifo"`.
         time_to_live: As in `MemoryMailbox`.
     """
 
     capacity: int | None = None
     overflow: Overflow = "reject"
-    time_to_live: Duration | None = None
+    _: KW_ONLY
     order: Literal["fifo"] = "fifo"
+    time_to_live: Duration | None = None
 
     threaded = True
 

@@ -355,7 +355,7 @@ async def test_senders_get_room_in_the_order_they_asked_for_it(system: ActorSyst
 
 @pytest.mark.parametrize("order", ["fifo", "priority"])
 async def test_an_ask_that_timed_out_makes_room(system: ActorSystem, order: Any) -> None:
-    ref = await system.spawn(Worker, mailbox=MemoryMailbox(1, "reject", order))
+    ref = await system.spawn(Worker, mailbox=MemoryMailbox(1, "reject", order=order))
     first = await busy_for(ref, 5.0)
     with pytest.raises(AskTimeout):
         await ref.ask(Job("late"), timeout=1)
@@ -493,7 +493,7 @@ async def test_equal_messages_of_senders_that_waited_keep_their_order(system: Ac
 async def test_a_full_mailbox_by_priority_drops_the_oldest_of_the_least_urgent(
     system: ActorSystem,
 ) -> None:
-    mailbox = MemoryMailbox(3, "drop_oldest", "priority")
+    mailbox = MemoryMailbox(3, "drop_oldest", order="priority")
     ref = await system.spawn(Worker, mailbox=mailbox)
     first = await busy_for(ref, 1.0)
     dropped: list[Any] = []
@@ -1288,3 +1288,10 @@ async def test_each_kind_of_mailbox_keeps_the_order_of_a_sender(
     for number in range(3):
         await ref.tell(number)
     assert await ref.ask(3) == [0, 1, 2, 3]
+
+
+@pytest.mark.parametrize("kind", [MemoryMailbox, ThreadedMailbox])
+def test_the_options_after_overflow_need_their_names(kind: Any) -> None:
+    assert kind(3, "reject", order="fifo", time_to_live=5).time_to_live == 5
+    with pytest.raises(TypeError, match="positional arguments"):
+        kind(3, "reject", "fifo")

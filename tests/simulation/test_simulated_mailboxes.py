@@ -59,7 +59,7 @@ def scenario_of(
 
         sim.allow(ValueError)
         system = sim.system
-        ref = await system.spawn(Worker, "worker", mailbox=MemoryMailbox(2, overflow, order))
+        ref = await system.spawn(Worker, "worker", mailbox=MemoryMailbox(2, overflow, order=order))
         token = CancellationToken()
 
         async def send(who: int, n: int, ref: ActorRef[Any]) -> None:

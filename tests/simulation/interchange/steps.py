@@ -334,7 +334,7 @@ class Kind:
         if self.capacity or self.has_priorities:
             order = "priority" if self.has_priorities else "fifo"
             overflow = self.overflow if self.capacity else "block"
-            options["mailbox"] = MemoryMailbox(self.capacity, overflow, order)
+            options["mailbox"] = MemoryMailbox(self.capacity, overflow, order=order)
         if self.has_middleware:
             options["middlewares"] = [Noting()]
         if self.workers:

@@ -63,7 +63,7 @@ async def _bounded(play: Play, mailbox: Any, **how: Any) -> None:
 
 def _some_mailbox(play: Play, overflow: Any) -> MemoryMailbox:
     order: Any = play.random.choice(["fifo", "priority"])
-    return MemoryMailbox(play.random.choice([1, 2]), overflow, order)
+    return MemoryMailbox(play.random.choice([1, 2]), overflow, order=order)
 
 
 async def mailbox_that_blocks(play: Play) -> None:
@@ -97,7 +97,7 @@ async def mailbox_by_priority(play: Play) -> None:
     def options() -> SendOptions | None:
         return SendOptions(priority=play.random.choice([0, 1, 5])) if play.chance(0.7) else None
 
-    await _bounded(play, MemoryMailbox(capacity, overflow, "priority"), options=options)
+    await _bounded(play, MemoryMailbox(capacity, overflow, order="priority"), options=options)
 
 
 async def time_to_live(play: Play) -> None:

@@ -52,7 +52,7 @@ def _some_actor(play: Play, children: tuple[Any, ...]) -> tuple[Callable[[], Any
         capacity = play.random.choice([1, 3, None])
         if capacity is None:
             overflow = "block"
-        options["mailbox"] = MemoryMailbox(capacity, overflow, order, lives)
+        options["mailbox"] = MemoryMailbox(capacity, overflow, order=order, time_to_live=lives)
     if play.chance(0.2):
         options["middlewares"] = [play.random.choice([Drops, Passes])(play)]
     policies: list[StopPolicy] = [StopMode.NEVER] * 5
