@@ -67,7 +67,7 @@ def free_wait_for_signal(name: str, type: Any = Any) -> Program[Any]:  # noqa: A
         name: The name of the signal, of at most 1,000 bytes, without NUL or a lone surrogate.
         type: The type of its value: a builtin type, a standard value such as `datetime` or
             `Decimal`, an enum, a `Literal`, a dataclass, a typed dict, a class of attrs, msgspec or
-            pydantic, or a union or container of these. It needs the extra `topics`.
+            pydantic, or a union or container of these. It needs the extra `json`.
 
     Returns:
         A program that returns the value of the signal. It raises `TypeError` instead of waiting if

@@ -121,7 +121,7 @@ class Codec:
     datetime, date, time, timedelta, UUID and Decimal. A codec that declares `list[Price]` supports
     no other lists.
 
-    Encoding requires msgspec: `pip install 'effactor[topics]'`.
+    Encoding requires msgspec: `pip install 'effactor[json]'`.
     """
 
     _forms: tuple[_Form, ...]
@@ -330,7 +330,7 @@ class Codec:
     @cached_property
     def _formats(self) -> dict[str, JsonFormat]:
         # If msgspec is missing, this raises an error that says how to install it.
-        import_optional("Codec", "msgspec", "msgspec", "topics")
+        import_optional("Codec", "msgspec", "msgspec", "json")
         from effactor.topics._json.formats import Formats
 
         formats = Formats(self.conversions, dict(self._renames))

@@ -139,7 +139,7 @@ CASES = [
     ),
     *(("confluent_kafka", "kafka", command) for command in KAFKA),
     *(("msgspec", "kafka", command) for command in KAFKA),
-    ("msgspec", "topics", "worker needy"),
+    ("msgspec", "json", "worker needy"),
     ("yaml", "yaml", "flow validate flow.yaml"),
     ("yaml", "yaml", "flow draw flow.yaml"),
     (

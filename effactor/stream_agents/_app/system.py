@@ -49,7 +49,7 @@ class AppSystem:
     """
 
     def __init__(self, app: App, broker: Broker | None) -> None:
-        import_optional("App", "msgspec", "msgspec", "topics")
+        import_optional("App", "msgspec", "msgspec", "json")
         self.actor_system: Final = ActorSystem(
             app.id, broker=broker, renames=app.renames, codec=app.codec, propagate=app.propagate
         )

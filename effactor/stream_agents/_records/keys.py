@@ -160,7 +160,7 @@ def _decoder(key_type: Any) -> Any:
 
 
 def _json() -> Any:
-    return import_optional("a tuple or model as a key", "msgspec", "msgspec", "topics").json
+    return import_optional("a tuple or model as a key", "msgspec", "msgspec", "json").json
 
 
 def _tuples(value: Any) -> Any:

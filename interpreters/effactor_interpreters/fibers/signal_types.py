@@ -38,7 +38,7 @@ def _signal_type(annotation: Any) -> SignalType:
 
 @lru_cache(maxsize=256)
 def _cached_signal_type(annotation: Any) -> SignalType:
-    import_optional("free_wait_for_signal with a type", "msgspec", "msgspec", "topics")
+    import_optional("free_wait_for_signal with a type", "msgspec", "msgspec", "json")
     from effactor.topics._json.signal_types import SignalType
 
     return SignalType(annotation)
