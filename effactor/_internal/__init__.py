@@ -15,11 +15,11 @@
 * `standard_types`: helpers to serialize paths, time zones, `Result` values and the like
 * `unix_time`: converts a Unix timestamp to a `datetime`, also where Windows cannot
 * `subclasses`: how stores and topics encode subclasses of builtin types such as `str` and `int`
-* `type_hints`, `typevars`: reading annotations and comparing types; shared type variables
+* `typevars`: shared type variables
 * `module_names`: the public name under which a class or function is stored, even from `__main__`
 * `private_names`: checks that another library still has the private names that a module uses
 * `lazy`: names and modules that load on first use
 * `defaults`: the five calls that load a default interpreter when the user has not chosen one
 
-Does not belong here: code that only one package uses.
+Does not belong here: code that only one package uses, or that imports another package of effactor.
 """

@@ -1,19 +1,19 @@
 """List the fields of a value, whatever library made its class: dataclasses, attrs, pydantic ...
 
-The library-specific code is in `effactor._internal.declared`.
+The library-specific code is in `effactor._internal.declared`. Refs, programs and timers name their
+fields themselves, in the class method `__effactor_compared__`.
 """
 
 from __future__ import annotations
 
 from functools import lru_cache
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
-import effactor.programs._structure as structure
 from effactor._internal.declared import declared_fields, pydantic_extras
-from effactor._internal.quoting import class_of, names_in_repr, one_line, repr_fields
-from effactor.actors._ref import ActorRef
-from effactor.actors._timers import Timer
-from effactor.programs._names import format_value
+from effactor._internal.quoting import class_of, names_in_repr, repr_fields
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
 
 _ABSENT = object()
 
@@ -42,12 +42,9 @@ def hidden_names_of(cls: Any) -> frozenset[str]:
 
 def _names_of_undeclared(cls: type[Any]) -> tuple[str, ...] | None:
     """Return the field names of a ref, program, timer or exception class, or else None."""
-    if issubclass(cls, ActorRef):
-        return ("path",)
-    if issubclass(cls, structure.ProgramNode):
-        return tuple(slot for base in cls.__mro__ for slot in base.__dict__.get("__slots__", ()))
-    if issubclass(cls, Timer):
-        return ("message", "ref", "delay")
+    own_fields: Callable[[], tuple[str, ...]] | None = getattr(cls, "__effactor_compared__", None)
+    if own_fields is not None:
+        return own_fields()
     if issubclass(cls, BaseException):
         return ("args",)
     return None
@@ -80,17 +77,3 @@ def _values(value: object, names: tuple[str, ...]) -> list[tuple[str, object]]:
     """Return `(name, value)` for each of the named attributes that is set."""
     pairs = [(name, getattr(value, name, _ABSENT)) for name in names]
     return [(name, content) for name, content in pairs if content is not _ABSENT]
-
-
-def brief(value: object, width: int = 60) -> str:
-    """Format a message without its field names, in at most *width* characters.
-
-    For example, return `Look('tea')` instead of `Look(sku='tea')`.
-    """
-    if isinstance(value, BaseException):
-        return format_value(value, width)
-    fields = shown_fields(value)
-    if fields is None:
-        return format_value(value, width)
-    inside = ", ".join(format_value(content, width) for _, content in fields)
-    return one_line(f"{type(value).__name__}({inside})", width)

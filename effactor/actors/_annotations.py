@@ -15,8 +15,8 @@ from collections.abc import AsyncIterable, Iterator, Mapping
 from typing import Annotated, Any, NamedTuple, Never, NoReturn
 
 from effactor._internal.quoting import quoted
-from effactor._internal.type_hints import fits, format_type, result_type_of, unaliased
 from effactor.actors._message import Priority, declaration_of
+from effactor.programs._type_hints import fits, format_type, result_type_of, unaliased
 
 
 class MessageType(NamedTuple):

@@ -12,7 +12,6 @@ import typing
 from typing import TYPE_CHECKING, Any
 
 from effactor._internal.quoting import class_of, quoted
-from effactor._internal.type_hints import substitute
 from effactor.actors._annotations import (
     MessageType,
     MessageTypes,
@@ -28,6 +27,7 @@ from effactor.actors._behavior import Behavior, Rule, Rules
 from effactor.actors._handler import handler_mark_of, refuse_generator, resolve_handler_mark
 from effactor.actors._message import Terminated
 from effactor.programs._structure import defined_at, function_behind
+from effactor.programs._type_hints import substitute
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable

@@ -21,8 +21,8 @@ from typing_extensions import TypeVar
 
 from effactor._internal.lazy import lazy_module
 from effactor._internal.quoting import quoted
-from effactor._internal.type_hints import arguments_of, unaliased
 from effactor.programs._errors import Failed, is_one_of
+from effactor.programs._type_hints import arguments_of, unaliased
 
 if TYPE_CHECKING:
     from effactor import actors

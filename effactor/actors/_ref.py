@@ -186,6 +186,11 @@ class ActorRef(Generic[M_contra], metaclass=_RefType):
         self._binding = binding
 
     @classmethod
+    def __effactor_compared__(cls) -> tuple[str, ...]:
+        """Name the fields by which traces and digests compare instances."""
+        return ("path",)
+
+    @classmethod
     def at(cls, path: str) -> ActorRef[M_contra]:
         """Create a ref from a path, without a system.
 

@@ -39,6 +39,11 @@ class Timer(_WeaklyReferenced):
     ref: ActorRef[Any]
     message: Any
 
+    @classmethod
+    def __effactor_compared__(cls) -> tuple[str, ...]:
+        """Name the fields by which traces and digests compare instances."""
+        return ("message", "ref", "delay")
+
     def cancel(self) -> Program[bool]:
         """Cancel the timer, so that the message is not handled.
 

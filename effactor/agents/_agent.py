@@ -15,7 +15,6 @@ from typing_extensions import TypeIs, TypeVar, override
 
 from effactor._internal.arguments import Duration, bad_argument, check_type, seconds
 from effactor._internal.quoting import quoted
-from effactor._internal.type_hints import arguments_of
 from effactor.actors._actor import Actor
 from effactor.actors._handler import handler
 from effactor.actors._task import Assignment, Out, Task, TaskResult
@@ -32,6 +31,7 @@ from effactor.programs._errors import Failed, is_permanent
 from effactor.programs._program import Program
 from effactor.programs._step_keys import current_scope, new_attempt
 from effactor.programs._structure import is_program
+from effactor.programs._type_hints import arguments_of
 from effactor.schedules._kinds import checked_schedule
 from effactor.schedules._schedule import Schedule
 from effactor_interpreters.runtime.interface.handler_support import support_of

@@ -11,7 +11,8 @@ operations on actors in `effactor.actors`.
 # * `_structure`: how programs are compared, hashed, pickled and written by `repr`; the advice for
 #   an argument that is not a program
 # * `_do`: `@program`
-# * `_names`: the name of a program or function in traces and errors
+# * `_names`: the name of a program or function, and the short form of a value, in traces and errors
+# * `_type_hints`: reads annotations, such as the result type of a program, and compares types
 # * `_operation`, `_exits`, `_errors`: the base class of operations; `Exit`; the errors
 # * `_effects`: `perform` and `handle`, for user-defined effects; rejects unreachable handlers
 # * `_services`: dependency injection with `service` and `provide`

@@ -10,6 +10,7 @@ from datetime import datetime
 from typing import Final
 from uuid import UUID
 
+from effactor._internal.fields import shown_fields
 from effactor._internal.quoting import error_text, one_line, quoted
 from effactor.programs._operation import Operation
 from effactor.programs._program import Block, Named
@@ -49,6 +50,20 @@ def format_value(value: object, width: int = 120) -> str:
     if callable(value) and hasattr(value, "__qualname__"):
         return one_line(str(value.__qualname__).replace("<locals>.", ""), width)
     return quoted(value, width)
+
+
+def brief(value: object, width: int = 60) -> str:
+    """Format a message without its field names, in at most *width* characters.
+
+    For example, return `Look('tea')` instead of `Look(sku='tea')`.
+    """
+    if isinstance(value, BaseException):
+        return format_value(value, width)
+    fields = shown_fields(value)
+    if fields is None:
+        return format_value(value, width)
+    inside = ", ".join(format_value(content, width) for _, content in fields)
+    return one_line(f"{type(value).__name__}({inside})", width)
 
 
 _REPR_WIDTH: Final = 60  # the maximum length of a callable object's repr in a name

@@ -250,6 +250,11 @@ class ProgramNode:
 
     __slots__ = ()
 
+    @classmethod
+    def __effactor_compared__(cls) -> tuple[str, ...]:
+        """Name the fields by which traces and digests compare instances."""
+        return tuple(slot for base in cls.__mro__ for slot in base.__dict__.get("__slots__", ()))
+
     @override
     def __eq__(self, other: object) -> bool:
         return equal(self, other) if type(self) is type(other) else NotImplemented

@@ -23,8 +23,8 @@ from effactor._internal.arguments import import_optional
 from effactor._internal.declared import declared_fields
 from effactor._internal.module_names import module_of
 from effactor._internal.quoting import error_text, quoted
-from effactor._internal.type_hints import format_type, unaliased
 from effactor._internal.typevars import T
+from effactor.programs._type_hints import format_type, unaliased
 from effactor.topics._errors import Undecodable, Unencodable
 from effactor.topics._reasons import explain_codec_error, why_changed
 

@@ -22,8 +22,8 @@ from effactor._internal.arguments import (
 )
 from effactor._internal.input_limits import USE_A_HASH, check_key
 from effactor._internal.quoting import error_text, quoted
-from effactor._internal.type_hints import format_type
 from effactor.actors._annotations import message_types
+from effactor.programs._type_hints import format_type
 from effactor.schedules._kinds import exponential
 from effactor.schedules._schedule import Schedule, require_schedule
 from effactor.topics._codecs import TOMBSTONE, Codec, Encoded, TopicEnvelope

@@ -17,7 +17,7 @@ import effactor
 from effactor._internal.canonical import canonical
 from effactor._internal.module_names import module_of, with_public_modules
 from effactor._internal.quoting import quoted
-from effactor._internal.type_hints import format_type
+from effactor.programs._type_hints import format_type
 
 PUBLIC_MODULES = [
     "effactor",

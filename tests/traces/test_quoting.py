@@ -12,8 +12,8 @@ from common import Point
 from pydantic import BaseModel, Field
 
 from effactor._internal.canonical import canonical
-from effactor._internal.fields import brief
 from effactor._internal.quoting import error_text, quoted
+from effactor.programs._names import brief
 
 
 @dataclass

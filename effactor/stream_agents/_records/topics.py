@@ -14,9 +14,9 @@ from effactor._internal.arguments import check_type
 from effactor._internal.arguments import count as whole_number
 from effactor._internal.lazy import lazy_module
 from effactor._internal.quoting import quoted
-from effactor._internal.type_hints import format_type
 from effactor.programs._program import Pure
 from effactor.programs._structure import slotted
+from effactor.programs._type_hints import format_type
 from effactor.stream_agents._records.decoding import SKIPPED, EventDecoder
 from effactor.stream_agents._records.keys import key_from, key_text
 from effactor.stream_agents._records.outgoing import SAME_KEY, IncomingEvent, OutgoingEvent

@@ -30,7 +30,7 @@ from typing_extensions import ReadOnly, is_typeddict, override
 from effactor._internal.declared import declared_fields
 from effactor._internal.module_names import module_of
 from effactor._internal.standard_types import UNWRAP
-from effactor._internal.type_hints import arguments_of, unaliased
+from effactor.programs._type_hints import arguments_of, unaliased
 from effactor.topics._json import containers, pydantic_types, records, scalars
 from effactor.topics._json.containers import Variant
 from effactor.topics._json.shape import Data, Shape, all_shapes, parse, serialize

@@ -12,7 +12,7 @@ from typing_extensions import override
 
 from effactor._internal.declared import NO_DEFAULT, DeclaredField, declared_fields
 from effactor._internal.exception_parts import ExceptionParts, put_together, take_apart
-from effactor._internal.type_hints import arguments_of, substitute
+from effactor.programs._type_hints import arguments_of, substitute
 from effactor.topics._json.scalars import Undeclared
 from effactor.topics._json.shape import Data, OwnShape, Shape, check_kind, convert_at
 

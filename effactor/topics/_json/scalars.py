@@ -19,9 +19,9 @@ from typing_extensions import override
 from effactor._internal.quoting import class_of, quoted
 from effactor._internal.standard_types import WRITTEN_AS_TEXT, is_zone_name
 from effactor._internal.subclasses import BASES
-from effactor._internal.type_hints import format_type
 from effactor.actors._ref import ActorRef
 from effactor.actors._virtual import ROOT
+from effactor.programs._type_hints import format_type
 from effactor.topics._json.shape import ALL_KINDS, Data, Shape, check_kind, kind_of, with_floats
 
 if TYPE_CHECKING:

@@ -9,7 +9,7 @@ from typing import Any, Final, final, get_origin
 from typing_extensions import is_typeddict
 
 from effactor._internal.quoting import class_of, error_text, one_line
-from effactor._internal.type_hints import format_type
+from effactor.programs._type_hints import format_type
 from effactor.topics._json.formats import Formats, members_of
 from effactor.topics._json.scalars import Unsupported
 from effactor.topics._json.shape import MISMATCH_ERRORS, all_shapes

@@ -21,9 +21,9 @@ from returns.maybe import Maybe, Nothing
 from returns.result import Result, Success
 
 from effactor._internal.fields import names_of
-from effactor._internal.type_hints import unaliased
 from effactor.actors._ref import ActorRef
 from effactor.programs._program import Program
+from effactor.programs._type_hints import unaliased
 from effactor_interpreters.fibers.outcomes import Marker
 from effactor_interpreters.fibers.synchronous import EPOCH
 

@@ -13,11 +13,11 @@ from typing import TYPE_CHECKING, Any, Final, final
 
 from typing_extensions import override
 
-from effactor._internal.fields import brief
 from effactor._internal.quoting import class_of, quoted
 from effactor.actors._errors import AskFailed, HandlerFailed, MessageDropped, Unhandled
 from effactor.actors._ref import ActorRef
 from effactor.events import Dropped
+from effactor.programs._names import brief
 from effactor_interpreters.runtime.state.replies import handler_failed, reject, settle
 
 if TYPE_CHECKING:

@@ -23,10 +23,10 @@ from typing import TYPE_CHECKING, Any, Final, Literal, NoReturn, Protocol, TypeA
 from typing_extensions import override
 
 from effactor._internal.arguments import to_seconds
-from effactor._internal.fields import brief
 from effactor.actors._envelope import SendOptions
 from effactor.actors._errors import AskCancelled, AskFailed, MessageDropped, Unhandled
 from effactor.events import Sent
+from effactor.programs._names import brief
 from effactor.programs._step_keys import SubtaskId, current_scope
 
 if TYPE_CHECKING:

@@ -9,12 +9,12 @@ import types
 from asyncio import CancelledError, Future
 from typing import TYPE_CHECKING, Any, Final
 
-from effactor._internal.fields import brief
 from effactor._internal.quoting import quoted
 from effactor.actors._behavior import NoGuardHolds
 from effactor.actors._errors import HandlerFailed, Unhandled
 from effactor.actors._message import is_declared
 from effactor.programs._errors import Failed
+from effactor.programs._names import brief
 from effactor.programs._program import Program
 from effactor_interpreters.fibers.exception_notes import note_activity
 from effactor_interpreters.fibers.outcomes import FATAL, Marker

@@ -12,9 +12,9 @@ from typing import TYPE_CHECKING, Any, ClassVar, Final
 
 from typing_extensions import override
 
-from effactor._internal.fields import brief
 from effactor._internal.quoting import quoted
 from effactor.actors._timers import CancelTimer, ScheduleOnce, Timer
+from effactor.programs._names import brief
 from effactor_interpreters.runtime.actors.finding import (
     dead_letter_for_missing,
     known_cell,

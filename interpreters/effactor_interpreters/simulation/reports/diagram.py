@@ -16,9 +16,9 @@ from dataclasses import dataclass, field, replace
 from textwrap import wrap
 from typing import TYPE_CHECKING, Final
 
-from effactor._internal.fields import brief
 from effactor.actors._errors import Deadlock
 from effactor.actors._ref import VIRTUAL_ROOT
+from effactor.programs._names import brief
 from effactor.traces._record import TraceRecord
 from effactor.traces._sequence import choose_lanes
 from effactor.traces._snapshot import snapshot_of

@@ -17,9 +17,9 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
-from effactor._internal.fields import brief
 from effactor.actors._errors import Deadlock
 from effactor.programs._errors import Livelock
+from effactor.programs._names import brief
 from effactor_interpreters.fibers.exception_notes import note
 from effactor_interpreters.fibers.source_lines import (
     frames_of,

@@ -34,7 +34,7 @@ from itertools import chain, islice, permutations, takewhile
 from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, TypeAlias
 
 from effactor._internal.canonical import canonical
-from effactor._internal.fields import brief
+from effactor.programs._names import brief
 from effactor.traces._record import TraceRecord
 from effactor_interpreters.fibers.parallel import branch_in
 from effactor_interpreters.fibers.phrases import phrase

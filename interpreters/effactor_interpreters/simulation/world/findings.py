@@ -21,12 +21,13 @@ from types import FunctionType
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast
 from uuid import UUID
 
-from effactor._internal.fields import brief, names_of
-from effactor._internal.type_hints import fits, format_type, unaliased
+from effactor._internal.fields import names_of
 from effactor.actors._errors import ActorStopped, HandlerFailed, Unhandled
 from effactor.actors._message import Message, TaskMessage, reply_type_of
 from effactor.actors._ref import ActorRef
 from effactor.programs._errors import CleanupFailed, Failed, is_one_of
+from effactor.programs._names import brief
+from effactor.programs._type_hints import fits, format_type, unaliased
 from effactor_interpreters.fibers.exception_notes import note
 from effactor_interpreters.fibers.source_lines import OWN_FOLDERS
 from effactor_interpreters.runtime.lifecycle.supervision import strategy_covers_error
