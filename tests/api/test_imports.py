@@ -76,6 +76,26 @@ def test_a_plain_system_loads_no_store_broker_or_trace() -> None:
     assert [name for name in output_of(PLAIN_SYSTEM).split() if name.startswith(features)] == []
 
 
+@pytest.mark.process
+def test_durable_is_loaded_at_its_first_use() -> None:
+    loaded = output_of("import effactor, sys; print(*sys.modules)").split()
+    assert [name for name in loaded if name.startswith(("effactor_interpreters", "sqlite3"))] == []
+    script = "from effactor import Durable, interpreters; print(Durable is interpreters.Durable)"
+    assert output_of(script) == "True\n"
+
+
+@pytest.mark.process
+def test_all_common_names_import_without_an_extra() -> None:
+    script = """
+import sys
+extras = "asyncpg", "cronsim", "django", "jinja2", "msgspec", "sqlalchemy", "temporalio"
+sys.modules |= dict.fromkeys(extras)  # as if they were not installed
+from effactor import *
+print(Durable.__name__)
+"""
+    assert output_of(script) == "Durable\n"
+
+
 SHOP = """
 from effactor import Actor, ActorSystem, free_wait_for_signal, program, virtual
 from effactor.topics import free_publish, topic

@@ -32,7 +32,7 @@ ActorSystem Message handler pool Terminated SendOptions Middleware Mailbox Memor
 FastMailbox ThreadedMailbox OneForOneStrategy AllForOneStrategy Directive StopMode StopPolicy
 AfterIdle AfterMessage VirtualActorRegistry RegistryStore EffactorError AskFailed AskTimeout
 ActorStopped HandlerFailed Unhandled MailboxFull MessageDropped AskLost NonDeterminism
-EscapedEffect Deadlock Failed Timeout free_wait_for_signal virtual free_run_child free_start
+EscapedEffect Deadlock Failed Timeout free_wait_for_signal virtual free_run_child free_start Durable
 """
 PARTS = [
     *("actors", "agents", "coordination", "errors", "events", "faults", "flow"),

@@ -6,8 +6,7 @@ from typing import assert_type
 
 from vocabulary import Declined, NoStock
 
-from effactor import ActorSystem, Do, Program, free_sleep, gather, program, zip_
-from effactor.interpreters import Durable
+from effactor import ActorSystem, Do, Durable, Program, free_sleep, gather, program, zip_
 
 
 @program
