@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from typing import ClassVar
-
 from typing_extensions import override
 
 from effactor._internal.errors import EffactorError
@@ -22,7 +20,7 @@ class ModelFailed(EffactorError):
     """
 
     # Read by `is_permanent`, which `retry` and `AgentActor.can_retry` call.
-    __effactor_permanent__: ClassVar[bool] = True
+    __effactor_permanent__ = True
 
     def __init__(self, model: str, reason: str, advice: str) -> None:
         super().__init__(model, reason, advice)

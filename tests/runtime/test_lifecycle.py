@@ -336,8 +336,10 @@ def test_an_actor_may_stop_itself(world: World, mode: Any) -> None:
 @in_one_world
 async def test_an_unknown_stop_mode_is_refused(system: ActorSystem) -> None:
     ref = await system.spawn(Worker)
-    with pytest.raises(ValueError, match='mode must be "graceful", "after_current" or "now"'):
-        await ref.stop("later")  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
+    modes: list[Any] = ["later", "current"]
+    for mode in modes:
+        with pytest.raises(ValueError, match='mode must be "graceful", "after_current" or "now"'):
+            await ref.stop(mode)
 
 
 def test_names_are_unique_and_free_again_once_stopped(world: World) -> None:
