@@ -1,10 +1,10 @@
 """Build the sdist and the wheel, check their files, and try each in an empty environment.
 
-`make test-dist` calls it. `smoke.py` is what runs in the environments. In a third one, the wheel
-runs the examples of the README. If all of that passes, the files are copied into the folder that
-the argument names, if there is one.
+`make test-dist` calls it. `smoke.py` is what runs in the environments. In two more, the wheel runs
+the examples of the README, and the first tutorial. If all of that passes, the files are copied into
+the folder that the argument names, if there is one.
 
-With the option `--readme`, only the examples of the README run. That works on macOS and Windows.
+With the option `--readme`, only those two pages run. That works on macOS and Windows.
 """
 
 # ruff: noqa: S603 - it starts uv, pip and git
@@ -31,8 +31,8 @@ CONSTRAINTS = ROOT / "constraints.txt"
 # Nothing may be found in the checkout.
 ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.startswith("PYTHON")}
 ENVIRONMENT["PYTHONIOENCODING"] = "utf-8"  # otherwise Windows would print the trees in ASCII
-# A block of the README, or a command in its text that installs something.
-README_PART = re.compile(
+# A block of a page, or a command in its text that installs something.
+PAGE_PART = re.compile(
     r"(?ms)^```(?P<language>\w+)\n(?P<block>.*?)^```$|`pip install (?P<packages>[^`]+)`"
 )
 # No block of the README calls `payouts.main`, which waits for a signal.
@@ -79,48 +79,78 @@ def check_files(sdist: Path, wheel: Path) -> None:
 
 
 def check_output(expected: str, printed: str) -> None:
-    """Compare an output with that in the README, where `...` stands for any text."""
+    """Compare an output with that on a page, where `...` stands for any text."""
     if not OutputChecker().check_output(expected, printed, ELLIPSIS | NORMALIZE_WHITESPACE):
-        sys.exit(f"the README shows:\n{expected}\nbut the wheel prints:\n{printed}")
+        sys.exit(f"the page shows:\n{expected}\nbut the wheel prints:\n{printed}")
 
 
-def follow_readme(wheel: Path, folder: Path) -> None:
-    """Run the examples from top to bottom, each with only what the README has installed so far."""
+def new_environment(folder: Path, *packages: str | Path) -> Path:
+    """Make a folder with an environment that has only these packages, and return its Python."""
     folder.mkdir()
     run(sys.executable, "-m", "venv", "--without-pip", "venv", cwd=folder)
     python = folder / "venv" / SCRIPTS / ("python.exe" if IS_WINDOWS else "python")
-    install = (UV, "pip", "install", "--python", python, "--constraint", CONSTRAINTS)
-    run(*install, wheel, cwd=folder)
-    printed = ""
-    for part in README_PART.finditer((ROOT / "README.md").read_text(encoding="utf-8")):
+    install_for(python, *packages)
+    return python
+
+
+def install_for(python: Path, *packages: str | Path) -> None:
+    """Install packages into the environment of a Python."""
+    options = ("--python", python, "--constraint", CONSTRAINTS)
+    run(UV, "pip", "install", *options, *packages, cwd=python.parent)
+
+
+def follow(page: Path, python: Path, folder: Path) -> None:
+    """Run the examples of a page from top to bottom, and install what its text says on the way."""
+    file = None
+    printed = printed_before = ""
+    for part in PAGE_PART.finditer(page.read_text(encoding="utf-8")):
         first_line, _, rest = (part["block"] or "").partition("\n")
         if part["packages"]:
             # The dot is the reader's clone, as in '.[testing]'.
             packages = [re.sub(r"^\.", "effactor", name) for name in shlex.split(part["packages"])]
-            run(*install, *packages, cwd=folder)
+            install_for(python, *packages)
         elif part["language"] == "python":
-            file = folder / first_line.removeprefix("# ")
-            file.write_text(part["block"], encoding="utf-8")
+            if file is None or first_line.startswith("# "):
+                file = folder / first_line.removeprefix("# ")
+                code = part["block"]
+                printed_before = ""
+            else:  # a block without a name continues the file, and the page shows the new output
+                code = file.read_text(encoding="utf-8") + part["block"]
+                printed_before = printed
+            file.write_text(code, encoding="utf-8")
             printed = run(python, file, cwd=folder)
-            print(f"README: {file.name} ran")
+            print(f"{page.name}: {file.name} ran")
         elif part["language"] == "output":
-            check_output(part["block"], printed)
+            check_output(printed_before + part["block"], printed)
         elif part["language"] == "console" and IS_WINDOWS and "--races" in first_line:
-            print(f"README: {first_line} is left out, because Windows has no fork")
+            print(f"{page.name}: {first_line} is left out, because Windows has no fork")
         elif part["language"] == "console":
             program, *arguments = shlex.split(first_line.removeprefix("$ "))
             # pytest fails if it finds the race that it is meant to find.
             printed = run(python.with_name(program), *arguments, cwd=folder, may_fail=True)
             check_output(rest, printed)
-            print(f"README: {first_line} ran")
+            print(f"{page.name}: {first_line} ran")
+
+
+def follow_readme(wheel: Path, folder: Path) -> None:
+    """Run each example of the README with only what the README has installed so far."""
+    python = new_environment(folder, wheel)
+    follow(ROOT / "README.md", python, folder)
     check_output("paid\n", run(python, "-c", PAY_OUT, cwd=folder))
 
 
-def try_readme(folder: Path) -> None:
-    """Build only the wheel, and run the examples of the README with it."""
+def follow_tutorial(wheel: Path, folder: Path) -> None:
+    """Run the first tutorial with only the wheel and pytest."""
+    python = new_environment(folder, wheel, "pytest")
+    follow(ROOT / "docs/start/first-workflow.md", python, folder)
+
+
+def try_pages(folder: Path) -> None:
+    """Build only the wheel, and run the README and the first tutorial with it."""
     run(UV, "build", "--wheel", "-b", CONSTRAINTS, "--out-dir", "dist", ROOT, cwd=folder)
     [wheel] = folder.glob("dist/*.whl")
     follow_readme(wheel, folder / "readme")
+    follow_tutorial(wheel, folder / "tutorial")
 
 
 def main(folder: Path) -> None:
@@ -146,12 +176,13 @@ def main(folder: Path) -> None:
         print(f"{file.name}: {file.stat().st_size // 1024:,} KiB, passed")
     run(sys.executable, ROOT / ".ci/old_pytest.py", UV, wheel, cwd=folder)
     follow_readme(wheel, folder / "readme")
+    follow_tutorial(wheel, folder / "tutorial")
 
 
 if __name__ == "__main__":
     with tempfile.TemporaryDirectory() as temporary:
         if sys.argv[1:] == ["--readme"]:
-            try_readme(Path(temporary))
+            try_pages(Path(temporary))
             sys.exit()
         main(Path(temporary))
         if sys.argv[1:]:

@@ -105,20 +105,20 @@ def main() -> None:
     announce("1. One workflow over actors: run it, draw it, and find its race.")
     call("python try_shop.py", prints="-1 when run concurrently")
 
-    announce("2. Handle an effect of your own, with each price that Hypothesis draws.")
-    call("pytest -q budget.py", prints="1 passed")
-
-    announce("3. Find a race in a FastAPI service, from a test that sends one request.")
+    announce("2. Find a race in a FastAPI service, from a test that sends one request.")
     call("pytest -q --races test_bank.py", prints="70 when run concurrently", status=1)
 
-    announce("4. Kill a durable workflow, send its webhook meanwhile, and start it again.")
+    announce("3. Kill a durable workflow, send its webhook meanwhile, and start it again.")
     kill_and_resume()
 
-    announce("5. Crash that workflow at each step, on the real database.")
+    announce("4. Crash that workflow at each step, on the real database.")
     call("pytest -q -s test_payouts.py", prints="no failure")
 
-    announce("6. The same sweep, for a step that commits by hand instead of with @transaction.")
+    announce("5. The same sweep, for a step that commits by hand instead of with @transaction.")
     call("python by_hand.py", prints="ran twice")
+
+    announce("6. Handle an effect of your own, with each price that Hypothesis draws.")
+    call("pytest -q budget.py", prints="1 passed")
 
     announce("Look for yourself.")
     show(f"The files of the README, to change and run again: {Path.cwd()}")

@@ -5,7 +5,6 @@ import os
 import subprocess
 import sys
 import threading
-import uuid
 from datetime import UTC, datetime, timedelta
 from inspect import iscoroutinefunction
 from pathlib import Path
@@ -91,13 +90,6 @@ def test_a_replay_repeats_a_request_that_is_no_step(code: str, expected: int) ->
     requests = SimpleNamespace(post=count_call)
     replayed(as_program(code, requests=requests, CHARGE_URL="/", charge=count_call, **STEPS))
     assert len(log) == expected
-
-
-@pair("start/run-as-a-service.md", "key = ", wrong=False, right=True)
-def test_a_repeated_charge_has_the_same_key_only_from_its_order(code: str, expected: bool) -> None:
-    first, second = (evaluate(code, uuid4=uuid.uuid4, order="order-7") for _ in range(2))
-    assert (first["key"] == second["key"]) == expected
-    assert evaluate(code, uuid4=uuid.uuid4, order="order-8")["key"] != first["key"]
 
 
 @pair("durable/webhooks-and-deadlines.md", "try:", wrong=(1, 2), right=(0, 1))

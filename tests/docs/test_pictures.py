@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import os
 import re
+import shutil
 import subprocess
 import sys
 from pathlib import Path
@@ -76,8 +77,8 @@ def test_the_race_of_the_readme(page: Page, save: Callable[[str], None]) -> None
 
 
 def test_the_late_message_of_the_tutorial(page: Page, save: Callable[[str], None]) -> None:
-    write_files(blocks_of("docs/start/first-workflow.md"))
-    write_files(blocks_of("docs/start/find-race-conditions.md")[:2])
+    shutil.copy(ROOT / "docs/examples/tickets/payments.py", ".")
+    write_files(blocks_of("docs/start/find-race-conditions.md")[:3])
     python("-m", "pytest", *plugin_options(), "test_race.py", status=1)
     [written] = Path.cwd().rglob("*.html")
     page.set_content(written.read_text("utf-8"))

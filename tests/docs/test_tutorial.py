@@ -1,19 +1,57 @@
-"""The tutorial ends at the code of the tickets example."""
+"""The first tutorial is short and needs little, and the others end at the tickets example.
+
+`.ci/distributions.py` follows the first tutorial with only the wheel and pytest.
+"""
 
 from __future__ import annotations
 
 import re
+import subprocess
+import sys
 from pathlib import Path
 
 import pytest
 
 DOCS = Path(__file__).parents[2] / "docs"
-PAGES = ("first-workflow", "find-race-conditions", "run-as-a-service")
+FIRST = (DOCS / "start/first-workflow.md").read_text("utf-8")
+LATER_PAGES = ("find-race-conditions", "run-as-a-service")
 
 
-@pytest.mark.parametrize("file", ["seats.py", "payments.py", "purchase.py", "service.py"])
+def files_of_the_first_tutorial() -> dict[str, str]:
+    """Return each file as the reader has it at the end of the page."""
+    files: dict[str, str] = {}
+    name = ""
+    for header, code in re.findall(r"(?ms)^```python\n(?:# (\w+\.py)\n)?(.*?)^```$", FIRST):
+        name = header or name
+        files[name] = code if header else files[name] + code
+    return files
+
+
+def test_the_first_tutorial_has_at_most_three_short_files() -> None:
+    files = files_of_the_first_tutorial()
+    assert 1 <= len(files) <= 3
+    assert [name for name, code in files.items() if code.count("\n") > 40] == []
+    assert re.findall(r"\]\(\S+\.py\)", FIRST) == []  # there is nothing to download
+
+
+def test_the_first_tutorial_installs_only_effactor_and_pytest() -> None:
+    assert re.findall(r"pip install.*", FIRST) == ["pip install effactor pytest"]
+
+
+@pytest.mark.process
+def test_the_fixed_workflow_is_drawn_as_the_first_tutorial_says(tmp_path: Path) -> None:
+    assert "replace `IsFree` with `Take` in `try_theatre.py`" in FIRST
+    for name, code in files_of_the_first_tutorial().items():
+        (tmp_path / name).write_text(code.replace("IsFree", "Take"), "utf-8")
+    command = [sys.executable, "-W", "error", "-X", "utf8", "try_theatre.py"]
+    printed = subprocess.check_output(command, cwd=tmp_path, encoding="utf-8")
+    assert "Ada: bought\nBob: too late\n" in printed
+    assert printed.endswith("returns 'bought'\n")
+
+
+@pytest.mark.parametrize("file", ["seats.py", "purchase.py", "service.py"])
 def test_the_last_version_of_a_file_is_that_of_the_example(file: str) -> None:
-    tutorial = "".join((DOCS / f"start/{page}.md").read_text("utf-8") for page in PAGES)
+    tutorial = "".join((DOCS / f"start/{page}.md").read_text("utf-8") for page in LATER_PAGES)
     *_, last = re.findall(rf"(?ms)^```python\n# {file}\n(.*?)^```$", tutorial)
     _docstring, _, code = (DOCS / "examples/tickets" / file).read_text("utf-8").partition("\n\n")
     assert last == code

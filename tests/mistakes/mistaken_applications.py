@@ -66,10 +66,10 @@ def _files_of(page: str, names: str) -> Files:
     return {f"{name}.py": by_header[f"# {name}.py"] for name in names.split()}
 
 
-_TUTORIAL_1: Final = "start/first-workflow.md"
+_TUTORIAL_2: Final = "start/find-race-conditions.md"
 _AROUND_TICKETS: Final = {
-    "provider.py": (DOCS / "examples/tickets/provider.py").read_text(encoding="utf-8"),
-    **_files_of(_TUTORIAL_1, "payments hold_seat buy_seat"),
+    name: (DOCS / "examples/tickets" / name).read_text(encoding="utf-8")
+    for name in ("provider.py", "payments.py")
 }
 _SELLS_TWICE: Final = Bug("seats.py", "claim.order != order", "False")
 _NEVER_CHARGES: Final = Bug("purchase.py", "payments.charge, order.id", "print, order.id")
@@ -77,14 +77,23 @@ _NEVER_CHARGES: Final = Bug("purchase.py", "payments.charge, order.id", "print, 
 APPLICATIONS: Final = [
     Application(
         "tutorial_1",
-        shown=_files_of(_TUTORIAL_1, "seats purchase test_purchase"),
+        shown=_files_of("start/first-workflow.md", "theatre test_theatre"),
+        bugs=[
+            Bug("theatre.py", "self.owner is not None", "False"),
+            Bug("theatre.py", "return True", "return False"),
+        ],
+    ),
+    Application(
+        "seats",
+        # The second block is the purchase before its bugs are fixed.
+        shown={**_files_of(_TUTORIAL_2, "seats"), "purchase.py": _blocks(_TUTORIAL_2)[1]},
         given=_AROUND_TICKETS,
         bugs=[_SELLS_TWICE, _NEVER_CHARGES],
     ),
     Application(
         "tutorial_2",
-        shown=_files_of("start/find-race-conditions.md", "purchase test_race test_network"),
-        given={**_AROUND_TICKETS, **_files_of(_TUTORIAL_1, "seats")},
+        shown=_files_of(_TUTORIAL_2, "purchase test_race test_network"),
+        given={**_AROUND_TICKETS, **_files_of(_TUTORIAL_2, "seats")},
         bugs=[
             _SELLS_TWICE,
             _NEVER_CHARGES,

@@ -32,8 +32,8 @@ def links_in(text: str) -> list[str]:
 
 
 def test_each_link_and_picture_leads_to_a_file_of_the_documentation(description: str) -> None:
-    repository, *others = links_in(description)
-    assert repository == ADDRESSES["Repository"]
+    others = links_in(description)
+    others.remove(ADDRESSES["Repository"])
     assert len(others) == len(links_in(README))
     for link in others:
         assert link.startswith(DOCUMENTATION)

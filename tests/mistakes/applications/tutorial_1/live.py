@@ -1,18 +1,17 @@
-"""The two scripts of the page, and then a look at the money and the seat."""
+"""The script of the page."""
 
 import asyncio
-import runpy
 
-import provider
-from effactor import ActorSystem, virtual
-from seats import Look, Seat
+from theatre import Seat, buy
+
+from effactor import ActorSystem
 
 
 async def main() -> None:
-    async with ActorSystem("tickets", store="seats.db") as system:
-        print(provider.paid, await system.ask(virtual(Seat, "A2"), Look()))
+    async with ActorSystem() as system:
+        seat = await system.spawn(Seat, "A1")
+        print("Ada:", await system.run_free(buy(seat, "Ada")))
+        print("Bob:", await system.run_free(buy(seat, "Bob")))
 
 
-runpy.run_path("hold_seat.py")
-runpy.run_path("buy_seat.py")
 asyncio.run(main())

@@ -1,4 +1,4 @@
-"""The crash sweep of the third tutorial, as a test."""
+"""A crash sweep of the purchase."""
 
 import httpx
 
