@@ -115,7 +115,9 @@ def schedule_once(delay: Duration, message: M, to: ActorRef[M]) -> Program[Timer
 
 def require_receiver(where: str, message: object, to: object) -> None:
     """Check that the receiver of a timer is a ref, and has not changed places with the message."""
-    if isinstance(message, ActorRef) and not isinstance(to, ActorRef):
+    if isinstance(to, ActorRef):
+        return
+    if isinstance(message, ActorRef):
         raise TypeError(
             f"{where}: to must be an ActorRef, got {quoted(to)}; the message comes before the "
             f"receiver, so write {where}(seconds, message, to)"
