@@ -4,7 +4,7 @@ What pydantic-ai does with such a response depends on where it was cut. It retur
 the output, raises one of several exceptions, or asks the model to try again. We raise the same
 error in all these cases, so that callers can catch it, and no layer of retries pays for it again.
 
-A response whose tool calls are complete is usable, so its run continues.
+A response whose tool calls are all accepted is usable, so its run continues.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from effactor.agents._errors import ModelFailed
 from effactor.agents._models import INCOMPLETE
 
 if TYPE_CHECKING:
-    from pydantic_ai import ModelResponse, RunContext
+    from pydantic_ai import ModelRequestPart, ModelResponse, RunContext
     from pydantic_ai.capabilities import AgentNode, NodeResult
 
 
@@ -28,6 +28,12 @@ def require_complete(response: ModelResponse, cause: BaseException | None = None
     """Raise `ModelFailed` if *response* was cut off."""
     if response.finish_reason in INCOMPLETE:
         raise ModelFailed(str(response.model_name), *INCOMPLETE[response.finish_reason]) from cause
+
+
+def _asks_for_correction(part: ModelRequestPart) -> bool:
+    # Older releases of pydantic-ai reject a call with a `RetryPromptPart`, and newer ones with a
+    # `ToolReturnPart`: https://ai.pydantic.dev/api/messages/
+    return part.part_kind == "retry-prompt" or getattr(part, "outcome", None) == "retried"
 
 
 @final
@@ -39,9 +45,10 @@ class FailWhenCutOff(AbstractCapability[Any]):
     async def after_node_run(
         self, ctx: RunContext[Any], *, node: AgentNode[Any], result: NodeResult[Any]
     ) -> NodeResult[Any]:
-        asks_again = isinstance(result, ModelRequestNode)
-        if asks_again and isinstance(node, CallToolsNode) and not node.model_response.tool_calls:
-            require_complete(node.model_response)
+        if isinstance(node, CallToolsNode) and isinstance(result, ModelRequestNode):
+            is_rejected = any(map(_asks_for_correction, result.request.parts))
+            if is_rejected or not node.model_response.tool_calls:
+                require_complete(node.model_response)
         return result
 
     @override

@@ -152,8 +152,8 @@ def publish(title: str) -> str:
     return title
 
 
-def half_a_call(name: str) -> dict[str, object]:
-    function = {"name": name, "arguments": '{"title": "Once up'}
+def half_a_call(name: str, arguments: str = '{"title": "Once up') -> dict[str, object]:
+    function = {"name": name, "arguments": arguments}
     return {"tool_calls": [{"index": 0, "id": "1", "type": "function", "function": function}]}
 
 
@@ -163,6 +163,8 @@ MESSAGES: dict[str, dict[str, object]] = {
     "JSON": {"content": '{"title": "Once up'},
     "tool call": half_a_call("publish"),
     "output call": half_a_call("final_result"),
+    # Some providers drop the unfinished field, so that the JSON is valid.
+    "output call without a field": half_a_call("final_result", '{"year": 1}'),
 }
 
 
@@ -180,6 +182,7 @@ MESSAGES: dict[str, dict[str, object]] = {
         ("text", Book, "content_filter"),
         ("JSON", Book, "length"),
         ("output call", Book, "length"),
+        ("output call without a field", Book, "length"),
     ],
 )
 async def test_each_response_of_pydantic_ai_that_was_cut_off_is_requested_once(

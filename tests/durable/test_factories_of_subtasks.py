@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from dataclasses import dataclass, field
@@ -78,6 +79,24 @@ class Deps:
     account: Account
 
 
+class Named(Account):
+    __hash__ = object.__hash__
+
+    @override
+    def __eq__(self, other: object) -> bool:
+        return isinstance(other, Named)
+
+
+@dataclass(slots=True)
+class Uncompared:
+    account: object = field(compare=False)
+
+
+@dataclass
+class Notes:
+    lines: list[object] = field(default_factory=list[object])
+
+
 class Holder(AgentActor[int, None]):
     def __init__(self, deps: object) -> None:
         self.deps = deps
@@ -85,6 +104,8 @@ class Holder(AgentActor[int, None]):
     @override
     async def execute(self, input: int, /) -> None:
         OUTSIDE.paid.add(step_key())
+        if isinstance(self.deps, Notes):
+            self.deps.lines.append("paid")
         await checkpoint("confirm", lambda: OUTSIDE.confirmed.append(step_key()))
         if OUTSIDE.outages_of_holder:
             OUTSIDE.outages_of_holder -= 1
@@ -109,6 +130,14 @@ def closure_of(account: Account) -> Factory:
         return Holder(account)
 
     return create
+
+
+def class_of(account: Account) -> Factory:
+    class LocalHolder(Holder):
+        def __init__(self) -> None:
+            super().__init__(account)
+
+    return LocalHolder
 
 
 def asking(*factories: Factory) -> Way:
@@ -136,12 +165,23 @@ async def with_a_handler_and_a_retry(context: Any) -> None:
             await context.run_free(free_ask(partial(Holder, account), TASK).retry(2))
 
 
+async def with_tell(context: Any) -> None:
+    for account in (ADA, BOB):
+        ref = await context.spawn(partial(Holder, account))
+        await ref.tell(TASK)
+        await asyncio.sleep(1)
+
+
 AMBIGUOUS: dict[str, Way] = {
     "arguments": asking(partial(Holder, ADA), partial(Holder, BOB)),
     "keywords": asking(partial(Holder, deps=ADA), partial(Holder, deps=BOB)),
     "in a dataclass": asking(partial(Holder, Deps(ADA)), partial(Holder, Deps(BOB))),
     "incomparable": asking(partial(Holder, Incomparable()), partial(Holder, Incomparable())),
     "on a host": asking(partial(FarHolder, ADA), partial(FarHolder, BOB)),
+    "equal by name": asking(partial(Holder, Named("ada")), partial(Holder, Named("bob"))),
+    "not compared": asking(partial(Holder, Uncompared(ADA)), partial(Holder, Uncompared(BOB))),
+    "classes of one name": asking(class_of(ADA), class_of(BOB)),
+    "tell": with_tell,
     "lambdas": asking(lambda: Holder(ADA), lambda: Holder(BOB)),
     "closures": asking(closure_of(ADA), closure_of(BOB)),
     "lambdas of a loop": with_lambdas_of_a_loop,
@@ -178,12 +218,33 @@ async def with_new_objects_in_each_attempt(context: Any) -> None:
     await asking(partial(Holder, account), partial(Holder, account))(context)
 
 
+async def with_fresh_notes(context: Any) -> None:
+    await asking(partial(Holder, Notes()), partial(Holder, Notes()))(context)
+
+
+async def with_one_object_whose_field_changes(context: Any) -> None:
+    deps = Deps(ADA)
+    await context.ask(partial(Holder, deps), TASK)
+    deps.account = Account("Ada, connected again")
+    await context.ask(partial(Holder, deps), TASK)
+
+
+def cycle() -> Uncompared:
+    made = Uncompared(None)
+    made.account = lambda: made
+    return made
+
+
 DISTINCT: dict[str, Way] = {
     "one partial": asking(*[partial(Holder, ADA)] * 2),
     "the same objects": asking(partial(Holder, deps=ADA), partial(Holder, deps=ADA)),
     "equal objects": asking(partial(Holder, [Deps(ADA)]), partial(Holder, [Deps(ADA)])),
     "on a host": asking(partial(FarHolder, ADA), partial(FarHolder, ADA)),
     "closures of the same object": asking(closure_of(ADA), closure_of(ADA)),
+    "one local class": asking(*[class_of(ADA)] * 2),
+    "a cycle": asking(*[partial(Holder, cycle())] * 2),
+    "fresh data that the agent changes": with_fresh_notes,
+    "one object whose field changes": with_one_object_whose_field_changes,
     "plain data": asking(partial(Holder, "ada"), partial(Holder, "bob")),
     "different classes": asking(partial(Holder, ADA), partial(OtherHolder, BOB)),
     "different inputs": with_different_inputs,
@@ -206,6 +267,18 @@ async def test_a_retried_call_may_create_its_factory_anew() -> None:
 
     await run_payroll(way, outages_of_holder=2)
     assert len(OUTSIDE.paid) == 2
+
+
+@simulated
+async def test_a_retried_call_may_define_its_class_anew() -> None:
+    async def ask(context: Any) -> None:
+        await context.ask(class_of(ADA), TASK)
+
+    await run_payroll(
+        lambda context: context.run_free(free_call(ask, context).retry(2, on=ConnectionError)),
+        outages_of_holder=2,
+    )
+    assert len(OUTSIDE.paid) == 1
 
 
 @simulated

@@ -45,7 +45,12 @@ from effactor_interpreters.runtime.asking.ask import (
 from effactor_interpreters.runtime.asking.subtasks import needs_envelope, with_subtask_id
 from effactor_interpreters.runtime.handling.driver import UNFINISHED, Raised
 from effactor_interpreters.runtime.lifecycle.join import when_stopped
-from effactor_interpreters.runtime.lifecycle.start_and_stop import stop_cell, stop_idle
+from effactor_interpreters.runtime.lifecycle.start_and_stop import (
+    close,
+    mark_stopped,
+    stop_cell,
+    stop_idle,
+)
 from effactor_interpreters.runtime.state import replies
 from effactor_interpreters.runtime.state.cell import Cell
 from effactor_interpreters.runtime.state.envelope import Question
@@ -129,6 +134,16 @@ def _create(owner: Sender, actor: Callable[[], Any], name: str | None, message: 
         raise OperationFailed(error) from None
     except BaseException as error:
         raise OperationFailed(HandlerFailed(owner.full_path, message, error)) from None
+
+
+def _discard_unused(cell: Cell) -> None:
+    """Remove an ephemeral actor whose message was refused, so that its parent can stop."""
+    if cell.starting:
+        # A stop would wait for the start, which nobody will request.
+        close(cell, "its message was refused")
+        mark_stopped(cell)
+    else:
+        stop_cell(cell, "now")
 
 
 class _StartWait(replies.FiberWait):
@@ -221,7 +236,11 @@ class EphemeralAsk(Fiber):
         self._cell = cell
         # Number the subtask before the actor starts. Otherwise the ids of two concurrent subtasks
         # would depend on which actor starts faster.
-        options = with_subtask_id(node.options, cell, message, retry)
+        try:
+            options = with_subtask_id(node.options, cell, message, retry)
+        except BaseException:
+            _discard_unused(cell)
+            raise
         if options is not node.options:
             self.node = AskEphemeral(node.actor, message, limit, options, node.name)
         if not cell.starting:

@@ -23,10 +23,7 @@ with its stored reply.
 
 from __future__ import annotations
 
-from contextlib import suppress
 from dataclasses import replace
-from functools import partial
-from types import FunctionType
 from typing import TYPE_CHECKING, cast
 
 from effactor.actors._envelope import SendOptions
@@ -40,6 +37,7 @@ from effactor.programs._step_keys import (
     unstored_work,
 )
 from effactor.topics._errors import Unencodable
+from effactor_interpreters.runtime.asking.factory_snapshots import Snapshot, snapshot_of
 from effactor_interpreters.runtime.handling.message_keys import (
     class_in_keys,
     new_unstored_work,
@@ -123,57 +121,41 @@ def with_subtask_id(
     else:
         text = scope.next_subtask_key(subject)
     subtask_id = SubtaskId.of(text, subject, scope)
-    subtask_id.is_ambiguous = _is_ambiguous(subtask_id, receiver)
+    _check_factory(subtask_id, receiver)
     subtask_id.order_check = _order_check(subtask_id, receiver)
     if shared is not None:
         shared.text = subtask_id
     return replace(options or SendOptions(), id=subtask_id)
 
 
-def _is_ambiguous(subtask_id: SubtaskId, receiver: Cell) -> bool:
-    """Record the receiver's factory, and return whether it passes for another, earlier factory.
+def _check_factory(subtask_id: SubtaskId, receiver: Cell) -> None:
+    """Stop a durable step if the receiver's factory passes for another, earlier factory.
 
-    A digest has only the class of an ordinary object, and only the name of a function. So the
-    factories `partial(Payer, adas_account)` and `partial(Payer, bobs_account)` have one digest.
-    Within one attempt we still have both objects, and can see that they differ.
+    The sender makes this check, because the receiver of a `tell` cannot reach the step.
     """
     scope = subtask_id.sender
+    records = scope.work.records
+    if records is None or records.has_ended:
+        return
+    actor_class = class_in_keys(type(receiver.actor))
     extras = receiver.extras_if_made
-    if not scope.is_stored or extras is None or extras.factory is None:
-        return False
+    # A class is a factory too, and a function that defines a class gives each the same name.
+    factory = actor_class if extras is None or extras.factory is None else extras.factory
+    snapshot = snapshot_of(factory, was_just_called=extras is not None and extras.ephemeral)
+    digest = scope.work.digest([subtask_id.subject, factory])
     if scope.factories is None:
         scope.factories = {}
-    digest = scope.work.digest([subtask_id.subject, extras.factory])
-    parts = _parts_of(extras.factory, was_just_called=extras.ephemeral)
-    earlier_parts = scope.factories.get(digest, parts)
-    scope.factories[digest] = parts
+    earlier = cast("Snapshot", scope.factories.get(digest, snapshot))
+    scope.factories[digest] = snapshot
     # A `retry` sends an id again, perhaps with new objects. That is one subtask, and not a second.
-    if scope.order_checks is not None and subtask_id in scope.order_checks:
-        return False
-    try:
-        return bool(parts != earlier_parts)
-    except Exception:  # from the `__eq__` of an argument, such as an array of NumPy
-        return True
-
-
-def _parts_of(factory: object, *, was_just_called: bool) -> list[object]:
-    """Take *factory* apart, so that two partials or lambdas of the same objects compare equal.
-
-    The lambdas of a loop share their variables, whose values may have changed since a lambda has
-    created its agent. So unless the factory *was_just_called*, a function equals only itself.
-    """
-    parts_of = partial(_parts_of, was_just_called=was_just_called)
-    if isinstance(factory, partial):
-        bound = cast("partial[object]", factory)
-        keywords = {name: parts_of(value) for name, value in bound.keywords.items()}
-        return [parts_of(bound.func), [parts_of(value) for value in bound.args], keywords]
-    if isinstance(factory, FunctionType) and was_just_called:
-        parts: list[object] = [factory.__code__, factory.__defaults__, factory.__kwdefaults__]
-        for variable in factory.__closure__ or ():
-            with suppress(ValueError):  # the variable has no value yet
-                parts.append(variable.cell_contents)
-        return parts
-    return [factory]
+    is_sent_again = scope.order_checks is not None and subtask_id in scope.order_checks
+    if not is_sent_again and not snapshot.matches(earlier):
+        records.refuse_step(
+            f"it has sent a second subtask of {type(receiver.actor).__name__} with an equal input, "
+            "through another factory that effactor cannot tell from the first, so a repetition "
+            "could swap their keys and results; put what differs into the input, give each agent "
+            "a class with a name of its own, or use one factory if nothing differs"
+        )
 
 
 def _order_check(subtask_id: SubtaskId, receiver: Cell) -> CheckpointId | None:
@@ -185,11 +167,13 @@ def _order_check(subtask_id: SubtaskId, receiver: Cell) -> CheckpointId | None:
     ids are swapped.
     """
     scope = subtask_id.sender
-    extras = receiver.extras_if_made
-    if not scope.is_stored or extras is None or extras.factory is None:
+    if not scope.is_stored:
         return None
     if scope.order_checks is None:
         scope.order_checks = {}
+    extras = receiver.extras_if_made
+    if extras is None or extras.factory is None:
+        return scope.order_checks.setdefault(str(subtask_id), None)
     # Create only one checkpoint per subtask id, even if a `retry` sends that id again.
     if subtask_id not in scope.order_checks:
         path = scope.inner("constructor", subtask_id.subject, extras.factory).path

@@ -85,18 +85,11 @@ def unstored_work_of(envelope: MessageEnvelope) -> UnstoredWork | None:
 async def check_order(subtask_id: SubtaskId, records: CheckpointRecords) -> None:
     """Check that a repeated durable step sends its subtasks in the same order as before.
 
-    Stop the step if *subtask_id* differs from the id that an earlier attempt stored, or if a later
-    attempt could not make this check.
+    Stop the step if *subtask_id* differs from the id that an earlier attempt stored.
     """
     checkpoint = subtask_id.order_check
     if checkpoint is None:
         return
-    if subtask_id.is_ambiguous:
-        records.refuse_step(
-            f"it has sent a second {checkpoint.name} with an equal input, through another factory "
-            "that effactor cannot tell from the first, so a repetition could swap their keys and "
-            "results; put what differs into the input, or use one factory if nothing differs"
-        )
     expected = Succeeded(str(subtask_id))
     stored = await records.load(checkpoint)
     if stored is None:
