@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
+import re
 from abc import ABC, abstractmethod
 from dataclasses import dataclass
-from typing import Any, NamedTuple, final
+from typing import Any, Final, NamedTuple, final
 
 from typing_extensions import override
 
@@ -17,6 +18,18 @@ from effactor.actors._actor import Actor
 from effactor.actors._ref import VIRTUAL_ROOT, ActorRef, UnboundVirtual
 
 ROOT = VIRTUAL_ROOT
+# An id often comes from a client, and logs show the path. So we also escape what could forge a line
+# or control a terminal. Paths are stored, so we cannot use `isprintable`, which varies with Python.
+_ESCAPED_IN_PATH: Final = re.compile(r"[%/\x00-\x1f\x7f-\x9f\u2028-\u202e\u2066-\u2069]")
+_ESCAPES: Final = re.compile(r"(?:%[0-9A-F]{2})+")
+
+
+def _escaped(found: re.Match[str]) -> str:
+    return "".join(f"%{byte:02X}" for byte in found[0].encode())
+
+
+def _unescaped(found: re.Match[str]) -> str:
+    return bytes.fromhex(found[0].replace("%", "")).decode(errors="replace")
 
 
 class VirtualId(NamedTuple):
@@ -64,7 +77,7 @@ class VirtualId(NamedTuple):
             raise ValueError(
                 f"VirtualId.at: path must look like /virtual/<class>/<id>, got {quoted(path)}"
             )
-        return cls(kind, name.replace("%2F", "/").replace("%25", "%"))
+        return cls(kind, _ESCAPES.sub(_unescaped, name))
 
     @classmethod
     def from_key(cls, key: str) -> VirtualId | None:
@@ -90,8 +103,9 @@ class VirtualId(NamedTuple):
         """The path within the system, such as `/virtual/shop.carts.Cart/c-17`.
 
         The id must be a single path segment, so its `%` and `/` are escaped as `%25` and `%2F`.
+        Control characters are escaped likewise.
         """
-        escaped_id = self.id.replace("%", "%25").replace("/", "%2F")
+        escaped_id = _ESCAPED_IN_PATH.sub(_escaped, self.id)
         return f"{ROOT}{self.kind}/{escaped_id}"
 
     @override

@@ -10,6 +10,7 @@ from contextlib import closing
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from queue import Queue
 from typing import TYPE_CHECKING, Any, Final
+from uuid import uuid4
 
 import pytest
 from browsers import axe_violations, chromium, watched_page
@@ -244,3 +245,15 @@ def test_a_full_context_or_a_long_answer_ends_the_turn_and_the_chat_continues(
         wait_for_end(page)
         assert texts(page) == ["Yes."]
     assert model.requests.empty()
+
+
+def test_arguments_that_the_bank_refuses_end_the_turn(server: Server, model: FakeOpenAI) -> None:
+    payment = {"name": "pay", "arguments": json.dumps({"recipient": "Ada", "euros": 1.5})}
+    turn = f"/chats/{uuid4()}/turns/1"
+    server.put(turn, question="Pay Ada 1.50")
+    model.answer(event(None, delta={"tool_calls": [{**CALL, "function": payment}]}), END)
+    approval = server.next_approval(turn)
+    server.put(f"{turn}/approvals/{approval.data['id']}", approved=True)
+    *_, last = server.events(turn)
+    assert last.type == "end"
+    assert last.data["answer"].startswith("The bank did not understand")

@@ -17,17 +17,22 @@ from every_engine import on_engines
 from lives import SERVICE, Book, Engine, Note
 from overlaps import asyncpg
 from postgres_node import with_search_path
+from typing_extensions import override
 
 from effactor import (
+    Actor,
+    ActorSystem,
     Do,
     SendOptions,
     free_ask,
     free_run_child,
     free_sleep,
+    free_tell,
     free_wait_for_signal,
     program,
     virtual,
 )
+from effactor.actors import VirtualId
 from effactor.coordination import Limit
 from effactor.errors import Unencodable
 from effactor.interpreters import DurableClient, RunStatus
@@ -200,3 +205,23 @@ async def test_input_at_its_limit_works(engine: Engine) -> None:
 )
 def test_a_topic_takes_a_key_at_its_limit(key: str | int) -> None:
     assert NEWS.key_of("text", key) == key
+
+
+class Failing(Actor[str]):
+    @override
+    async def on_receive(self, message: str) -> None:
+        raise ValueError("a bug")
+
+
+@pytest.mark.parametrize("character", ["\n", "\r", "\x1b", "\x85", "\u2028", "\u202e"])
+async def test_the_id_of_a_virtual_actor_cannot_forge_a_line_of_the_log(
+    character: str, caplog: pytest.LogCaptureFixture
+) -> None:
+    actor_id = f"é%0A/\ud800{character}FORGED"
+    ref = virtual(Failing, actor_id)
+    assert VirtualId.at(ref.path).id == actor_id
+
+    async with ActorSystem() as system:
+        await system.run_free(free_tell(virtual(Failing, f"{character}FORGED"), "go"))
+    assert "FORGED" in caplog.text
+    assert f"{character}FORGED" not in caplog.text

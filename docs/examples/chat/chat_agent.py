@@ -2,12 +2,14 @@
 
 import logging
 import os
+import re
 import sys
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
 from fastmcp.client.transports import StdioTransport
+from fastmcp.exceptions import ToolError
 from pydantic_ai import (
     Agent,
     DeferredToolRequests,
@@ -119,6 +121,9 @@ def sentence_for(error: Exception) -> str | None:
     if is_full or isinstance(error, ModelContextWindowExceededError):
         return "This chat is too long for the model. Send a shorter message, or start a new chat."
     is_rejected = isinstance(error, ModelHTTPError) and error.status_code in {400, 413, 422}
+    # The bank has refused a call's arguments, as for "pay Ada 1.50". Only its text tells us that.
+    if isinstance(error, ToolError) and re.search(r"validation errors? for \w+Arg", str(error)):
+        return "The bank did not understand the request. Name a recipient and whole euros."
     # A small model may keep calling tools, or keep calling them wrongly.
     if is_rejected or isinstance(error, UsageLimitExceeded | ToolRetriesExceeded):
         return "The model could not answer this. Try other words, or start a new chat."
