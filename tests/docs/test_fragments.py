@@ -441,9 +441,9 @@ def test_zip_splits_a_pair(code: str, expected: object) -> None:
     assert simulate(both.to_program(("tea", "milk"))).value == expected
 
 
-@pair("agents/flows-as-yaml.md", "Registry(", wrong=True, right=False)
+@pair("agents/flows.md", "Registry(", wrong=True, right=False)
 def test_a_file_may_call_each_function_of_a_registered_module(code: str, expected: bool) -> None:
-    source = file_of("agents/flows-as-yaml.md", "my_agents.py") + "def wipe(facts): ...\n"
+    source = file_of("agents/flows.md", "my_agents.py") + "def wipe(facts): ...\n"
     module = ModuleType("my_whole_app")
     vars(module).update(define(source, __name__=module.__name__))
     names = {name: getattr(module, name) for name in ("Search", "Write", "join")}

@@ -405,7 +405,7 @@ def test_a_pair_that_was_not_raced_is_listed_once_if_its_operations_were_raced()
     assert table_of(ledger)[:3] == [
         "not raced: a socket",
         "POST /loans with refused POST /loans test",
-        "ok POST /loans twice 0 orders test",
+        "ok POST /loans twice 0 schedules test",
     ]
 
 

@@ -58,7 +58,7 @@ def kinds_in(output: str, only: str = "", *, without: str = "^$") -> dict[str, s
     kinds: dict[str, str] = {}
     kind = ""
     for line in table_in(output).splitlines():
-        if row := re.match(r"(data|error|accepted|response|ok) +(.+?)  +\d+ order", line):
+        if row := re.match(r"(data|error|accepted|response|ok) +(.+?)  +\d+ schedule", line):
             kind = row[1]
             kinds.setdefault(row[2], kind)
         elif folded := re.match(r" +also (.+?)  ", line):

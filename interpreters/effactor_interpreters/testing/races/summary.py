@@ -172,9 +172,9 @@ class Summary:
 
     def _row(self, kind: str, entry: Entry, detail: str, markup: str = "") -> Iterator[Line]:
         result = entry.result
-        orders = plural(result.orders, "order") + ("" if result.is_complete else ", not all")
+        tried = plural(result.orders, "schedule") + ("" if result.is_complete else ", not all")
         name = self.name_of(result.name)
-        cells = [f"{kind:9} {name:{self._width}}", f"{orders:9}", detail, entry.test]
+        cells = [f"{kind:9} {name:{self._width}}", f"{tried:12}", detail, entry.test]
         return _row_lines(cells, markup)
 
     def _also_lines(self, found: Sequence[PairFinding]) -> Iterator[Line]:
