@@ -11,7 +11,7 @@ import pytest
 from endpoints import event, served
 from typing_extensions import override
 
-from effactor import ActorSystem, Do, Program, program
+from effactor import ActorSystem, Do, Program, free_ask, program
 from effactor.agents import AgentActor, AgentSystem, LangChainModel, ModelAgent, PydanticAgent, Task
 from effactor.errors import ModelFailed, RunStuck
 from effactor.flow import agent, first_success
@@ -88,6 +88,12 @@ def test_a_group_is_retried_if_one_of_its_errors_may_pass(other: Exception, requ
     assert models[0].requests == requests
 
 
+def test_a_retry_of_an_ask_looks_inside_the_failure_of_the_handler() -> None:
+    model = at_the_limit()
+    assert not simulate(free_ask(partial(Writer, model), Task("go")).retry(2)).ok
+    assert model.requests == 1
+
+
 def test_a_user_can_ask_for_the_retry() -> None:
     class Stubborn(Writer):
         @override
@@ -115,6 +121,9 @@ class ContextOverflowError(Exception):
     [
         (StatusError(400), 1),
         (ContextOverflowError(), 1),
+        (StatusError(408), 3),
+        (StatusError(409), 3),
+        (StatusError(425), 3),
         (StatusError(429), 3),
         (StatusError(503), 3),
         (ConnectionError(), 3),

@@ -165,6 +165,12 @@ async def with_a_handler_and_a_retry(context: Any) -> None:
             await context.run_free(free_ask(partial(Holder, account), TASK).retry(2))
 
 
+async def with_a_handler_of_cancellations(context: Any) -> None:
+    for account in (ADA, BOB, BOB):
+        with suppress(asyncio.CancelledError, Exception):
+            await context.ask(partial(Holder, account), TASK)
+
+
 async def with_tell(context: Any) -> None:
     for account in (ADA, BOB):
         ref = await context.spawn(partial(Holder, account))
@@ -182,6 +188,7 @@ AMBIGUOUS: dict[str, Way] = {
     "not compared": asking(partial(Holder, Uncompared(ADA)), partial(Holder, Uncompared(BOB))),
     "classes of one name": asking(class_of(ADA), class_of(BOB)),
     "tell": with_tell,
+    "caught and sent again": with_a_handler_of_cancellations,
     "lambdas": asking(lambda: Holder(ADA), lambda: Holder(BOB)),
     "closures": asking(closure_of(ADA), closure_of(BOB)),
     "lambdas of a loop": with_lambdas_of_a_loop,

@@ -225,3 +225,8 @@ async def test_the_id_of_a_virtual_actor_cannot_forge_a_line_of_the_log(
         await system.run_free(free_tell(virtual(Failing, f"{character}FORGED"), "go"))
     assert "FORGED" in caplog.text
     assert f"{character}FORGED" not in caplog.text
+
+
+@pytest.mark.parametrize("priority", [2**63 - 1, 1 - 2**63])
+def test_a_priority_at_its_limit_is_accepted(priority: int) -> None:
+    assert SendOptions(priority=priority).priority == priority
