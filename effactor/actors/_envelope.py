@@ -237,7 +237,10 @@ class Envelope(Protocol):
 
     @property
     def parent_span(self) -> int | None:
-        """The span of the message that the sender was handling, or None."""
+        """The span of the message that the sender was handling, or None.
+
+        :meta private:
+        """
         ...
 
     @property

@@ -100,10 +100,15 @@ class Inbox(ABC):
 
         Args:
             wake: Call it when a new item is available. Any thread may call it.
+
+        :meta private:
         """
 
     def serve(self, actor: Any) -> None:  # noqa: B027 - optional
-        """Store the owner of the inbox. *actor* is the runtime's object for the actor."""
+        """Store the owner of the inbox. *actor* is the runtime's object for the actor.
+
+        :meta private:
+        """
 
     async def connect(self) -> None:  # noqa: B027 - optional
         """Connect to the server, if `is_elsewhere` is true. An exception makes `spawn` fail."""

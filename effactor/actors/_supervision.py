@@ -93,8 +93,8 @@ class SupervisorStrategy:
             `max_restarts` is set. Otherwise, the next message starts the actor again.
     """
 
-    shares_limit: ClassVar[bool] = True
-    """Whether restarts are counted per supervisor, not per child."""
+    # Whether restarts are counted per supervisor, not per child.
+    shares_limit: ClassVar[bool] = True  #: :meta private:
 
     max_restarts: int | None = None
     within_seconds: Duration = 60.0

@@ -88,6 +88,8 @@ class VirtualId(NamedTuple):
 
         Returns:
             The virtual actor's identity, or None if the key is not of the form `<class>/<id>`.
+
+        :meta private:
         """
         kind, _, id_ = key.partition("/")
         return cls(kind, id_) if kind and id_ else None

@@ -313,6 +313,8 @@ class AgentActor(Actor[Assignment[In, Out]], Generic[In, Out]):
 
         Returns:
             The task.
+
+        :meta private:
         """
         return given if given.__class__ is Task else Task(given)
 

@@ -118,7 +118,10 @@ class Deferred(CoordinationHandle, Generic[A, X]):
 
     @override
     def empty_contents(self) -> DeferredState[Any]:
-        """Create the state of an incomplete deferred."""
+        """Create the state of an incomplete deferred.
+
+        :meta private:
+        """
         return DeferredState()
 
     @override

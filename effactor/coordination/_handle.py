@@ -35,7 +35,10 @@ class CoordinationHandle:
         self.name: str | None = name
 
     def empty_contents(self) -> Any:
-        """Create the initial state that an interpreter keeps for this handle."""
+        """Create the initial state that an interpreter keeps for this handle.
+
+        :meta private:
+        """
         raise NotImplementedError
 
     def describe(self) -> str:

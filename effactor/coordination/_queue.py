@@ -268,7 +268,10 @@ class Queue(CoordinationHandle, Generic[A]):
 
     @override
     def empty_contents(self) -> QueueState[Any]:
-        """Create the state of an empty queue."""
+        """Create the state of an empty queue.
+
+        :meta private:
+        """
         return QueueState(self.capacity, by_priority=self.order == "priority")
 
     @override

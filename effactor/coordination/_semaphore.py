@@ -140,7 +140,10 @@ class Semaphore(CoordinationHandle):
 
     @override
     def empty_contents(self) -> SemaphoreState[Any]:
-        """Create the state of a semaphore with all its permits available."""
+        """Create the state of a semaphore with all its permits available.
+
+        :meta private:
+        """
         return SemaphoreState(self.permits)
 
     @override

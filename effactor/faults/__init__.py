@@ -9,13 +9,11 @@ plan=(faults.crash("/payment", before_event=3),))`.
 # * `_fault`: functions that plan a single fault, such as `crash` and `partition`, and the defaults
 #   for a fault's duration and for clock skew and drift
 # * `_budget`: `Faults`, which sets the kinds and number of faults that a search may inject, and
-#   when they heal; also predicates for `recoverable`, such as `minority_of`
+#   when they heal; also `minority_of`, a predicate for `recoverable`
 
 from effactor.faults._budget import (
     Faults,
     Situation,
-    at_least_one_copy,
-    eventually_heals,
     minority_of,
 )
 from effactor.faults._fault import (
@@ -39,14 +37,12 @@ __all__ = [
     "Fault",
     "Faults",
     "Situation",
-    "at_least_one_copy",
     "buggify",
     "clock",
     "crash",
     "delay",
     "drop",
     "duplicate",
-    "eventually_heals",
     "external",
     "mailbox_full",
     "minority_of",

@@ -204,12 +204,17 @@ class Faults:
 
         Returns:
             Whether the kind is enabled and *target* is among its allowed targets.
+
+        :meta private:
         """
         actors = self.actors.get(kind, ())
         return actors is None or target in actors
 
     def without_choice(self) -> Faults | None:
-        """Return a copy with only the planned faults and `heal`; None if there is neither."""
+        """Return a copy with only the planned faults and `heal`; None if there is neither.
+
+        :meta private:
+        """
         if not self.plan and self.heal is None:
             return None
         only_planned = copy(self)
@@ -223,6 +228,8 @@ class Faults:
 
         Returns:
             Text such as `at most 2 recoverable faults, 1 planned fault`.
+
+        :meta private:
         """
         parts: list[str] = []
         if self.most:
@@ -245,6 +252,8 @@ class Faults:
 
         Returns:
             The targets in order; empty if all are possible.
+
+        :meta private:
         """
         planned = {fault.target for fault in self.plan if fault.kind == kind}
         targets_by_kind = {str(name): targets for name, targets in self.actors.items()}
@@ -330,7 +339,7 @@ class Situation:
 Recoverable: TypeAlias = Callable[[Situation], bool]
 
 
-# The predicates are dataclasses and not closures, so that `Faults` with equal rules are equal.
+# The predicate is a dataclass and not a closure, so that `Faults` with equal rules are equal.
 @dataclass(frozen=True, slots=True, repr=False)
 class _MinorityOf:
     members: frozenset[str]
@@ -343,18 +352,6 @@ class _MinorityOf:
         return f"minority_of({sorted(self.members)})"
 
 
-@dataclass(frozen=True, slots=True, repr=False)
-class _AtLeastOneCopy:
-    members: frozenset[str]
-
-    def __call__(self, situation: Situation) -> bool:
-        return bool(self.members - situation.forgetful)
-
-    @override
-    def __repr__(self) -> str:
-        return f"at_least_one_copy({sorted(self.members)})"
-
-
 def minority_of(group: Iterable[Where]) -> Recoverable:
     """Allow only faults after which more than half of a group still works.
 
@@ -365,30 +362,6 @@ def minority_of(group: Iterable[Where]) -> Recoverable:
         A predicate for `Faults(recoverable=...)`.
     """
     return _MinorityOf(_paths("minority_of", group))
-
-
-def eventually_heals(situation: Situation) -> bool:
-    """Allow only temporary faults: a crashed actor must return.
-
-    Args:
-        situation: The situation after the fault.
-
-    Returns:
-        Whether the fault may happen.
-    """
-    return situation.lasting is not None
-
-
-def at_least_one_copy(group: Iterable[Where]) -> Recoverable:
-    """Allow only faults after which one member of a group has never lost its memory.
-
-    Args:
-        group: Refs or paths of actors with copies of the same data.
-
-    Returns:
-        A predicate for `Faults(recoverable=...)`.
-    """
-    return _AtLeastOneCopy(_paths("at_least_one_copy", group))
 
 
 def _paths(where: str, group: Iterable[Where]) -> frozenset[str]:

@@ -57,29 +57,37 @@ class Schedule(Generic[In_contra]):
 
     Combine schedules with `a & b`, `a | b`, `a.then(b)`, `a.while_(predicate)` and
     `a.up_to(seconds)`. `delays()` lists the delays.
-
-    To write your own schedule, define `begin` and `decide` in a frozen subclass; only the state
-    changes. If the decisions depend on the time, a random number or the input, override the
-    properties `needs_time`, `needs_chance` and `needs_input`.
     """
 
     __slots__ = ()
 
     # ------------------------------------------------------------ for interpreters
 
+    # A kind of schedule is a frozen subclass that defines `begin` and `decide`. It overrides the
+    # three properties if its decisions depend on the time, a random number or the input.
+
     @property
     def needs_time(self) -> bool:
-        """Whether decisions depend on `elapsed`."""
+        """Whether decisions depend on `elapsed`.
+
+        :meta private:
+        """
         return False
 
     @property
     def needs_chance(self) -> bool:
-        """Whether decisions depend on `chance`."""
+        """Whether decisions depend on `chance`.
+
+        :meta private:
+        """
         return False
 
     @property
     def needs_input(self) -> bool:
-        """Whether decisions depend on `given`."""
+        """Whether decisions depend on `given`.
+
+        :meta private:
+        """
         return False
 
     def begin(self) -> Any:
@@ -87,6 +95,8 @@ class Schedule(Generic[In_contra]):
 
         Returns:
             The state; 0, unless a subclass defines another.
+
+        :meta private:
         """
         return 0
 
@@ -103,6 +113,8 @@ class Schedule(Generic[In_contra]):
 
         Returns:
             The delay and the next state, or None to end.
+
+        :meta private:
         """
         raise NotImplementedError
 

@@ -16,16 +16,11 @@
 # * `_errors`: `Unencodable` and `Undecodable`
 
 from effactor.topics._broker import (
-    Batch,
     Broker,
     Group,
-    Listener,
-    Member,
     MessageIterator,
-    Output,
     StoredDeadLetter,
 )
-from effactor.topics._changelog import Changelog, ChangelogPage
 from effactor.topics._codecs import Codec, Encoded
 from effactor.topics._operations import (
     free_publish,
@@ -36,17 +31,11 @@ from effactor.topics._operations import (
 from effactor.topics._topic import Prefix, Subscription, Topic, route, topic
 
 __all__ = [
-    "Batch",
     "Broker",
-    "Changelog",
-    "ChangelogPage",
     "Codec",
     "Encoded",
     "Group",
-    "Listener",
-    "Member",
     "MessageIterator",
-    "Output",
     "Prefix",
     "StoredDeadLetter",
     "Subscription",

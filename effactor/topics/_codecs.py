@@ -50,7 +50,10 @@ class Encoded(NamedTuple):
 
     @property
     def is_tombstone(self) -> bool:
-        """Whether the message is None, which on Kafka is a record without a value."""
+        """Whether the message is None, which on Kafka is a record without a value.
+
+        :meta private:
+        """
         return self.type_name == TOMBSTONE.type_name and self.data == TOMBSTONE.data
 
 

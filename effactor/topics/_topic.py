@@ -127,6 +127,8 @@ class Topic(Generic[Published]):
             TypeError: If the message has the wrong type, or the key is not a string or integer.
             ValueError: If the topic is compact, and the message has no key. Also if the key
                 exceeds its limits.
+
+        :meta private:
         """
         if not isinstance(message, self.classes) and not (message is None and self.external):
             raise TypeError(
@@ -152,6 +154,8 @@ class Topic(Generic[Published]):
 
         Raises:
             Unencodable: If this is impossible.
+
+        :meta private:
         """
         if self._only is bytes and type(message) is bytes:
             return Encoded("", message)
@@ -170,6 +174,8 @@ class Topic(Generic[Published]):
 
         Raises:
             Undecodable: If the data is invalid, or has the wrong type for this topic.
+
+        :meta private:
         """
         name, data, _ = encoded
         if self.external and name == TOMBSTONE.type_name and encoded.is_tombstone:
@@ -197,6 +203,8 @@ class Topic(Generic[Published]):
         Args:
             key: The key.
             partitions: How many the topic has at the broker; None for as many as it declares.
+
+        :meta private:
         """
         key_hash = crc32(str(key).encode("utf-8", "surrogatepass"))
         return key_hash % (partitions or self.partitions)
@@ -361,7 +369,10 @@ class Subscription(Generic[M]):
         check_choice(where, "undecodable", self.undecodable, get_args(Undecodable))
 
     def matches(self, name: str) -> bool:
-        """Return whether the subscription includes the topic with this name."""
+        """Return whether the subscription includes the topic with this name.
+
+        :meta private:
+        """
         if isinstance(self.topics, Topic):
             return self.topics.name == name
         return bool(self.topics(name))

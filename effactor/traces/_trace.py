@@ -51,6 +51,8 @@ class Trace:
 
         Returns:
             A line for each record. Characters that `sys.stdout` cannot encode are replaced.
+
+        :meta private:
         """
         return encodable(to_text(self.records))
 

@@ -6,7 +6,7 @@ from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Final
 
 from effactor.stream_agents import App
-from effactor.topics import Batch
+from effactor.topics._broker import Batch
 from effactor.topics._metadata import MessageMetadata
 from effactor_interpreters.brokers.kafka import records
 

@@ -1,7 +1,11 @@
-"""Each public name and option occurs in an example, or as code on a page that someone has written.
+"""Each public name, method and option is shown to users, and each name and method has a test.
 
-The generated reference does not count, because it lists everything. The modules in
-`effactor.compat` are left out: they have the names of other libraries.
+To be shown, it occurs in an example, or as code on a page that someone has written. The generated
+reference does not count, because it lists everything. The modules in `effactor.compat` need tests
+but no page: they have the names of other libraries.
+
+A method that only effactor calls says `:meta private:` in its docstring, which also keeps it out of
+the reference. These tests compare words, so they cannot tell two methods of one name apart.
 """
 
 from __future__ import annotations
@@ -16,6 +20,7 @@ from typing import TYPE_CHECKING, Final
 import pytest
 
 import effactor
+from effactor.compat import autogen, messaging
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -35,6 +40,13 @@ def used_words() -> set[str]:
     return set(re.findall(r"\w+", " ".join(code)))
 
 
+@pytest.fixture(scope="module")
+def tested_words() -> set[str]:
+    # The files in `tests/api` list names without using them.
+    tests = [path for path in ROOT.glob("tests/**/*.py") if path.parent.name != "api"]
+    return {word for path in tests for word in re.findall(r"\w+", path.read_text("utf-8"))}
+
+
 def public_values() -> Iterator[tuple[str, object]]:
     for found in pkgutil.iter_modules(effactor.__path__):
         if found.name.startswith("_") or found.name == "compat":
@@ -42,6 +54,23 @@ def public_values() -> Iterator[tuple[str, object]]:
         module = importlib.import_module(f"effactor.{found.name}")
         for name in getattr(module, "__all__", ()):
             yield name, getattr(module, name)
+
+
+def public_methods() -> Iterator[tuple[str, str]]:
+    """Yield the name of the class and of the member, for each public method and property."""
+    for class_name, value in public_values():
+        if not inspect.isclass(value):
+            continue
+        foreign_bases = [base for base in value.__mro__ if "effactor" not in base.__module__]
+        for name, member in inspect.getmembers(value):
+            is_method = inspect.isroutine(member) or isinstance(member, property)
+            is_foreign = any(hasattr(base, name) for base in foreign_bases)
+            if is_method and not is_foreign and is_public(name, member):
+                yield class_name, name
+
+
+def is_public(name: str, member: object) -> bool:
+    return not name.startswith("_") and ":meta private:" not in (inspect.getdoc(member) or "")
 
 
 def functions_of(value: object) -> Iterator[Callable[..., object]]:
@@ -53,14 +82,26 @@ def functions_of(value: object) -> Iterator[Callable[..., object]]:
     for name, method in inspect.getmembers(value, inspect.isroutine):
         # The arguments of an error are its data, which only the library passes.
         is_constructor = name == "__init__" and not issubclass(value, BaseException)
-        is_public = not name.startswith("_") and ":meta private:" not in (method.__doc__ or "")
         is_ours = str(getattr(method, "__module__", "")).startswith("effactor")
-        if is_ours and (is_constructor or is_public):
+        if is_ours and (is_constructor or is_public(name, method)):
             yield method
 
 
 def test_each_public_name_is_used(used_words: set[str]) -> None:
     assert [name for name, _ in public_values() if name not in used_words] == []
+
+
+def test_each_public_method_is_used(used_words: set[str]) -> None:
+    assert [f"{cls}.{name}" for cls, name in public_methods() if name not in used_words] == []
+
+
+def test_each_public_name_has_a_test(tested_words: set[str]) -> None:
+    names = [*(name for name, _ in public_values()), *autogen.__all__, *messaging.__all__]
+    assert [name for name in names if name not in tested_words] == []
+
+
+def test_each_public_method_has_a_test(tested_words: set[str]) -> None:
+    assert [f"{cls}.{name}" for cls, name in public_methods() if name not in tested_words] == []
 
 
 def test_each_option_is_used(used_words: set[str]) -> None:

@@ -1184,7 +1184,7 @@ async def test_cancel_says_so_too_if_a_child_is_stuck_in_a_cleanup(engine: Engin
     reset(refund=ALWAYS, corrupt=ALWAYS)
     bodies: Bodies = {
         "in its body": free_run_child(failing_to_clean_up()).then(NEVER),
-        "in its cleanup": CHARGE.ensure(free_run_child(parse(1))).then(NEVER),  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
+        "in its cleanup": CHARGE.ensure(free_run_child(parse(1))).then(NEVER),
         "at a bug": free_run_child(parse(1)),
     }
     async with started(engine, bodies, failing_to_clean_up, parse) as durable:

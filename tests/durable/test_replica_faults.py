@@ -25,7 +25,6 @@ from effactor import (
     virtual,
 )
 from effactor.errors import ActorStopped, RunCancelled
-from effactor.faults import eventually_heals
 from effactor.interpreters import Durable, Faults, Simulation, explore, replay, simulate
 from effactor.programs import never, step_key
 from effactor_interpreters.durable.sql.replica import Replica
@@ -550,8 +549,8 @@ def test_a_search_does_not_kill_the_last_replica() -> None:
 
 
 @pytest.mark.search
-def test_a_kill_is_no_fault_that_eventually_heals() -> None:
-    faults = Faults(kill_replica=True, recoverable=eventually_heals)
+def test_a_kill_is_no_temporary_fault() -> None:
+    faults = Faults(kill_replica=True, recoverable=lambda after: after.lasting is not None)
     assert explore(charging(POSTGRES, is_idempotent=False), 10, faults=faults).injected == {
         "kill_replica": 0
     }

@@ -28,7 +28,7 @@ from effactor import (
     pure,
 )
 from effactor.errors import AskFailed, Violation
-from effactor.faults import Situation, at_least_one_copy, crash, eventually_heals, minority_of, slow
+from effactor.faults import Situation, crash, minority_of, slow
 from effactor.interpreters import Faults, Simulation, explore, replay, simulate
 
 if TYPE_CHECKING:
@@ -116,11 +116,19 @@ def test_a_fault_that_nothing_survives_is_never_offered(recoverable: Any, down: 
     assert max(hit) == down
 
 
+def is_temporary(situation: Situation) -> bool:
+    return situation.lasting is not None
+
+
+def keeps_a_copy(situation: Situation) -> bool:
+    return not {"/a", "/b", "/c"} <= situation.forgetful
+
+
 @pytest.mark.search
 def test_what_never_heals_or_forgets_everything_may_be_excluded() -> None:
-    runs = taken(replicas, Faults(2, crash=True, pause=True, recoverable=eventually_heals))
+    runs = taken(replicas, Faults(2, crash=True, pause=True, recoverable=is_temporary))
     assert {fault.split(" ")[-1] for run in runs for fault in run} == {"paused"}
-    runs = taken(replicas, Faults(3, restart=True, recoverable=at_least_one_copy(list("abc"))))
+    runs = taken(replicas, Faults(3, restart=True, recoverable=keeps_a_copy))
     assert max(len({f for f in run if f[7] in "abc"}) for run in runs) == 2
 
 
@@ -217,11 +225,11 @@ def test_a_slow_actor_is_slow_until_it_is_healed(heals: bool) -> None:
         a = sim.spawn(Account, "a")
         sim.run(free_tell(a, Add()))
         sim.settle()
-        if heals:
-            sim.heal_core(a)
+        sim.advance(10)
         sim.run(free_ask(a, Get(), timeout=5.0))  # or AskTimeout
 
-    faults = Faults(0, plan=slow("/a", before_event=1, lasting=None))
+    plan = slow("/a", before_event=1, lasting=None)
+    faults = Faults(0, plan=plan, heal=["/a"], heal_after=5) if heals else Faults(0, plan=plan)
     assert explore(scenario, 100, faults=faults, max_delay=0).ok is heals
 
 
@@ -441,8 +449,8 @@ def test_permissions_are_values() -> None:
     assert made() != made(6.0)
     assert made() != "a plan"
     assert Faults(crash=True) != Faults(crash=1)
-    assert Faults(recoverable=eventually_heals, pause=True) != Faults(pause=True)
+    assert Faults(recoverable=is_temporary, pause=True) != Faults(pause=True)
     assert "recoverable=minority_of(['/a', '/b', '/c'])" in repr(made())
-    assert repr(Faults(pause=True, recoverable=eventually_heals, heal=["/a"], lasting=5)) == (
-        "Faults(budget=1, pause=True, recoverable=eventually_heals, heal=('/a',), lasting=5.0)"
+    assert repr(Faults(pause=True, recoverable=is_temporary, heal=["/a"], lasting=5)) == (
+        "Faults(budget=1, pause=True, recoverable=is_temporary, heal=('/a',), lasting=5.0)"
     )

@@ -135,16 +135,14 @@ def test_an_actor_that_reads_its_slow_clock_sees_less_time() -> None:
     def scenario(sim: Simulation) -> list[float]:
         sleeper = sim.spawn(Sleeper, "sleeper")
         read = [sim.run(free_ask(sleeper, Watch()))]
-        for drift in (0.5, 0.0):
-            if drift:
-                sim.skew(sleeper, drift=drift)
-            else:
-                sim.heal_core(sleeper)  # right from now on, and it does not jump
+        sim.skew(sleeper, drift=0.5)
+        for _ in range(2):
             sim.advance(15.0)
             read.append(sim.run(free_ask(sleeper, Watch())))
         return read
 
-    assert simulate(scenario).value == [0.0, 10.0, 25.0]
+    faults = Faults(0, heal=["/sleeper"], heal_after=15)  # right from then on, and it does not jump
+    assert simulate(scenario, faults=faults).value == [0.0, 10.0, 25.0]
 
 
 @pytest.mark.parametrize("drift", DRIFTS)

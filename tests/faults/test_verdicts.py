@@ -8,7 +8,7 @@ import pytest
 from faults.programs import Account, Add, Sender, moving, retrying, telling
 
 from effactor import free_tell, pure
-from effactor.faults import crash, drop, eventually_heals
+from effactor.faults import crash, drop
 from effactor.interpreters import Faults, explore
 
 if TYPE_CHECKING:
@@ -32,7 +32,7 @@ def tells(sim: Simulation) -> None:
         ),
         ({"faults": Faults(crash=True)}, "order any, max_delay 1 s, at most 1 fault"),
         (
-            {"faults": Faults(2, crash=True, recoverable=eventually_heals, heal=["/account"])},
+            {"faults": Faults(2, crash=True, recoverable=lambda _: True, heal=["/account"])},
             "order any, max_delay 1 s, at most 2 recoverable faults, healed in the end",
         ),
         (

@@ -17,6 +17,7 @@ from effactor.flow import (
     Continue,
     Done,
     Flow,
+    Problem,
     agent,
     at_least,
     broadcast,
@@ -152,6 +153,8 @@ def test_what_fits_is_no_problem(flow: Flow[Any, Any]) -> None:
     ],
 )
 def test_what_cannot_fit_is_a_problem_with_its_place(flow: Flow[Any, Any], problem: str) -> None:
+    place, _, what = problem.partition(": ")
+    assert check(flow) == (Problem(place, what),)
     assert list(map(str, check(flow))) == [problem]
 
 

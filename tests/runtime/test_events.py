@@ -37,6 +37,7 @@ from effactor.errors import (
     Unhandled,
 )
 from effactor.events import (
+    ActorEvent,
     DeadLettered,
     Delivered,
     Dropped,
@@ -109,6 +110,16 @@ async def quiet() -> None:
 
 
 # ---------------------------------------------------------------- each kind, once
+
+
+async def test_the_events_of_actors_leave_out_those_of_messages(system: ActorSystem) -> None:
+    seen: list[Any] = []
+    system.events.subscribe(seen.append, ActorEvent)
+    ref = await system.spawn(Worker, "worker")
+    await ref.ask(Job(7))
+    await ref.stop()
+    await ref.join()
+    assert names(seen) == ["Started", "Stopped"]
 
 
 async def test_an_asks_life_is_told_in_order(system: ActorSystem) -> None:

@@ -38,7 +38,7 @@ from effactor import (
 )
 from effactor.errors import ActorStopped, Deadlock, Livelock, MissingAnswer
 from effactor.interpreters import Simulation, dry_run, explore, simulate, step
-from effactor.programs import Again, Signal, acquire_release, never, step_key
+from effactor.programs import Again, Patched, Signal, acquire_release, free_patched, never, step_key
 from effactor.programs._step_keys import PROGRAM_BODY, KeyedWork, KeyScope, current_scope
 
 if TYPE_CHECKING:
@@ -362,3 +362,12 @@ async def test_an_ask_gets_a_new_key_after_a_rejected_result_that_came_in_time(
     poll = free_ask(ref, InPlain()).timeout(5).map(keys.append)
     await system.run_free(poll.then(fail("not yet")).retry(3).attempt())
     assert len(set(keys)) == 4
+
+
+def test_an_interpreter_of_your_own_decides_whether_a_change_applies() -> None:
+    stepping = step(free_patched("fraud check"))
+    [request] = stepping.requests
+    assert isinstance(request.operation, Patched)
+    assert request.operation.name == "fraud check"
+    request.answer(False)
+    assert stepping.outcome == Succeeded(False)

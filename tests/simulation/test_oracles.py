@@ -237,8 +237,6 @@ WRONG: list[tuple[Any, str]] = [
     (lambda sim: sim.answer(3, 4), "sim.answer: function must be the function that programs call"),
     (lambda sim: sim.always(lambda n: n), "sim.always: predicate must be a function without arg"),
     (lambda sim: sim.no_leaks(besides=3), "sim.no_leaks: besides must be refs of actors, as in"),
-    (lambda sim: sim.heal_core("x"), "sim.heal_core: ref must be an ActorRef, got 'x'"),
-    (lambda sim: sim.heal_core(), "sim.heal_core: refs must name at least one actor, as in"),
     (
         lambda sim: sim.advance(None),
         "sim.advance: duration must be a number of seconds or a timedelta, got None",

@@ -31,7 +31,7 @@ if TYPE_CHECKING:
     from kafka_node import KafkaAddress
 
     from effactor.interpreters import Simulation
-    from effactor.topics import Output
+    from effactor.topics._broker import Output
 
 START: Final = 1_500_000_000  # the time of the first event; one follows every second
 WINDOW: Final = 4  # seconds

@@ -13,7 +13,8 @@ from worlds import in_one_world
 from effactor.errors import Undecodable
 from effactor.interpreters import MemoryBroker
 from effactor.stream_agents import App, StreamT
-from effactor.topics import Output, Subscription, topic
+from effactor.topics import Subscription, topic
+from effactor.topics._broker import Output
 
 if TYPE_CHECKING:
     from worlds import World

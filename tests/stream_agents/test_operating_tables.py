@@ -16,7 +16,8 @@ from worlds import Simulated
 from effactor.interpreters import MemoryBroker
 from effactor.stream_agents import StreamT, tumbling
 from effactor.streams import received
-from effactor.topics import Changelog, Subscription
+from effactor.topics import Subscription
+from effactor.topics._changelog import Changelog
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable

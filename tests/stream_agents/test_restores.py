@@ -21,14 +21,15 @@ from worlds import in_one_of_each
 
 from effactor.interpreters import MemoryBroker, trace_messages
 from effactor.stream_agents import StreamT
-from effactor.topics import Broker, Changelog, ChangelogPage, Subscription, topic
+from effactor.topics import Broker, Subscription, topic
+from effactor.topics._changelog import Changelog, ChangelogPage
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Mapping, Sequence
 
     from worlds import World
 
-    from effactor.topics import Batch, Member, Output
+    from effactor.topics._broker import Batch, Member, Output
 
 pytestmark = in_one_of_each
 

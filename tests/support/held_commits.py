@@ -12,7 +12,8 @@ from effactor.topics._changelog import Changelog
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
-    from effactor.topics import Batch, Broker, Output, Subscription
+    from effactor.topics import Broker, Subscription
+    from effactor.topics._broker import Batch, Output
     from effactor.topics._changelog import ChangelogPage
 
 

@@ -12,7 +12,8 @@ from effactor import Actor, ActorSystem
 from effactor.errors import Undecodable
 from effactor.interpreters import MemoryBroker
 from effactor.stream_agents import App, StreamT
-from effactor.topics import Batch, Encoded, Subscription, topic
+from effactor.topics import Encoded, Subscription, topic
+from effactor.topics._broker import Batch
 
 if TYPE_CHECKING:
     from worlds import World

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Sequence
 from typing import Any, assert_type
 
 from typing_extensions import override
@@ -13,7 +13,10 @@ from effactor.agents import (
     AgentRun,
     AgentSystem,
     Assignment,
+    ChatMessage,
+    LanguageModel,
     StreamEvent,
+    StreamItem,
     StreamResult,
     Task,
     TaskEvent,
@@ -59,6 +62,7 @@ async def from_outside(ref: ActorRef[Assignment[str, int]], system: AgentSystem)
     words = await system.spawn(Words)
     assert_type(words, ActorRef[Assignment[str, list[str]]])
     async for item in words.ask_stream(Task("a b")):
+        assert_type(item, StreamItem[list[str]])
         if isinstance(item, StreamEvent):
             assert_type(item.event, TaskEvent)
         else:
@@ -115,3 +119,13 @@ def block(ref: ActorRef[Assignment[str, int]]) -> Do[int, Any]:
     result = yield from free_ask(ref, Task("a"))
     assert_type(result, TaskResult[int])
     return result.output
+
+
+class Echo:
+    async def stream(self, messages: Sequence[ChatMessage], /) -> AsyncIterator[str]:
+        yield messages[-1].content
+
+
+# A language model needs no base class, but it needs the method `stream`.
+echo: LanguageModel = Echo()
+no_model: LanguageModel = "echo"  # type: ignore[assignment]  # pyright: ignore[reportAssignmentType]

@@ -10,7 +10,7 @@ from vocabulary import NoStock
 
 from effactor import Do, Program, free_run_child, free_start, program, pure
 from effactor.coordination import Limit
-from effactor.interpreters import Durable, DurableClient, ProgressEntry
+from effactor.interpreters import CheckedRuns, Durable, DurableClient, ProgressEntry
 from effactor.programs import Again, free_cron, free_progress, step_progress
 
 
@@ -52,6 +52,7 @@ Limit(100, 1)  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
 
 
 async def follow(durable: Durable, client: DurableClient) -> None:
+    assert_type(await durable.check(), CheckedRuns)
     step_progress({"sent": 1})
     async for entry in durable.read_progress("a", after=3):
         assert_type(entry, ProgressEntry)

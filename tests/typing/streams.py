@@ -22,6 +22,7 @@ from effactor import (
 from effactor.actors import Replies, ReplyIterator, free_ask_stream
 from effactor.errors import AskFailed
 from effactor.events import HandlerRaised, Replied, SystemEvent
+from effactor.interpreters import DeadLetter
 
 
 class TornPage(Exception):
@@ -93,6 +94,7 @@ def listens(event: SystemEvent) -> None:
 
 
 def systems(system: ActorSystem) -> None:
+    assert_type(system.dead_letters[0], DeadLetter)
     with system.events.subscribe(listens, Replied, HandlerRaised) as subscription:
         subscription.cancel()
     system.events.subscribe(listens, int)  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]

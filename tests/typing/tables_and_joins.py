@@ -6,7 +6,7 @@ from collections.abc import AsyncIterable
 from datetime import datetime
 from typing import Any, assert_type
 
-from effactor.stream_agents import App, StreamT, tumbling
+from effactor.stream_agents import App, AppTopic, JoinSides, StreamT, WindowedTable, tumbling
 from effactor.streams import Stream, stream_of
 
 names = stream_of(["Ada"])
@@ -20,10 +20,12 @@ both.join(str, within=1, how="right")  # type: ignore[call-overload]  # pyright:
 
 app = App("bank")
 prices = app.topic("prices", value_type=int)
+assert_type(prices, AppTopic[int])
 
 
 async def durable(stream: StreamT[str]) -> None:
     with_prices = stream.filter(bool) & prices.stream()
+    assert_type(with_prices, JoinSides[str, int])
     pairs = with_prices.join(str, within=1, how="left", ahead=60, name="prices")
     assert_type(pairs, AsyncIterable[tuple[str, int | None]])
     async for name, price in with_prices.join(str, within=1):
@@ -64,6 +66,7 @@ sums = app.Table("sums", default=int)
 assert_type(sums["Ada"], int)
 sums["Ada"] += 1
 recent = app.Table("recent", default=int, windows=tumbling(60))
+assert_type(recent, WindowedTable[int])
 assert_type(recent.windows("Ada"), dict[datetime, int])
 recent["Ada"] += 1
 rates = app.GlobalTable("rates", default=float)

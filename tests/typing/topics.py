@@ -8,6 +8,7 @@ from effactor import Actor, ActorRef, ActorSystem, Program, handler
 from effactor.errors import AskFailed
 from effactor.programs import Exit
 from effactor.topics import (
+    MessageIterator,
     Subscription,
     Topic,
     free_publish,
@@ -53,6 +54,7 @@ def wrongly(other: ActorRef[Trade]) -> Program[None]:
 async def use(system: ActorSystem, screen: ActorRef[Price]) -> None:
     await system.publish(prices, Price(), key="tea")
     await system.publish(prices, 3)  # type: ignore[misc]  # pyright: ignore[reportArgumentType]
+    assert_type(system.messages(prices), MessageIterator[Price])
     async for price in system.messages(prices):
         assert_type(price, Price)
     await system.run_free(free_subscribe(prices, screen))

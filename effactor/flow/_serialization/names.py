@@ -132,6 +132,8 @@ class Registry(Mapping[str, Any]):
         Returns:
             The given name, else the short name, else the qualified name; None if the registry does
             not contain the object.
+
+        :meta private:
         """
         for name, candidate in self._by_given_name.items():
             if candidate is value:
@@ -184,6 +186,8 @@ class Registry(Mapping[str, Any]):
 
         Returns:
             A sentence for an error, with similar names.
+
+        :meta private:
         """
         meanings = self._qualified_by_short_name.get(name, [])
         if len(meanings) > 1:

@@ -291,7 +291,8 @@ class StreamAgent(Generic[V, R]):
 
     def kvmap(self, items: Many[tuple[Any, V]]) -> AsyncIterator[R]:
         """Ask like `map`, with pairs of a key and a value."""
-        return aiter(self.topic.app.connected().actor_system.items(self.free_kvmap(items)))
+        replies = stream_of(items).traverse(self._ask_pair, _MAX_CONCURRENT_ASKS, ordered=False)
+        return aiter(self.topic.app.connected().actor_system.items(replies))
 
     async def join(self, values: Many[V]) -> list[R]:
         """Ask for each value, and return all replies in the order of the values."""
@@ -299,7 +300,8 @@ class StreamAgent(Generic[V, R]):
 
     async def kvjoin(self, items: Many[tuple[Any, V]]) -> list[R]:
         """Ask like `join`, with pairs of a key and a value."""
-        return await self.topic.app.connected().actor_system.run_free(self.free_kvjoin(items))
+        replies = stream_of(items).traverse(self._ask_pair, _MAX_CONCURRENT_ASKS)
+        return await self.topic.app.connected().actor_system.run_free(replies.to_list())
 
     # ------------------------------------------------------------ as programs
 
@@ -317,17 +319,9 @@ class StreamAgent(Generic[V, R]):
         """Return the replies of `map` as a stream for programs."""
         return stream_of(values).traverse(self.free_ask, _MAX_CONCURRENT_ASKS, ordered=False)
 
-    def free_kvmap(self, items: Many[tuple[Any, V]]) -> Stream[R, AskFailed]:
-        """Return the replies of `kvmap` as a stream for programs."""
-        return stream_of(items).traverse(self._ask_pair, _MAX_CONCURRENT_ASKS, ordered=False)
-
     def free_join(self, values: Many[V]) -> Program[list[R], AskFailed]:
         """Return a program that asks, like `join`."""
         return stream_of(values).traverse(self.free_ask, _MAX_CONCURRENT_ASKS).to_list()
-
-    def free_kvjoin(self, items: Many[tuple[Any, V]]) -> Program[list[R], AskFailed]:
-        """Return a program that asks, like `kvjoin`."""
-        return stream_of(items).traverse(self._ask_pair, _MAX_CONCURRENT_ASKS).to_list()
 
     def _ask_pair(self, item: tuple[Any, V]) -> Program[R, AskFailed]:
         hint = "; for a dict, write .items()"

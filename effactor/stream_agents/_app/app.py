@@ -435,7 +435,10 @@ class App:
         return define
 
     def name_of(self, function: Any) -> str:
-        """Return the qualified name of a function, with the app's id in place of `__main__`."""
+        """Return the qualified name of a function, with the app's id in place of `__main__`.
+
+        :meta private:
+        """
         module = self.id if function.__module__ == "__main__" else function.__module__
         return f"{module}.{function.__qualname__}".replace("<locals>.", "")
 
@@ -478,6 +481,8 @@ class App:
         Raises:
             ActorStopped: If the app was not started and its broker is in memory, so that there can
                 be no other workers.
+
+        :meta private:
         """
         here = self._system
         if here is None or not here.system.runs_in_this_thread():

@@ -240,7 +240,10 @@ class AppTopic(Generic[V]):
         return value
 
     def key_from(self, key: Key | None) -> Any:
-        """Decode the broker's raw key into the key that the sender gave."""
+        """Decode the broker's raw key into the key that the sender gave.
+
+        :meta private:
+        """
         if not isinstance(key, str):
             return key
         if self._key_format is not None:

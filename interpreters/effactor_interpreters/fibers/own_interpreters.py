@@ -115,7 +115,10 @@ class Request:
             self.timer.cancel()
 
     def cancel_wait(self) -> bool:
-        """Cancel the request, because its program was interrupted. The engine calls it."""
+        """Cancel the request, because its program was interrupted. The engine calls it.
+
+        :meta private:
+        """
         if self.delays_interrupt is not None and self.delays_interrupt():
             return False  # the interrupt takes effect once the request has been answered
         if self.is_open:

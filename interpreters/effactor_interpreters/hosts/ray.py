@@ -288,7 +288,10 @@ class RayHosts(Hosts):
 
     @override
     async def start(self) -> RunningHost:
-        """Start one Ray actor. The system calls this."""
+        """Start one Ray actor. The system calls this.
+
+        :meta private:
+        """
         if not self._ray.is_initialized():
             raise RuntimeError("RayHosts needs a cluster: call ray.init() before the first spawn")
         # Check that `atexit` has the private function that the host needs. We check in this

@@ -160,7 +160,10 @@ class World:
 
     @property
     def tokens(self) -> tuple[str, ...]:
-        """The tokens of the runs so far."""
+        """The tokens of the runs so far.
+
+        :meta private:
+        """
         return tuple(self._ran)
 
     # The overloads overlap, because the result type `A` could itself be a coroutine. Type checkers

@@ -17,6 +17,7 @@ from effactor.compat.autogen import (
     AgentEngine,
     AgentId,
     AgentInstantiationContext,
+    AgentMetadata,
     AgentType,
     LocalAgentEngine,
     MessageChannel,
@@ -270,7 +271,9 @@ async def test_states_are_saved_and_loaded(world: World) -> None:
     await other.load_state(saved)
     assert await other.agent_save_state(AgentId("one", "a/b")) == {"count": 3}
     await other.agent_load_state(ONE, {"count": 7})
-    assert (await other.agent_metadata(ONE))["description"] == "counts"
+    assert await other.agent_metadata(ONE) == AgentMetadata(
+        type="one", key="default", description="counts"
+    )
     other.start()
     assert await other.send_message(1, ONE) == 8
     await other.stop()

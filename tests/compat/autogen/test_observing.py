@@ -16,10 +16,13 @@ from worlds import World, in_one_of_each
 
 from effactor.compat.autogen import (
     EVENT_LOGGER_NAME,
+    AgentConstructionExceptionEvent,
     AgentId,
     LocalAgentEngine,
     MessageChannel,
     MessageEvent,
+    MessageHandlerExceptionEvent,
+    MessageSerializer,
     TopicSubscription,
 )
 
@@ -84,6 +87,8 @@ def test_the_log_tells_of_failures(world: World, caplog: pytest.LogCaptureFixtur
     caplog.set_level(logging.INFO, EVENT_LOGGER_NAME)
     run(world, body)
     told = logged(caplog)
+    kinds = [type(record.msg) for record in caplog.records if record.name == EVENT_LOGGER_NAME]
+    assert kinds[-2:] == [MessageHandlerExceptionEvent, AgentConstructionExceptionEvent]
     assert told[-2:] == [
         {
             "payload": '{"error": "ValueError"}',
@@ -114,7 +119,7 @@ def test_a_class_has_one_serializer_for_the_log(
     async def body() -> None:
         engine = LocalAgentEngine()
         await Recorder.register(engine, "one", lambda: Recorder([]))
-        short = Short()
+        short: MessageSerializer[Note] = Short()
         engine.register_msg_serializer(short)
         engine.register_msg_serializer([short])
         with pytest.raises(ValueError, match="'Note' already has a serializer"):

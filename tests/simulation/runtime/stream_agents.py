@@ -14,7 +14,8 @@ from simulation.runtime.messages import Boom
 from effactor.errors import ActorStopped, AskTimeout, MessageDropped
 from effactor.interpreters import MemoryBroker
 from effactor.stream_agents import App, Record, StreamT, tumbling
-from effactor.topics import Broker, Output
+from effactor.topics import Broker
+from effactor.topics._broker import Output
 from effactor.topics._changelog import Changelog, ChangelogPage, ReceivePage
 from effactor.topics._metadata import NO_METADATA, MessageMetadata
 
@@ -23,8 +24,8 @@ if TYPE_CHECKING:
 
     from simulation.runtime.play import Play
 
-    from effactor.topics import Batch, Listener, Member, Subscription, Topic
-    from effactor.topics._broker import Group
+    from effactor.topics import Subscription, Topic
+    from effactor.topics._broker import Batch, Group, Listener, Member
 
 EPOCH: Final = datetime(1970, 1, 1, tzinfo=UTC)
 SIZE: Final = 10

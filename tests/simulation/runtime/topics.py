@@ -17,7 +17,6 @@ from effactor.interpreters import Faults, MemoryBroker
 from effactor.topics import (
     Broker,
     Encoded,
-    Member,
     Subscription,
     free_publish,
     free_publish_gather,
@@ -25,6 +24,7 @@ from effactor.topics import (
     free_unsubscribe,
     topic,
 )
+from effactor.topics._broker import Member
 from effactor.topics._metadata import NO_METADATA, MessageMetadata
 from effactor_interpreters.runtime.system.actor_system import system_of
 from effactor_interpreters.runtime.topics.system_topics import topics_of
@@ -34,7 +34,8 @@ if TYPE_CHECKING:
 
     from simulation.runtime.play import Play
 
-    from effactor.topics import Batch, Listener, Output, Topic
+    from effactor.topics import Topic
+    from effactor.topics._broker import Batch, Listener, Output
 
 LEASE: Final = 5.0
 MAX_ATTEMPTS: Final = 3

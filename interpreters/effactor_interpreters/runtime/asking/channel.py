@@ -131,7 +131,10 @@ class Channel(Pulled[A]):
 
     @override
     def pull(self) -> Iterator[A] | Future[Iterator[A]] | None:
-        """Return the available items, a future for more items, or None if the channel ended."""
+        """Return the available items, a future for more items, or None if the channel ended.
+
+        :meta private:
+        """
         if self._items:
             return self._take_available()
         if self._error is not None:
@@ -158,7 +161,10 @@ class Channel(Pulled[A]):
 
     @override
     def leave(self) -> None:
-        """Close the channel, and drop the waiting items."""
+        """Close the channel, and drop the waiting items.
+
+        :meta private:
+        """
         self.dropped += len(self._items)
         self._items.clear()
         self.close()

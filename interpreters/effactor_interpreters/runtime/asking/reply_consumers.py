@@ -42,15 +42,24 @@ class Pulled(Iterated[T]):
     """A source of items. Streams read it in batches with `pull`, and `async for` item by item."""
 
     def pull(self) -> Iterator[T] | Future[Iterator[T]] | None:
-        """Return the available items, a future for more items, or None if the source ended."""
+        """Return the available items, a future for more items, or None if the source ended.
+
+        :meta private:
+        """
         raise NotImplementedError
 
     def taken(self) -> Callable[[], object]:
-        """Return a function that acknowledges all items taken so far."""
+        """Return a function that acknowledges all items taken so far.
+
+        :meta private:
+        """
         return nothing_to_acknowledge()
 
     def leave(self) -> None:
-        """Stop reading from this source."""
+        """Stop reading from this source.
+
+        :meta private:
+        """
         raise NotImplementedError
 
     @override

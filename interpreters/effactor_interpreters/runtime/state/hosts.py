@@ -124,6 +124,8 @@ class Hosts(ABC):
         """Start a host that runs `host.run_host`.
 
         If the call fails or is cancelled, it must not leave a host running.
+
+        :meta private:
         """
 
     @abstractmethod
