@@ -100,8 +100,6 @@ class Inbox(ABC):
 
         Args:
             wake: Call it when a new item is available. Any thread may call it.
-
-        :meta private:
         """
 
     def serve(self, actor: Any) -> None:  # noqa: B027 - optional

@@ -124,6 +124,21 @@ def test_the_example_of_a_package_runs(part: str, monkeypatch: pytest.MonkeyPatc
         asyncio.run(example.main())
 
 
+def test_the_example_of_durable_runs(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    text = str(inspect.getdoc(effactor.interpreters.Durable)).partition("::\n")[2]
+    lines = takewhile(lambda line: line[:4].isspace() or not line, text.splitlines())
+    imports = "from effactor import ActorSystem, free_call, program\n"
+    imports += "from effactor.interpreters import Durable\n"
+    script = tmp_path / "shop_of_the_docstring.py"
+    script.write_text(imports + textwrap.dedent("\n".join(lines)), "utf-8")
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.syspath_prepend(tmp_path)
+    asyncio.run(importlib.import_module(script.stem).main())
+    assert capsys.readouterr().out == "receipt for order-7\n"
+
+
 def test_a_simulation_shows_public_names() -> None:
     def scenario(sim: Simulation) -> None:
         assert {"spawn", "run", "always"} < set(dir(Simulation))

@@ -135,13 +135,13 @@ def test_an_actor_that_reads_its_slow_clock_sees_less_time() -> None:
     def scenario(sim: Simulation) -> list[float]:
         sleeper = sim.spawn(Sleeper, "sleeper")
         read = [sim.run(free_ask(sleeper, Watch()))]
-        sim.skew(sleeper, drift=0.5)
         for _ in range(2):
             sim.advance(15.0)
             read.append(sim.run(free_ask(sleeper, Watch())))
         return read
 
-    faults = Faults(0, heal=["/sleeper"], heal_after=15)  # right from then on, and it does not jump
+    # After the healing the clock is right, and it does not jump.
+    faults = Faults(0, plan=clock("/sleeper", drift=0.5, at=0), heal=["/sleeper"], heal_after=15)
     assert simulate(scenario, faults=faults).value == [0.0, 10.0, 25.0]
 
 

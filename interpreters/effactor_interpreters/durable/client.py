@@ -105,27 +105,34 @@ class _Session:
 
 
 class DurableClient:
-    """Starts, signals, reads and repairs durable runs, from code that is not asynchronous.
+    """Starts, signals, inspects and repairs durable runs, from code that is not asynchronous.
 
-    Use it in the views of Flask or Django, in scripts, and in the tasks of Celery. It runs no step:
-    that is left to a worker, which has entered a `Durable` with the same *where*.
+    Use it in the views of Flask or Django, in scripts, and in the tasks of Celery::
 
-    Keep it in a module-level variable. It connects at its first call, and again after a restart of
-    the database. All threads may share it, and a forked process makes its own connections. It has
-    up to 3 connections to Postgres, or the `pool_size=` of the URL, and one more after it has
-    waited for a result. You need not close it.
+        client = DurableClient("runs.db", [checkout])
+        client.start(checkout("order-7"), id="order-7")
+        print(client.status("order-7").state)
+
+    A client does not run workflows. For that you need a worker: a process that is inside
+    `async with Durable(...)`, with the same database.
+
+    Keep the client in a module-level variable. It connects at its first call, and again after a
+    restart of the database. All threads may share it, and a forked process makes its own
+    connections. It has up to 3 connections to Postgres, or the `pool_size=` of the URL, and one
+    more after it has waited for a result. You need not close it.
 
     Each method does the same as the `Durable` method of that name, and raises the same errors. It
     raises `RuntimeError` inside a running event loop, which it would block.
 
     Args:
-        where: As for `Durable`: a SQLite file, or the URL of Postgres or of Temporal.
-        programs: The functions with `@program` that it may start.
-        shared: As for `Durable`.
-        queue: As for `Durable`.
-        service: As for `Durable`.
-        renames: As for `ActorSystem`. Pass what the workers have.
-        codec: As for `ActorSystem`.
+        where: The database that your workers use: a SQLite file, or the URL of Postgres or of
+            Temporal.
+        programs: The workflows that this client may start.
+        shared: Objects that are saved only by name, as for `Durable`.
+        queue: The name of Temporal's task queue, if *where* is a `temporalio` client.
+        service: The name of your application, if your workers pass one to `Durable`.
+        renames: The old names of renamed classes, if your workers pass them to `ActorSystem`.
+        codec: The `Codec` for your own types, if your workers pass one to `ActorSystem`.
 
     Raises:
         TypeError: If one of *programs* is not a function with `@program`.
@@ -168,14 +175,17 @@ class DurableClient:
         id: str,  # noqa: A002
         connection: object = None,
     ) -> None:
-        """Start a run unless one with this id exists, and return once it is stored.
+        """Start a workflow in the background, and return as soon as the run is saved.
+
+        If a run with this id exists, no second run starts.
 
         Args:
-            program: A call of one of the `programs`, with arguments that can be stored.
-            id: The name of the run, such as the id of an order.
-            connection: A session or a connection of SQLAlchemy, or a connection of Django, psycopg
-                or psycopg2, to the Postgres database of the runs. The run then exists only if the
-                transaction that is open on it commits. Until then, no other call sees the run.
+            program: A call of one of your workflows. effactor must be able to save its arguments.
+            id: A name that you choose for the run, such as the id of an order.
+            connection: Pass your own connection to start the run only if your open transaction
+                commits. Until then, no other call sees the run. It can be a session or a connection
+                of SQLAlchemy, or a connection of Django, psycopg or psycopg2. It must be connected
+                to the Postgres database that has the runs.
         """
         self._check_in_sweep("start", program)
         caller = CallerThread()
@@ -189,12 +199,18 @@ class DurableClient:
         id: str,  # noqa: A002
         timeout: Duration | None = None,
     ) -> A:
-        """Start a run, or join the existing run with this id, and wait for its result.
+        """Start a workflow, wait until a worker has finished it, and return its result.
+
+        If a run with this id exists, you get the result of that run. The errors are those of
+        `Durable.run`.
 
         Args:
-            program: As for `start`.
-            id: As for `start`.
-            timeout: As for `result`.
+            program: A call of one of your workflows. effactor must be able to save its arguments.
+            id: A name that you choose for the run, such as the id of an order.
+            timeout: How long to wait at most, in seconds or as a `timedelta`; None for no limit.
+
+        Raises:
+            TimeoutError: If the run has not ended within *timeout*. The run continues.
         """
         limit = seconds("run", "timeout", timeout)
         self._check_in_sweep("run", program)
@@ -206,17 +222,18 @@ class DurableClient:
         return cast("A", self._call("run", run))
 
     def result(self, id: str, *, timeout: Duration | None = None) -> Any:  # noqa: A002
-        """Wait for the end of a run, and return its result, or raise its error.
+        """Wait until a run ends, and return its result, or raise its error.
 
-        Commit first, if you have signalled the run with `connection=`: it gets the signal then.
+        If you have sent the run a signal with `connection=`, commit before you wait. The run gets
+        the signal only then.
 
         Args:
-            id: The run.
-            timeout: How many seconds to wait at most; None for no limit.
+            id: The id of the run.
+            timeout: How long to wait at most, in seconds or as a `timedelta`; None for no limit.
 
         Raises:
-            RunStuck: If the run is stuck, or waits for nothing but stuck descendants.
-            TimeoutError: If the run has not ended by then. It continues.
+            RunStuck: If the run is stuck, or waits only for child runs that are stuck.
+            TimeoutError: If the run has not ended within *timeout*. The run continues.
         """
         limit = seconds("result", "timeout", timeout)
         return self._call_about("result", id, lambda each: _result_within(each, id, limit))
@@ -231,21 +248,22 @@ class DurableClient:
         start: Program[Any, Any, Any] | None = None,
         connection: object = None,
     ) -> None:
-        """Store a signal for a run. It waits there for its `free_wait_for_signal`.
+        """Send a run a message from outside, which it receives from `free_wait_for_signal`.
 
         Args:
-            id: The run.
-            name: The name that its `free_wait_for_signal` has.
-            value: The value that `free_wait_for_signal` returns.
-            key: The id of the delivery, such as that of a webhook's event. A run gets one signal
-                for each key.
-            start: A call of one of the `programs`. It begins a new round if the id has no
-                unfinished run. `Durable.signal` explains rounds.
-            connection: As for `start`. The signal counts from your commit.
+            id: The id of the run.
+            name: The name that the workflow passes to `free_wait_for_signal`.
+            value: What `free_wait_for_signal` returns. effactor must be able to save it.
+            key: An idempotency key, such as the id of a webhook's event. A second signal to this id
+                with the same key does nothing.
+            start: A call of one of your workflows, to start if no run with this id is unfinished.
+                See `Durable.signal`.
+            connection: Pass your own connection, as for `DurableClient.start`, to send the signal
+                only if your open transaction commits.
 
         Raises:
-            LookupError: Without *start*, if there is no run of this id, or it has ended.
-            ValueError: With *start*, if the id belongs to a run that was started in another way.
+            LookupError: Without *start*, if there is no run with this id, or the run has ended.
+            ValueError: With *start*, if the id belongs to a run that no signal has started.
         """
         if start is not None:
             self._check_in_sweep("signal", start)
@@ -260,7 +278,7 @@ class DurableClient:
     # ------------------------------------------------------------ inspecting runs
 
     def status(self, id: str) -> RunStatus:  # noqa: A002
-        """Return the state of a run, and what it waits for; `LookupError` for an unknown id."""
+        """Look up how a run is doing. Raise `LookupError` if there is no run with this id."""
         return self._call_about("status", id, lambda each: each.status(id))
 
     def read_progress(
@@ -270,15 +288,16 @@ class DurableClient:
         after: int = 0,
         timeout: Duration | None = None,
     ) -> Generator[ProgressEntry]:
-        """Yield the entries of a run's progress log, as `Durable.read_progress` does.
+        """Follow the progress that a run reports, in a `for` loop. See `Durable.read_progress`.
 
         Args:
-            id: The run.
+            id: The id of the run.
             after: The `number` of the last entry that you have; 0 to begin at the oldest entry.
-            timeout: How many seconds to wait at most for the next entry; None for no limit.
+            timeout: How long to wait at most for the next entry, in seconds or as a `timedelta`;
+                None for no limit.
 
         Raises:
-            TimeoutError: During iteration, if no entry arrives within *timeout*. The run continues.
+            TimeoutError: From the loop, if no entry arrives within *timeout*. The run continues.
         """
         check_progress_position(id, after)
         return self._follow_progress(id, after, seconds("read_progress", "timeout", timeout))
@@ -319,36 +338,38 @@ class DurableClient:
     # ------------------------------------------------------------ resuming and ending runs
 
     def resume(self, id: str) -> None:  # noqa: A002
-        """Let a stuck run try again, as `Durable.resume` does.
+        """Let a stuck run try again, after you have fixed the cause. See `Durable.resume`.
 
         Raises:
-            ValueError: If the run is not stuck, or has no step, attempt or timeout to repeat.
+            ValueError: If the run is not stuck, or has nothing to try again because the workflow's
+                code must change.
         """
         self._call_about("resume", id, lambda each: each.resume(id))
 
     def fail(self, id: str) -> None:  # noqa: A002
-        """Raise the exception at which a run is stuck in its program, as `Durable.fail` does.
+        """Give up on a stuck run: its cleanups run, and it fails. See `Durable.fail`.
 
-        If the run is stuck in a cleanup, **the rest of that cleanup is skipped**.
+        If the run is stuck inside a cleanup, **the rest of that cleanup is skipped**.
 
         Raises:
-            ValueError: If the run is not stuck at an exception, or the code does not fit it.
+            ValueError: If the run is not stuck at an exception, or the deployed code takes other
+                steps than the saved ones.
         """
         self._call_about("fail", id, lambda each: each.fail(id))
 
     def cancel(self, id: str) -> bool:  # noqa: A002
-        """Store the cancellation of a run, whose finalizers then run; False if it had ended.
+        """Stop a run, and let it clean up. Return False if it had ended. See `Durable.cancel`.
 
         Raises:
-            RunStuck: If the run is stuck in a cleanup, or the code does not fit it. The
-                cancellation is stored, and acts when the run continues.
-            ValueError: If the run is a child that a cleanup has started. If such a child is stuck,
-                the error is `RunStuck`. Nothing is stored.
+            RunStuck: If the run is stuck inside a cleanup, or the deployed code takes other steps
+                than the saved ones. Your request is saved, and takes effect when the run continues.
+            ValueError: If a cleanup has started this run as its child. If that child is stuck, you
+                get `RunStuck`. Your request is not saved.
         """
         return self._call_about("cancel", id, lambda each: each.cancel(id))
 
     def terminate(self, id: str) -> bool:  # noqa: A002
-        """End a run immediately as cancelled, without its finalizers; False if it had ended."""
+        """End a run at once, **without its cleanups**. Return False if it had already ended."""
         return self._call_about("terminate", id, lambda each: each.terminate(id))
 
     def close(self) -> None:
