@@ -14,6 +14,7 @@ from hypothesis import strategies as st
 
 from effactor import Actor, AfterIdle, Do, Message, free_ask, free_now, free_sleep, handler, program
 from effactor.errors import AskTimeout
+from effactor.faults import clock as wrong_clock
 from effactor.interpreters import Faults, explore, simulate
 from effactor_interpreters.simulation.world.actor_clocks import LocalClock
 
@@ -141,7 +142,8 @@ def test_an_actor_that_reads_its_slow_clock_sees_less_time() -> None:
         return read
 
     # After the healing the clock is right, and it does not jump.
-    faults = Faults(0, plan=clock("/sleeper", drift=0.5, at=0), heal=["/sleeper"], heal_after=15)
+    plan = wrong_clock("/sleeper", drift=0.5, at=0)
+    faults = Faults(0, plan=plan, heal=["/sleeper"], heal_after=15)
     assert simulate(scenario, faults=faults).value == [0.0, 10.0, 25.0]
 
 
