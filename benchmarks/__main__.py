@@ -1,93 +1,18 @@
-"""Measure effactor against the classic asyncio actor: `python -m benchmarks`."""
+"""Measure each topic in a process of its own, and print its rows as soon as it has ended."""
 
 from __future__ import annotations
 
 import argparse
-import asyncio
-import gc
-import json
+import multiprocessing
 import os
 import platform
 import sys
 import time
-from collections.abc import Awaitable, Callable
-from dataclasses import asdict
+import traceback
+from concurrent.futures import ProcessPoolExecutor
 
-from benchmarks import (
-    asks,
-    busy_runs,
-    checkpoints,
-    combinators,
-    databases,
-    durable,
-    engine,
-    hosts,
-    in_django,
-    jobs,
-    large_tests,
-    load,
-    memory,
-    neighbors,
-    on_kafka,
-    on_postgres,
-    on_temporal,
-    others,
-    processes,
-    production,
-    programs,
-    progress,
-    races,
-    run_pages,
-    service,
-    simulator,
-    stacks,
-    starting,
-    streams,
-    tables,
-    tells,
-    topics,
-    transactions,
-)
-from benchmarks.measuring import FULL, QUICK, Effort, Row, table
-
-TOPICS: dict[str, Callable[[Effort], Awaitable[list[Row]]]] = {
-    topic.TOPIC: topic.rows
-    for topic in (
-        service,
-        load,
-        production,
-        asks,
-        tells,
-        memory,
-        neighbors,
-        others,
-        programs,
-        combinators,
-        engine,
-        simulator,
-        large_tests,
-        databases,
-        stacks,
-        races,
-        topics,
-        streams,
-        on_kafka,
-        tables,
-        processes,
-        hosts,
-        durable,
-        busy_runs,
-        on_postgres,
-        jobs,
-        progress,
-        transactions,
-        in_django,
-        checkpoints,
-        on_temporal,
-        run_pages,
-        starting,
-    )
-}
+from benchmarks.catalogue import MODULES, measure
+from benchmarks.measuring import Effort, Row, add_effort, exit_status, table
 
 
 def main(arguments: list[str] | None = None) -> int:
@@ -97,41 +22,48 @@ def main(arguments: list[str] | None = None) -> int:
         arguments: Of the command line; None for those of the process.
 
     Returns:
-        The exit status: 1 if `--check` was given and a row misses its target.
+        The exit status: 1 if a topic has failed, or if `--check` was given and a row misses its
+        target.
     """
     parser = argparse.ArgumentParser(prog="python -m benchmarks", description=__doc__)
-    parser.add_argument("--quick", action="store_true", help="take a few minutes")
     parser.add_argument(
-        "--only", choices=TOPICS, action="append", help="one topic; may be given again"
+        "--only", choices=MODULES, nargs="+", action="extend", metavar="TOPIC", help="%(choices)s"
     )
-    parser.add_argument("--json", action="store_true", help="write JSON instead of a table")
     parser.add_argument(
         "--check", action="store_true", help="exit with status 1 if a row misses its target"
     )
+    add_effort(parser)
     options = parser.parse_args(arguments)
-    # Else the collection before each sample spends longer on the imported modules than the sample.
-    gc.collect()
-    gc.freeze()
-    begin = time.perf_counter()
+    began = time.perf_counter()
     rows: list[Row] = []
-    for name, measure in TOPICS.items():
-        if options.only and name not in options.only:
-            continue
-        print(f"measuring {name} ...", file=sys.stderr)
-        rows += asyncio.run(_measured(measure, QUICK if options.quick else FULL))
-    seconds = time.perf_counter() - begin
-    missed = [row for row in rows if not row.ok]
-    if options.json:
-        made = [asdict(row) | {"ok": row.ok} for row in rows]
-        print(json.dumps({"machine": _machine(), "seconds": seconds, "rows": made}, indent=2))
-    else:
-        print(table(rows))
-        print(f"\n{_machine()}; {seconds:.0f} s; {len(missed)} targets missed")
-    return 1 if options.check and missed else 0
+    failed: list[str] = []
+    for topic in options.only or MODULES:
+        measured = _report(topic, options.effort)
+        if measured:
+            rows += measured
+        else:
+            failed.append(topic)
+    missed = sum(not row.ok for row in rows)
+    print(f"{_machine()}; {time.perf_counter() - began:.0f} s; {missed} targets missed")
+    if failed:
+        print(f"failed: {', '.join(failed)}")
+        return 1
+    return exit_status(rows, options.effort) if options.check else 0
 
 
-async def _measured(measure: Callable[[Effort], Awaitable[list[Row]]], effort: Effort) -> list[Row]:
-    return await measure(effort)
+def _report(topic: str, effort: Effort) -> list[Row]:
+    """Measure a topic, and print its rows or its error. Return no rows if it has failed."""
+    print(f"measuring {topic} ...", file=sys.stderr)
+    began = time.perf_counter()
+    rows: list[Row] = []
+    try:
+        with ProcessPoolExecutor(1, multiprocessing.get_context("spawn")) as process:
+            rows = process.submit(measure, topic, effort).result()
+    except Exception:
+        traceback.print_exc()
+    print(table(rows) if rows else f"{topic} FAILED")
+    print(f"  {topic} took {time.perf_counter() - began:.0f} s\n", flush=True)
+    return rows
 
 
 def _machine() -> str:

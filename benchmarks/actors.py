@@ -5,8 +5,8 @@ from __future__ import annotations
 import asyncio
 from dataclasses import dataclass
 
-from benchmarks.classic import Direct, Dispatching, PlainDirect, PlainDispatching
-from effactor import Actor, ActorRef, Message, handler
+from benchmarks.classic import Direct, Dispatching, PlainDirect
+from effactor import Actor, Message, handler
 
 
 @dataclass(frozen=True, slots=True)
@@ -61,22 +61,6 @@ class Counting(Actor[Get | Handled]):
         return self.handled
 
 
-class CountingPlain(Actor[Get | Handled]):
-    """Its handler is `def`, and counts what it has handled."""
-
-    def __init__(self) -> None:
-        self.handled = 0
-
-    @handler
-    def get(self, message: Get) -> int:
-        self.handled += 1
-        return message.number
-
-    @handler
-    def count(self, message: Handled) -> int:
-        return self.handled
-
-
 class AwaitedState:
     """What the user writes for a classic actor with `async def` handlers."""
 
@@ -105,16 +89,8 @@ class CountingState:
         self.handled += 1
         return message.number
 
-
-class CountingPlainState:
-    """Counts what a classic actor with a `def` handler has handled."""
-
-    def __init__(self) -> None:
-        self.handled = 0
-
-    def get(self, message: Get) -> int:
-        self.handled += 1
-        return message.number
+    async def count(self) -> int:
+        return self.handled
 
 
 def classic() -> Dispatching:
@@ -128,45 +104,9 @@ def classic_direct() -> Direct:
     return Direct(AwaitedState().get)
 
 
-def classic_plain() -> PlainDispatching:
-    """Start a classic actor with a `def` handler, found by the message's class."""
-    return PlainDispatching({Get: PlainState().get})
-
-
 def classic_plain_direct() -> PlainDirect:
     """Start a classic actor with one `def` handler and no dispatch."""
     return PlainDirect(PlainState().get)
-
-
-@dataclass(frozen=True, slots=True)
-class Hop(Message[int]):
-    pass
-
-
-class Relay(Actor[Hop]):
-    """Asks the next actor of its chain."""
-
-    def __init__(self, following: ActorRef[Hop] | None) -> None:
-        self.following = following
-
-    @handler
-    async def hop(self, message: Hop) -> int:
-        if self.following is None:
-            return 0
-        return 1 + await self.following.ask(message)
-
-
-class RelayState:
-    """Asks the next classic actor of its chain."""
-
-    def __init__(self, following: Direct | None) -> None:
-        self.following = following
-
-    async def hop(self, message: Hop) -> int:
-        if self.following is None:
-            return 0
-        answer: int = await self.following.ask(message)
-        return 1 + answer
 
 
 class Computing(Actor[Get]):

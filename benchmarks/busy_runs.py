@@ -47,11 +47,12 @@ PROGRAMS: Final = (listener, order, job)
 async def rows(effort: Effort) -> list[Row]:
     with TemporaryDirectory(prefix=".bench-", dir=".") as name:
         folder = Path(name)
+        jobs = effort.size(QUEUED + IN_FLIGHT, tiny=10)
         return [
             await _long_run(effort, folder / "long.db"),
-            await _behind_a_batch(folder / "slow.db", "take a minute", 60, QUEUED + IN_FLIGHT),
+            await _behind_a_batch(effort, folder / "slow.db", "take a minute", 60, jobs),
             # Twice as many, so that enough of them are still queued at the signals.
-            await _behind_a_batch(folder / "quick.db", "end at once", 0, 2 * (QUEUED + IN_FLIGHT)),
+            await _behind_a_batch(effort, folder / "quick.db", "end at once", 0, 2 * jobs),
         ]
 
 
@@ -63,7 +64,7 @@ async def _until_it_waits(durable: Durable, run: str, signal: str) -> None:
 async def _long_run(effort: Effort, path: Path) -> Row:
     """Measure the whole process, after the one replay of a deployment."""
     async with ActorSystem() as system, Durable(system, path, PROGRAMS) as durable:
-        await durable.start(listener(LONG_RUN), id="long")
+        await durable.start(listener(effort.size(LONG_RUN, tiny=5)), id="long")
         await _until_it_waits(durable, "long", "tick")
     async with ActorSystem() as system, Durable(system, path, PROGRAMS) as durable:
         await durable.signal("long", "tick", 0)
@@ -73,27 +74,30 @@ async def _long_run(effort: Effort, path: Path) -> Row:
         used = time.process_time()
         for number in range(effort.repetitions):
             await durable.signal("long", "tick", number)
-            await asyncio.sleep(SIGNAL_INTERVAL)
+            await asyncio.sleep(effort.size(SIGNAL_INTERVAL, tiny=0.01))
         share = (time.process_time() - used) / (time.perf_counter() - began)
     what = f"a run of {LONG_RUN:,} steps, signalled every {SIGNAL_INTERVAL:g} s"
     detail = f"{effort.repetitions} signals, on SQLite"
     return Row(TOPIC, what, 100 * share, "% of a core", detail, 2, at_least=False)
 
 
-async def _behind_a_batch(path: Path, kind: str, job_seconds: float, jobs: int) -> Row:
+async def _behind_a_batch(
+    effort: Effort, path: Path, kind: str, job_seconds: float, jobs: int
+) -> Row:
     """Measure by the clock, from the call of `signal` to the next step of its run."""
     orders = [f"order/{number}" for number in range(SIGNALLED)]
     async with ActorSystem() as system, Durable(system, path, PROGRAMS) as durable:
         for run in orders:
             await durable.start(order(), id=run)
             await _until_it_waits(durable, run, "paid")
-        await asyncio.sleep(1.5)  # until they have left memory
+        await asyncio.sleep(effort.size(1.5, tiny=0))  # until they have left memory
     delays: list[float] = []
+    last_in_flight = f"job/{effort.size(IN_FLIGHT, tiny=5) - 1}"
     async with ActorSystem() as system:
         durable = Durable(system, path, PROGRAMS, grace_period=0)
         await asyncio.gather(*(durable.start(job(job_seconds), id=f"job/{n}") for n in range(jobs)))
         async with durable:
-            while not _has_begun(await durable.status(f"job/{IN_FLIGHT - 1}")):  # noqa: ASYNC110
+            while not _has_begun(await durable.status(last_in_flight)):  # noqa: ASYNC110
                 await asyncio.sleep(0.05)
 
             async def signal(run: str) -> None:

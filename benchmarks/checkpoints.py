@@ -40,15 +40,15 @@ async def rows(effort: Effort) -> list[Row]:
         on_file = await _costs(effort, "SQLite", str(Path(folder, "runs.db")), time.process_time)
     with support("postgres_node").new_postgres(settings=SETTINGS) as node:
         server = Server(node.new_database(), node.process.pid)
-        return on_file + await _costs(effort, "Postgres", server.url, server.processor_time)
+        return [on_file, await _costs(effort, "Postgres", server.url, server.processor_time)]
 
 
 async def _costs(
     effort: Effort, engine: str, where: str, processor_time: Callable[[], float]
-) -> list[Row]:
+) -> Row:
+    calls = effort.size(CALLS, tiny=2)
     ways = {"step": counting, "checkpoint": in_one_step}
     processor = Comparison({name: [] for name in ways}, {})
-    clock = Comparison({name: [] for name in ways}, {})
     ids = map(str, count())
     async with ActorSystem() as system, Durable(system, where, [*ways.values()]) as durable:
         for way in ways.values():
@@ -56,19 +56,8 @@ async def _costs(
         for _ in range(effort.repetitions):
             for name, way in ways.items():
                 used_before = processor_time()
-                began = time.perf_counter()
-                await durable.run(way(CALLS), id=next(ids))
-                clock.samples[name].append((time.perf_counter() - began) / CALLS)
-                processor.samples[name].append((processor_time() - used_before) / CALLS)
-    return [
-        Row(
-            TOPIC,
-            f"a checkpoint against a step, {engine}, {measure}",
-            comparison.ratio("checkpoint", "step"),
-            "x",
-            f"{comparison.seconds('checkpoint') * MILLI:.2g} ms",
-            1,
-            at_least=False,
-        )
-        for measure, comparison in (("CPU time", processor), ("by the clock", clock))
-    ]
+                await durable.run(way(calls), id=next(ids))
+                processor.samples[name].append((processor_time() - used_before) / calls)
+    what = f"a checkpoint against a step, {engine}, CPU time"
+    detail = f"{processor.seconds('checkpoint') * MILLI:.2g} ms"
+    return Row(TOPIC, what, processor.ratio("checkpoint", "step"), "x", detail, 1, at_least=False)

@@ -130,30 +130,6 @@ class Direct(ClassicActor):
                     reply.set_result(answer)
 
 
-class PlainDispatching(ClassicActor):
-    """Finds the `def` handler by the message's class."""
-
-    __slots__ = ("_handlers",)
-
-    def __init__(self, handlers: dict[type[Any], Callable[[Any], Any]]) -> None:
-        self._handlers = handlers
-        super().__init__()
-
-    @override
-    async def serve(self) -> None:
-        get = self._mailbox.get
-        handlers = self._handlers
-        while True:
-            message, reply = await get()
-            try:
-                answer = handlers[type(message)](message)
-            except Exception as error:
-                _failed(reply, error)
-            else:
-                if reply is not None and not reply.done():
-                    reply.set_result(answer)
-
-
 class PlainDirect(ClassicActor):
     """Has one `def` handler for all messages."""
 

@@ -4,12 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
+from functools import partial
 from typing import Any
 
 from benchmarks.actors import (
     Counting,
-    CountingPlain,
-    CountingPlainState,
     CountingState,
     Get,
     Handled,
@@ -17,9 +16,6 @@ from benchmarks.actors import (
 from benchmarks.classic import (
     ClassicActor,
     Direct,
-    Dispatching,
-    PlainDirect,
-    PlainDispatching,
     stop_all,
 )
 from effactor import ActorSystem
@@ -49,50 +45,15 @@ class Crowd:
                 await ref.stop()
 
 
-async def crowds(system: ActorSystem, size: int) -> dict[str, Crowd]:
-    """Start *size* actors of each kind.
-
-    Args:
-        system: Where effactor's live.
-        size: How many.
-
-    Returns:
-        `async` and `def` of effactor; `classic ...` without and `dispatching ...` with
-        a look-up of the handler.
-    """
-    made = {
-        "async": await _ours(system, Counting, size),
-        "def": await _ours(system, CountingPlain, size),
-    }
-    starts: dict[str, Callable[[], tuple[ClassicActor, Any]]] = {
-        "classic async": lambda: (Direct((state := CountingState()).get), state),
-        "classic def": lambda: (PlainDirect((state := CountingPlainState()).get), state),
-        "dispatching async": lambda: (Dispatching({Get: (state := CountingState()).get}), state),
-        "dispatching def": lambda: (
-            PlainDispatching({Get: (state := CountingPlainState()).get}),
-            state,
-        ),
-    }
-    for kind, start in starts.items():
-        made[kind] = _classic([start() for _ in range(size)])
-    return made
+async def our_crowd(system: ActorSystem, size: int) -> Crowd:
+    """Spawn *size* actors of effactor."""
+    refs = [await system.spawn(Counting) for _ in range(size)]
+    return Crowd(refs, [partial(ref.ask, Handled()) for ref in refs])
 
 
-async def _ours(system: ActorSystem, actor: Any, size: int) -> Crowd:
-    refs: list[Any] = [await system.spawn(actor) for _ in range(size)]
-
-    def count(ref: Any) -> Callable[[], Awaitable[int]]:
-        return lambda: ref.ask(Handled())
-
-    return Crowd(refs, [count(ref) for ref in refs])
-
-
-def _classic(started: list[tuple[ClassicActor, Any]]) -> Crowd:
-    def count(state: Any) -> Callable[[], Awaitable[int]]:
-        async def handled() -> int:
-            found: int = state.handled
-            return found
-
-        return handled
-
-    return Crowd([actor for actor, _ in started], [count(state) for _, state in started])
+def classic_crowd(
+    size: int, start: Callable[[Callable[[Get], Awaitable[int]]], ClassicActor] = Direct
+) -> Crowd:
+    """Start *size* classic actors, each by calling *start* with its handler."""
+    states = [CountingState() for _ in range(size)]
+    return Crowd([start(state.get) for state in states], [state.count for state in states])

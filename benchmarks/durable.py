@@ -15,7 +15,6 @@ import io
 import logging
 import multiprocessing
 import sqlite3
-import sys
 import time
 from collections.abc import Awaitable, Callable, Mapping
 from concurrent.futures import ProcessPoolExecutor, ThreadPoolExecutor
@@ -23,7 +22,6 @@ from contextlib import ExitStack, closing, redirect_stderr, redirect_stdout, sup
 from dataclasses import dataclass
 from functools import partial
 from importlib import import_module
-from importlib.util import find_spec
 from itertools import count
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -33,7 +31,6 @@ from typing_extensions import override
 
 from benchmarks.call_counts import CallCounter, Calls
 from benchmarks.measuring import Comparison, Effort, Row
-from benchmarks.memory import resident
 from effactor import (
     Actor,
     ActorRef,
@@ -55,7 +52,6 @@ TOPIC = "durable"
 
 MILLI: Final = 1e3
 WEEK: Final = 7 * 86_400
-WAITING: Final = 10_000
 OURS: Final = "effactor"
 FLOOR: Final = "floor"
 COUNTED_STEPS: Final = 200
@@ -150,8 +146,7 @@ async def rows(effort: Effort) -> list[Row]:
             await _resume_all(effort, folder / "stuck.db"),
             await _replay(effort, folder / "replay.db"),
             await _longest_hold(effort, folder / "long.db"),
-            *_waiting(effort, folder / "waiting.db"),
-            in_a_process(_sweep),
+            in_a_process(_sweep, effort.size(100, tiny=2)),
             *await _messages(effort, folder / "actors.db"),
         ]
 
@@ -225,13 +220,9 @@ async def _steps(effort: Effort, folder: Path) -> list[Row]:
     made: list[Row] = []
     async with ActorSystem() as system, Durable(system, folder / "runs.db", [counting]) as durable:
         with ExitStack() as exits:
-            forms: dict[str, Callable[[int], Awaitable[int]]] = {}
-            if find_spec("dbos") is None:
-                way_out = "`make bench` brings it"
-                print(f"dbos is not installed: its rows are left out; {way_out}", file=sys.stderr)
-            else:
-                launched = import_module("benchmarks.with_dbos").launched
-                forms = exits.enter_context(launched(folder / "dbos.db"))
+            launched = import_module("benchmarks.with_dbos").launched
+            forms: dict[str, Callable[[int], Awaitable[int]]]
+            forms = exits.enter_context(launched(folder / "dbos.db"))
 
             async def ours(steps: int) -> int:
                 return await durable.run(counting(steps), id=next(ids))
@@ -239,12 +230,12 @@ async def _steps(effort: Effort, folder: Path) -> list[Row]:
             sides = {OURS: ours, **forms}
             floor = exits.enter_context(closing(_open_floor(folder / "floor.db")))
             for what, runs, steps in (
-                ("one run of 40 steps", 1, 40),
-                ("100 concurrent runs of 3 steps", 100, 3),
+                ("one run of 40 steps", 1, effort.size(40, tiny=2)),
+                ("100 concurrent runs of 3 steps", effort.size(100, tiny=2), 3),
             ):
                 ways = {name: partial(at_once, run, runs, steps) for name, run in sides.items()}
                 _, trial = await timed(1, runs * steps, ways, warm_up=runs == 1)
-                best = min(forms, key=trial.seconds, default=OURS)
+                best = min(forms, key=trial.seconds)
                 append = partial(_append, floor, runs * steps)
                 chosen = {OURS: ways[OURS], FLOOR: append, best: ways[best]}
                 # DBOS takes seconds for 100 runs.
@@ -254,11 +245,10 @@ async def _steps(effort: Effort, folder: Path) -> list[Row]:
                 rates = {name: 1 / seconds for name, seconds in clock.medians().items()}
                 detail = f"{used[OURS]} of CPU a step; floor: {rates[FLOOR]:,.0f}/s, {used[FLOOR]}"
                 made.append(Row(TOPIC, what, rates[OURS], "steps/s", detail))
-                if forms:
-                    ratio = processor.ratio(best, OURS)
-                    detail = f"by CPU, against {used[best]}, at {rates[best]:.0f} steps/s; {best}"
-                    detail += processor.spread(best, OURS)
-                    made.append(Row(TOPIC, f"DBOS: {what}", ratio, "x", detail, 2))
+                ratio = processor.ratio(best, OURS)
+                detail = f"by CPU, against {used[best]}, at {rates[best]:.0f} steps/s; {best}"
+                detail += processor.spread(best, OURS)
+                made.append(Row(TOPIC, f"DBOS: {what}", ratio, "x", detail, 2))
     return made
 
 
@@ -283,7 +273,7 @@ async def _caught(effort: Effort, path: Path) -> list[Row]:
 
 async def _resume_all(effort: Effort, path: Path) -> Row:
     """Measure from one command to the end of the last run."""
-    ids = [f"mail-{number}" for number in range(effort.times(1_000))]
+    ids = [f"mail-{number}" for number in range(max(2, effort.times(1_000)))]
     mailer = Mailer()
     async with (
         ActorSystem() as system,
@@ -361,17 +351,6 @@ async def _longest_hold(effort: Effort, path: Path) -> Row:
     return Row(TOPIC, what, max(holds) * MILLI, "ms", f"{steps:,} steps", 50, at_least=False)
 
 
-def _waiting(effort: Effort, path: Path) -> list[Row]:
-    runs = effort.times(WAITING)
-    in_a_process(in_a_loop, _start_waiting, path, runs, 3)
-    seconds, used, size = in_a_process(in_a_loop, _resume, path, runs)
-    what = f"{runs:,} runs that wait after 3 steps"
-    return [
-        Row(TOPIC, f"{what}: memory", size / 1e6, "MB", "all of the process", 200, at_least=False),
-        Row(TOPIC, f"{what}: resume", seconds, "s", f"{used:.2g} s of CPU", 5, at_least=False),
-    ]
-
-
 def in_a_process(function: Callable[..., Any], *arguments: object) -> Any:
     with ProcessPoolExecutor(1, multiprocessing.get_context("spawn")) as process:
         return process.submit(function, *arguments).result()
@@ -381,27 +360,17 @@ def in_a_loop(function: Callable[..., Any], *arguments: object) -> Any:
     return asyncio.run(function(*arguments))
 
 
-async def _resume(path: Path, runs: int) -> tuple[float, float, int]:
-    """Return the seconds until the last run has taken a signal, and the resident set then."""
-    began = time.perf_counter()
-    used = time.process_time()
-    async with ActorSystem() as system, Durable(system, path, [approval]) as durable:
-        await durable.signal(last := str(runs - 1), "approved")
-        await durable.run(approval(3), id=last)
-        return time.perf_counter() - began, time.process_time() - used, resident()
-
-
-def _sweep() -> Row:
+def _sweep(steps: int) -> Row:
     def check(outcome: object) -> bool:
-        return outcome == Succeeded(100)
+        return outcome == Succeeded(steps)
 
     began = time.process_time()
-    verdict = crash_sweep(counting(100), check)
+    verdict = crash_sweep(counting(steps), check)
     seconds = time.process_time() - began
     if not verdict.ok:
         raise AssertionError(str(verdict))
     detail = f"{verdict.runs} runs"
-    return Row(TOPIC, "crash_sweep of 100 steps", seconds, "s", detail, 8, at_least=False)
+    return Row(TOPIC, f"crash_sweep of {steps} steps", seconds, "s", detail, 8, at_least=False)
 
 
 async def _messages(effort: Effort, path: Path) -> list[Row]:

@@ -35,7 +35,7 @@ TOPIC = "hosts"
 ROOT: Final = Path(__file__).parents[1]
 CLUSTER: Final = str(ROOT / "tests" / "support" / "ray_cluster.py")
 AT_ONCE: Final = 100
-WORK: Final = Get(2_000_000)  # about 0.1 s
+WORK: Final = 2_000_000  # about 0.1 s
 LARGE: Final = 200_000_000  # bytes
 
 
@@ -64,7 +64,8 @@ async def two_against_one(effort: Effort, engine: str, hosts: ProcessHosts | Ray
     async with ActorSystem(dispatchers={"process": hosts}) as system:
         two = await system.spawn(pool(Computing, 2), dispatcher="process")
         one = await system.spawn(pool(Computing, 1), dispatcher="process")
-        cases = asking("two", 1, [two] * 8, WORK), asking("one", 1, [one] * 8, WORK)
+        work = Get(effort.size(WORK, tiny=10))
+        cases = asking("two", 1, [two] * 8, work), asking("one", 1, [one] * 8, work)
         measured = await compare(effort, *cases, clock=time.perf_counter)
     what = f"a pool of two that compute, against one, {engine}"
     return speedup(TOPIC, what, measured, "two", "one", 1.8)
@@ -80,7 +81,7 @@ async def on_processes(effort: Effort) -> list[Row]:
         async def blocking() -> None:
             executor.submit(echo, message).result()
 
-        async with ActorSystem() as system, ActorSystem() as without:
+        async with ActorSystem() as system:
             placed = await system.spawn(Plain, dispatcher="process")
             lone = await compare(
                 effort,
@@ -91,15 +92,9 @@ async def on_processes(effort: Effort) -> list[Row]:
                 repeated("blocking", times, 1, blocking),
                 clock=time.perf_counter,
             )
-            at_home = await compare(
-                effort,
-                asking("with", 200 * times, [await system.spawn(Plain)], message),
-                asking("without", 200 * times, [await without.spawn(Plain)], message),
-            )
     return [
         *made,
         overhead(TOPIC, "a lone ask, against ProcessPoolExecutor", lone, "ours", quicker(lone), 2),
-        overhead(TOPIC, "an ask at home, with hosts and without", at_home, "with", "without", 1.05),
     ]
 
 
@@ -114,13 +109,12 @@ class EchoCost(NamedTuple):
 
     host_peak: float
     home_peak: float  # with the message and the reply
-    left_behind: float  # in both processes
     longest_hold: float  # of the home's loop, in ms
 
 
 def memory_of(pid: int, field: str) -> float:
     status = Path(f"/proc/{pid}/status").read_text()
-    return int(status.split(f"{field}:")[1].split()[0]) * 1024 / LARGE
+    return int(status.split(f"{field}:")[1].split()[0]) * 1024
 
 
 def reset_peak(pid: int) -> float:
@@ -138,31 +132,28 @@ async def longest_hold_during(work: asyncio.Future[object]) -> float:
     return longest
 
 
-async def echo_cost() -> EchoCost:
+async def echo_cost(size: int) -> EchoCost:
     home = os.getpid()
     async with ActorSystem() as system:
         mirror = await system.spawn(Mirror, dispatcher="process")
         host = await mirror.ask(b"")
         host_before = reset_peak(host)
         home_before = reset_peak(home)
-        reply = asyncio.ensure_future(mirror.ask_nowait(b"x" * LARGE))
+        reply = asyncio.ensure_future(mirror.ask_nowait(b"x" * size))
         hold = await longest_hold_during(reply)
-        if len(reply.result()) != LARGE:
+        if len(reply.result()) != size:
             raise AssertionError("the echo is incomplete")
-        del reply
-        await asyncio.sleep(0.2)
-        after = memory_of(host, "VmRSS") + memory_of(home, "VmRSS")
         return EchoCost(
-            host_peak=memory_of(host, "VmHWM") - host_before,
-            home_peak=memory_of(home, "VmHWM") - home_before,
-            left_behind=after - host_before - home_before,
+            host_peak=(memory_of(host, "VmHWM") - host_before) / size,
+            home_peak=(memory_of(home, "VmHWM") - home_before) / size,
             longest_hold=hold * 1000,
         )
 
 
 async def large_echo(effort: Effort) -> list[Row]:
     """Measure an echo of 200 MB. This reads /proc, and so needs Linux."""
-    costs = [await echo_cost() for _ in range(effort.repetitions)]
+    size = effort.size(LARGE, tiny=1_000_000)
+    costs = [await echo_cost(size) for _ in range(effort.repetitions)]
 
     def row(what: str, values: list[float], unit: str, target: float) -> Row:
         name = f"an echo of 200 MB: {what}"
@@ -172,7 +163,6 @@ async def large_echo(effort: Effort) -> list[Row]:
     return [
         row("peak memory of the host", [cost.host_peak for cost in costs], "x", 4),
         row("peak memory of the home", [cost.home_peak for cost in costs], "x", 4),
-        row("memory left behind in both", [cost.left_behind for cost in costs], "x", 0.1),
         row("longest hold of the home's loop", [cost.longest_hold for cost in costs], "ms", 50),
     ]
 
@@ -211,7 +201,6 @@ async def on_ray(effort: Effort) -> list[Row]:
         *made,
         overhead(TOPIC, "a lone ask, against a Ray actor", lone, "ours", quicker(lone)),
         speedup(TOPIC, f"{at_once}, against a Ray actor", many, "ours", quicker(many), 3),
-        speedup(TOPIC, f"{at_once}, against a Ray actor with await", many, "ours", "awaited"),
         speedup(TOPIC, f"{at_once} of one actor, against a Ray actor", many, "one", quicker(many)),
     ]
 
@@ -228,6 +217,7 @@ async def rows(effort: Effort) -> list[Row]:
 
 
 if __name__ == "__main__":
-    with run_path(CLUSTER)["new_cluster"](nodes=2, cpus=2):
-        found = asyncio.run(on_ray(Effort(**json.loads(sys.argv[1]))))
+    given = Effort(**json.loads(sys.argv[1]))
+    with run_path(CLUSTER)["new_cluster"](nodes=given.size(2, tiny=1), cpus=2):
+        found = asyncio.run(on_ray(given))
     print(json.dumps([asdict(row) for row in found]))

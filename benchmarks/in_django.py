@@ -17,11 +17,9 @@ Each sample has a process of its own, because Django can be configured only once
 from __future__ import annotations
 
 import multiprocessing
-import sys
 import time
 from collections.abc import Callable
 from importlib import import_module
-from importlib.util import find_spec
 from multiprocessing.connection import Connection
 from random import Random
 from statistics import median
@@ -75,15 +73,15 @@ def save_up(steps: int) -> Do[None]:
         yield from add()
 
 
-def charge() -> int:
+def charge(seconds: float) -> int:
     count = int(_execute("SELECT count(*) FROM pg_stat_activity WHERE datname IS NOT NULL"))
-    time.sleep(STEP_SECONDS)
+    time.sleep(seconds)
     return count
 
 
 @program
-def slow() -> Do[int, Timeout]:
-    return (yield from free_thread(charge).timeout(3 * STEP_SECONDS))
+def slow(seconds: float) -> Do[int, Timeout]:
+    return (yield from free_thread(charge, seconds).timeout(3 * STEP_SECONDS))
 
 
 def read_clock() -> float:
@@ -120,7 +118,7 @@ def _set_up(server: Server, **options: object) -> None:
     _execute("CREATE TABLE account AS SELECT 0 AS cents")
 
 
-def _cost_of_view(side: str, server: Server) -> float:
+def _cost_of_view(effort: Effort, side: str, server: Server) -> float:
     _set_up(server)
     enqueue: Callable[[str], object] | None = None
     if side == DBOS:
@@ -139,13 +137,14 @@ def _cost_of_view(side: str, server: Server) -> float:
 
     for number in range(20):
         view(f"warm-{number}")
+    views = effort.size(VIEWS, tiny=2)
     before = server.processor_time()
-    for number in range(VIEWS):
+    for number in range(views):
         view(str(number))
-    return (server.processor_time() - before) / VIEWS
+    return (server.processor_time() - before) / views
 
 
-def _cost_of_import(server: Server) -> float:
+def _cost_of_import(server: Server, starts: int) -> float:
     _set_up(server)
     with worker():  # as in any service that has run once
         pass
@@ -158,9 +157,9 @@ def _cost_of_import(server: Server) -> float:
 
     import_runs([f"warm-{number}" for number in range(20)])
     before = server.processor_time()
-    import_runs([str(number) for number in range(IMPORTED)])
+    import_runs([str(number) for number in range(starts)])
     cost = server.processor_time() - before
-    if _execute("SELECT count(*) FROM effactor.effactor_runs") != 20 + IMPORTED:
+    if _execute("SELECT count(*) FROM effactor.effactor_runs") != 20 + starts:
         raise AssertionError("not each start was admitted")
     return cost
 
@@ -198,19 +197,19 @@ def _delay_of_first_step(server: Server, runs: int) -> float:
     return median(delays)
 
 
-def _cost_of_step(side: str, server: Server) -> float:
+def _cost_of_step(side: str, server: Server, steps: int) -> float:
     _set_up(server, pool=side == POOLED)
     with worker():
         durable.run(save_up(20), id="warm")
         before = server.processor_time()
-        durable.run(save_up(STEPS), id="measured")
+        durable.run(save_up(steps), id="measured")
         cost = server.processor_time() - before
-    if _execute("SELECT cents FROM account") != 20 + STEPS:
+    if _execute("SELECT cents FROM account") != 20 + steps:
         raise AssertionError("not each step was committed once")
-    return cost / STEPS
+    return cost / steps
 
 
-def _cost_of_eager_test(server: Server, starts: int) -> float:
+def _cost_of_eager_test(effort: Effort, server: Server, starts: int) -> float:
     """Return how many seconds an eager worker and *starts* short runs add to an empty test."""
     _set_up(server)
     setup_test_environment()
@@ -233,29 +232,29 @@ def _cost_of_eager_test(server: Server, starts: int) -> float:
         return time.perf_counter() - began
 
     Tests.setUpClass()
-    costs = [seconds_of("test_eager") - seconds_of("test_empty") for _ in range(1 + EAGER_TESTS)]
+    tests = 1 + effort.size(EAGER_TESTS, tiny=1)
+    costs = [seconds_of("test_eager") - seconds_of("test_empty") for _ in range(tests)]
     Tests.tearDownClass()
     return median(costs[1:])
 
 
-def _backlog(server: Server, runs: int) -> Row:
+def _backlog(effort: Effort, server: Server) -> Row:
+    runs = effort.times(BACKLOG)
+    seconds = effort.size(STEP_SECONDS, tiny=0)
     _set_up(server)
     for number in range(runs):
-        durable.start(slow(), id=str(number))
+        durable.start(slow(seconds), id=str(number))
     began = time.perf_counter()
     with worker():
         most = max(durable.result(str(number)) for number in range(runs))  # it raises an error
-    what = f"a backlog of {runs} steps of {STEP_SECONDS} s, each with a timeout of 30 s"
+    what = f"a backlog of {runs} steps of {seconds} s, each with a timeout of 30 s"
     detail = f"at most, and no error; {time.perf_counter() - began:.0f} s by the clock"
     return Row(TOPIC, what, most, "connections", detail, 50, at_least=False)
 
 
 async def rows(effort: Effort) -> list[Row]:
     sides = [OURS, DBOS]
-    if find_spec("dbos") is None:
-        way_out = "`make bench` brings it"
-        print(f"dbos is not installed: its row is left out; {way_out}", file=sys.stderr)
-        sides = [OURS]
+    run_length = effort.size(STEPS, tiny=2)
     views = Comparison({side: [] for side in sides}, {})
     steps = Comparison({OURS: [], POOLED: [], UNPOOLED: []}, {})
     imports: list[float] = []
@@ -266,22 +265,26 @@ async def rows(effort: Effort) -> list[Row]:
 
         for _ in range(effort.repetitions):
             for side in sides:
-                views.samples[side].append(in_a_process(_cost_of_view, side, new_server()))
-            imports.append(in_a_process(_cost_of_import, new_server()))
-            of_session = in_a_process(in_a_loop, transactions.cost_of, OURS, new_server())
+                views.samples[side].append(in_a_process(_cost_of_view, effort, side, new_server()))
+            imports.append(
+                in_a_process(_cost_of_import, new_server(), effort.size(IMPORTED, tiny=2))
+            )
+            of_session = in_a_process(
+                in_a_loop, transactions.cost_of, OURS, new_server(), run_length
+            )
             steps.samples[OURS].append(of_session)
             for side in POOLED, UNPOOLED:
-                steps.samples[side].append(in_a_process(_cost_of_step, side, new_server()))
+                cost = in_a_process(_cost_of_step, side, new_server(), run_length)
+                steps.samples[side].append(cost)
         delay = in_a_process(_delay_of_first_step, new_server(), effort.times(FIRST_STEPS))
-        backlog = in_a_process(_backlog, new_server(), effort.times(BACKLOG))
-        with_start = in_a_process(_cost_of_eager_test, new_server(), 1) * MILLI
-        without_start = in_a_process(_cost_of_eager_test, new_server(), 0) * MILLI
+        backlog = in_a_process(_backlog, effort, new_server())
+        with_start = in_a_process(_cost_of_eager_test, effort, new_server(), 1) * MILLI
+        without_start = in_a_process(_cost_of_eager_test, effort, new_server(), 0) * MILLI
     what = "a view that inserts a row and starts a run"
     made = [Row(TOPIC, what, views.seconds(OURS) * MILLI, "ms", "of CPU")]
-    if DBOS in sides:
-        detail = f"against {views.seconds(DBOS) * MILLI:.3g} ms"
-        detail += views.spread(DBOS, OURS)
-        made.append(Row(TOPIC, f"DBOS: {what}", views.ratio(DBOS, OURS), "x", detail, 1))
+    detail = f"against {views.seconds(DBOS) * MILLI:.3g} ms"
+    detail += views.spread(DBOS, OURS)
+    made.append(Row(TOPIC, f"DBOS: {what}", views.ratio(DBOS, OURS), "x", detail, 1))
     what = f"an import of {IMPORTED} starts, until they are admitted"
     made.append(Row(TOPIC, what, median(imports), "s", "of CPU"))
     made.append(Row(TOPIC, "from a commit to the first step", delay * MILLI, "ms", "the median"))

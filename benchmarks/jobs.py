@@ -9,10 +9,8 @@ from __future__ import annotations
 import asyncio
 import time
 from collections.abc import Awaitable, Callable
-from contextlib import ExitStack
 from functools import partial
 from importlib import import_module
-from importlib.util import find_spec
 from itertools import count
 from statistics import median
 from tempfile import TemporaryDirectory
@@ -75,6 +73,8 @@ async def rows(effort: Effort) -> list[Row]:
 
 
 async def _costs(effort: Effort, server: Server) -> list[Row]:
+    calls = effort.size(CALLS, tiny=2)
+
     async def start_and_signal(run: str) -> None:
         await durable.start(sync(), id=run)
         await durable.signal(run, "wanted", key="event")
@@ -86,32 +86,29 @@ async def _costs(effort: Effort, server: Server) -> list[Row]:
         numbers = count()
 
         async def run() -> None:
-            for _ in range(CALLS):
+            for _ in range(calls):
                 await call(f"{name} {next(numbers)}")
 
-        return Case(name, CALLS, run)
+        return Case(name, calls, run)
 
     async with ActorSystem() as system:
         durable = Durable(system, server.url, [sync])
         async with durable:  # each of these ids has had a round
-            ended = [f"later {number}" for number in range(CALLS * (effort.repetitions + 1))]
+            ended = [f"later {number}" for number in range(calls * (effort.repetitions + 1))]
             for run in ended:
                 await durable.signal(run, "wanted", start=sync())
             await asyncio.gather(*map(durable.result, ended))
         cases = [case("both", start_and_signal)]
         cases += [case(name, signal_with_start) for name in ("first", "later")]
-        with ExitStack() as exits:
-            if find_spec("dbos") is not None:
-                queue = import_module("benchmarks.with_dbos").deduplicated_queue(server.url)
-                cases.append(case("DBOS", exits.enter_context(queue)))
+        with import_module("benchmarks.with_dbos").deduplicated_queue(server.url) as enqueue:
+            cases.append(case("DBOS", enqueue))
             comparison = await compare(effort, *cases, clock=server.processor_time)
     made = [
         overhead(TOPIC, f"a {name} round, against start and signal", comparison, name, "both", 1.2)
         for name in ("first", "later")
     ]
-    if "DBOS" in comparison.samples:
-        what = "DBOS: a later round, against its deduplicated queue"
-        made.append(speedup(TOPIC, what, comparison, "later", "DBOS"))
+    what = "DBOS: a later round, against its deduplicated queue"
+    made.append(speedup(TOPIC, what, comparison, "later", "DBOS"))
     return made
 
 
@@ -123,7 +120,7 @@ async def _behind_backlog(effort: Effort, server: Server) -> list[Row]:
 
     async def delays() -> list[float]:
         seconds: list[float] = []
-        for _ in range(10):
+        for _ in range(effort.size(10, tiny=1)):
             began = time.monotonic()
             seconds.append(await client.run(render(), id=next(ids)) - began)
         return seconds
@@ -151,7 +148,9 @@ async def _rounds_behind_signals(effort: Effort, server: Server) -> list[Row]:
             async with ActorSystem() as system:
                 durable = Durable(system, where, [one_job])
                 few = await _rounds_case(effort, durable, "few", FEW_SIGNALS)
-                many = await _rounds_case(effort, durable, "many", MANY_SIGNALS)
+                many = await _rounds_case(
+                    effort, durable, "many", effort.size(MANY_SIGNALS, tiny=300)
+                )
                 async with durable:
                     comparison = await compare(effort, few, many, clock=server.processor_time)
             what = f"{name}: a round behind {MANY_SIGNALS:,} signals, against {FEW_SIGNALS}"

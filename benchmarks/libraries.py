@@ -8,12 +8,11 @@ from __future__ import annotations
 
 from abc import ABC, abstractmethod
 from collections.abc import Sequence
-from functools import partial
 from typing import Any, Self
 
 from typing_extensions import override
 
-from benchmarks.actors import Awaited, Counting, Get, Handled, Hop, Relay
+from benchmarks.actors import Counting, Get, Handled
 from effactor import ActorSystem
 
 
@@ -33,10 +32,6 @@ class Library(ABC):
         """Start actors that count."""
 
     @abstractmethod
-    async def start_chain(self, length: int) -> Any:
-        """Start actors of which each asks the next one; return the first."""
-
-    @abstractmethod
     async def stop(self, actors: Sequence[Any]) -> None:
         """Stop actors, and wait for their ends."""
 
@@ -45,20 +40,8 @@ class Library(ABC):
         """Ask one by one."""
 
     @abstractmethod
-    async def ask_chain(self, first: Any, times: int) -> int:
-        """Ask the first of a chain one by one; return the last answer."""
-
-    @abstractmethod
-    async def tell(self, actors: Sequence[Any], each: int) -> None:
-        """Tell each actor so many messages, one of them an ask; return when all is handled."""
-
-    @abstractmethod
     async def handled(self, actors: Sequence[Any]) -> int:
         """Return how many messages the actors have handled."""
-
-    @abstractmethod
-    async def live_and_die(self, count: int) -> None:
-        """Start actors, stop them, and wait for their ends."""
 
 
 class Effactor(Library):
@@ -78,13 +61,6 @@ class Effactor(Library):
         return [await self._system.spawn(Counting) for _ in range(count)]
 
     @override
-    async def start_chain(self, length: int) -> Any:
-        first = await self._system.spawn(lambda: Relay(None))
-        for _ in range(length - 1):
-            first = await self._system.spawn(partial(Relay, first))
-        return first
-
-    @override
     async def stop(self, actors: Sequence[Any]) -> None:
         for ref in actors:
             await ref.stop()
@@ -98,27 +74,5 @@ class Effactor(Library):
             await actor.ask(message)
 
     @override
-    async def ask_chain(self, first: Any, times: int) -> int:
-        message = Hop()
-        answer = 0
-        for _ in range(times):
-            answer = await first.ask(message)
-        return answer
-
-    @override
-    async def tell(self, actors: Sequence[Any], each: int) -> None:
-        message = Get(1)
-        for actor in actors:
-            tell = actor.tell_nowait
-            for _ in range(each - 1):
-                tell(message)
-        for actor in actors:
-            await actor.ask(message)
-
-    @override
     async def handled(self, actors: Sequence[Any]) -> int:
         return sum([await actor.ask(Handled()) for actor in actors])
-
-    @override
-    async def live_and_die(self, count: int) -> None:
-        await self.stop([await self._system.spawn(Awaited) for _ in range(count)])

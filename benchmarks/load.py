@@ -170,6 +170,7 @@ async def saga_of_asks(
 
 async def sagas(effort: Effort, system: ActorSystem) -> list[Row]:
     rounds = effort.times(2)
+    at_a_time = effort.size(ASKERS, tiny=10)
     refs: list[Any] = [await system.spawn(Awaited) for _ in range(4)]
     others = [Timed(AwaitedState().get) for _ in range(4)]
     ways: dict[str, Callable[[], Awaitable[int]]] = {
@@ -179,16 +180,16 @@ async def sagas(effort: Effort, system: ActorSystem) -> list[Row]:
     }
 
     async def alone(run: Callable[[], Awaitable[int]]) -> None:
-        for _ in range(rounds * ASKERS):
+        for _ in range(rounds * at_a_time):
             await run()
 
     async def together(run: Callable[[], Awaitable[int]]) -> None:
         for _ in range(rounds):
-            await asyncio.gather(*[run() for _ in range(ASKERS)])
+            await asyncio.gather(*[run() for _ in range(at_a_time)])
 
     made: list[Row] = []
     for what, load in {"one saga at a time": alone, "1,000 sagas at once": together}.items():
-        cases = [Case(way, rounds * ASKERS, partial(load, run)) for way, run in ways.items()]
+        cases = [Case(way, rounds * at_a_time, partial(load, run)) for way, run in ways.items()]
         measured = await compare(effort, *cases)
         made += [
             overhead(TOPIC, f"{what}, against by hand with {way}", measured, "program", way, 1)

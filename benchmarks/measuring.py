@@ -8,16 +8,17 @@ ratios.
 
 from __future__ import annotations
 
+import argparse
 import gc
 import time
 from collections.abc import Awaitable, Callable, Coroutine, Sequence
 from dataclasses import dataclass
 from statistics import median
-from typing import Any, Final
+from typing import Any, Final, TypeVar
 
 MICRO: Final = 1e6
-NANO: Final = 1e9
 _ALIKE: Final = 1.2  # up to this factor between rounds, their median says enough
+_Size = TypeVar("_Size")
 
 
 @dataclass(frozen=True, slots=True)
@@ -27,18 +28,36 @@ class Effort:
     Attributes:
         repetitions: Samples of each alternative.
         scale: Factor on the sizes of the samples.
+        is_tiny: Whether the run only shows that the benchmark works. Its figures mean nothing.
     """
 
     repetitions: int
     scale: float
+    is_tiny: bool = False
 
     def times(self, size: int) -> int:
         """Scale the size of a sample."""
         return max(1, round(size * self.scale))
 
+    def size(self, usual: _Size, *, tiny: _Size) -> _Size:
+        """Choose a size on which the figure depends, so that a quick run must not scale it."""
+        return tiny if self.is_tiny else usual
+
 
 FULL: Final = Effort(repetitions=9, scale=1.0)
 QUICK: Final = Effort(repetitions=5, scale=0.2)
+TINY: Final = Effort(repetitions=1, scale=0.001, is_tiny=True)
+
+
+def add_effort(parser: argparse.ArgumentParser) -> None:
+    """Give a command the options that set `effort`."""
+    parser.set_defaults(effort=FULL)
+    choice = parser.add_mutually_exclusive_group()
+    for option, effort, meaning in (
+        ("--quick", QUICK, "take fewer and smaller samples"),
+        ("--tiny", TINY, "only show that the benchmark works; the figures mean nothing"),
+    ):
+        choice.add_argument(option, dest="effort", action="store_const", const=effort, help=meaning)
 
 
 @dataclass(frozen=True, slots=True)
@@ -158,6 +177,11 @@ class Row:
         if self.target is None:
             return True
         return self.value >= self.target if self.at_least else self.value <= self.target
+
+
+def exit_status(rows: Sequence[Row], effort: Effort) -> int:
+    """Return 1 if a row misses its target. The figures of a tiny run are not judged."""
+    return 0 if effort.is_tiny or all(row.ok for row in rows) else 1
 
 
 def speedup(

@@ -18,8 +18,8 @@ from concurrent.futures import ProcessPoolExecutor
 from pathlib import Path
 from typing import Any
 
-from benchmarks.actors import Awaited, AwaitedState, Get, Plain, PlainState
-from benchmarks.classic import Direct, PlainDirect
+from benchmarks.actors import Awaited, AwaitedState, Get
+from benchmarks.classic import Direct
 from benchmarks.measuring import Effort, Row
 from effactor import ActorSystem
 
@@ -50,24 +50,14 @@ def _started_classic(registry: dict[str, Any], actor: Callable[[], Any]) -> _Sta
     return start
 
 
-_USERS: dict[str, Callable[[], Any]] = {
-    "async def": Awaited,
-    "def": Plain,
-    "classic async def": AwaitedState,
-    "classic def": PlainState,
-}
-
-
 async def _bytes_per_actor(kind: str, count: int, used: Callable[[], int]) -> float:
-    user = _USERS[kind]
-    registry: dict[str, Any] = {}
-    starts: dict[str, _Start] = {
-        "async def": _started_by(system := ActorSystem("memory"), Awaited),
-        "def": _started_by(system, Plain),
-        "classic async def": _started_classic(registry, lambda: Direct(AwaitedState().get)),
-        "classic def": _started_classic(registry, lambda: PlainDirect(PlainState().get)),
-    }
-    start = starts[kind]
+    system = ActorSystem("memory")
+    if kind == "ours":
+        user = Awaited
+        start = _started_by(system, Awaited)
+    else:
+        user = AwaitedState
+        start = _started_classic({}, lambda: Direct(AwaitedState().get))
     # What a system or a loop needs only once is there before the counting begins.
     first = await start(-1)
     objects: list[Any] = [None] * count
@@ -103,25 +93,24 @@ def _measure(kind: str, count: int, by: str) -> float:
 
 
 async def rows(effort: Effort) -> list[Row]:
-    count = ACTORS if effort.scale >= 1 else FEWER
+    count = ACTORS if effort.scale >= 1 else effort.size(FEWER, tiny=100)
     with ProcessPoolExecutor(
         max_workers=1, mp_context=multiprocessing.get_context("spawn"), max_tasks_per_child=1
     ) as processes:
         found = {
             (kind, by): processes.submit(_measure, kind, count, by).result()
-            for kind in _USERS
+            for kind in ("ours", "classic")
             for by in ("tracemalloc", "RSS")
         }
     return [
         Row(
             TOPIC,
-            f"an idle actor, {kind}, by {by}",
-            found[kind, by],
+            f"an idle actor, async def, by {by}",
+            found["ours", by],
             "bytes",
-            f"against {found[f'classic {kind}', by]:,.0f} bytes; {count:,} actors",
+            f"against {found['classic', by]:,.0f} bytes; {count:,} actors",
             475,
             at_least=False,
         )
-        for kind in ("async def", "def")
         for by in ("tracemalloc", "RSS")
     ]

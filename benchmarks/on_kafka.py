@@ -63,9 +63,6 @@ def sample(python: object, *arguments: object) -> Any:
 async def rows(effort: Effort) -> list[Row]:
     """Measure a third as often as elsewhere: a run must be long enough to include commits."""
     node = run_path(str(HERE.parent / "tests" / "support" / "kafka_node.py"))
-    if not node["PEERS"].exists():
-        print("the rows on Kafka are left out; `make bench` sets them up", file=sys.stderr)
-        return []
     many = effort.times(EVENTS)
     sizes = {"effactor": many, "faust": many // 10, "quixstreams": many}
     results: dict[tuple[str, str], list[Any]] = {(w, name): [] for w in WHAT for name in sizes}

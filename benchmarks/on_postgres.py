@@ -17,7 +17,6 @@ from collections.abc import AsyncGenerator, Awaitable, Callable
 from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass
 from importlib import import_module
-from importlib.util import find_spec
 from itertools import count
 from pathlib import Path
 from statistics import median
@@ -96,7 +95,7 @@ async def rows(effort: Effort) -> list[Row]:
         return [
             _calls(new_server()),
             *_costs(effort, new_server),
-            *await _takeovers(new_server),
+            *await _takeovers(effort, new_server),
             *_waiting(effort, new_server()),
         ]
 
@@ -164,7 +163,7 @@ async def _ours(url: str) -> AsyncGenerator[Workflows]:
         )
 
 
-async def _costs_of(side: str, server: Server) -> list[float]:
+async def _costs_of(effort: Effort, side: str, server: Server) -> list[float]:
     """Return the processor time of one operation of each load."""
     if side == OURS:
         opened = _ours(server.url)
@@ -172,12 +171,14 @@ async def _costs_of(side: str, server: Server) -> list[float]:
         opened = import_module("benchmarks.with_dbos").on_postgres(server.url, side)
     costs: list[float] = []
     async with opened as workflows:
-        await at_once(workflows.steps, 30, 3)  # opens the connections
+        await at_once(workflows.steps, effort.size(30, tiny=1), 3)  # opens the connections
         for load in LOADS:
             run = load.workflow(workflows)
-            await at_once(run, min(load.runs, 20), min(load.size, 20))  # prepares the statements
-            cost = await server.cost(at_once(run, load.runs, load.size))
-            costs.append(cost / (load.runs * load.size))
+            runs = effort.size(load.runs, tiny=1)
+            size = effort.size(load.size, tiny=1)
+            await at_once(run, min(runs, 20), min(size, 20))  # prepares the statements
+            cost = await server.cost(at_once(run, runs, size))
+            costs.append(cost / (runs * size))
     return costs
 
 
@@ -199,53 +200,49 @@ async def _cost_of_floor(server: Server) -> float:
 
 def _costs(effort: Effort, new_server: Callable[[], Server]) -> list[Row]:
     forms = ["def", "async def"]
-    if find_spec("dbos") is None:
-        way_out = "`make bench` brings it"
-        print(f"dbos is not installed: its rows are left out; {way_out}", file=sys.stderr)
-        forms = []
     sides = [OURS, *forms]
     comparisons = [Comparison({side: [] for side in sides}, {}) for _ in LOADS]
     floors: list[float] = []
     for _ in range(effort.times(3)):
         floors.append(in_a_process(in_a_loop, _cost_of_floor, new_server()))
         for side in sides:
-            costs = in_a_process(in_a_loop, _costs_of, side, new_server())
+            costs = in_a_process(in_a_loop, _costs_of, effort, side, new_server())
             for comparison, cost in zip(comparisons, costs, strict=True):
                 comparison.samples[side].append(cost)
     made: list[Row] = []
     for load, comparison in zip(LOADS, comparisons, strict=True):
         detail = f"of CPU; floor of a step: {median(floors) * MILLI:.2g} ms"
         made.append(Row(TOPIC, load.what, comparison.seconds(OURS) * MILLI, "ms", detail))
-        if forms:
-            best = min(forms, key=comparison.seconds)
-            detail = f"against {comparison.seconds(best) * MILLI:.3g} ms; {best}"
-            ratio = comparison.ratio(best, OURS)
-            detail += comparison.spread(best, OURS)
-            made.append(Row(TOPIC, f"DBOS: {load.what}", ratio, "x", detail, load.target))
+        best = min(forms, key=comparison.seconds)
+        detail = f"against {comparison.seconds(best) * MILLI:.3g} ms; {best}"
+        ratio = comparison.ratio(best, OURS)
+        detail += comparison.spread(best, OURS)
+        made.append(Row(TOPIC, f"DBOS: {load.what}", ratio, "x", detail, load.target))
     return made
 
 
 # ---------------------------------------------------------------- takeover
 
 
-async def _takeovers(new_server: Callable[[], Server]) -> list[Row]:
+async def _takeovers(effort: Effort, new_server: Callable[[], Server]) -> list[Row]:
     faults = signal.SIGKILL, signal.SIGSTOP, signal.SIGTERM
+    lease = effort.size(LEASE, tiny=2.0)
     with support("real_replicas").new_launcher() as launcher:
-        return [await _takeover(launcher, new_server().url, fault) for fault in faults]
+        return [await _takeover(launcher, new_server().url, fault, lease) for fault in faults]
 
 
-async def _takeover(launcher: object, url: str, fault: signal.Signals) -> Row:
+async def _takeover(launcher: object, url: str, fault: signal.Signals, lease: float) -> Row:
     """Measure the time until another replica has begun a step of each run."""
     runs = 20
     through = support("replica_programs").through
     with TemporaryDirectory() as folder:
         async with support("real_replicas").new_cluster(launcher, url, Path(folder)) as cluster:
             notes = cluster.notes
-            victim = await cluster.start(LEASE, has_network=False)
+            victim = await cluster.start(lease, has_network=False)
             for number in range(runs):
                 await cluster.client.start(through("first", "second"), id=str(number))
             await notes.wait_for("begun", "first", count=runs)
-            survivor = await cluster.start(LEASE, has_network=False)
+            survivor = await cluster.start(lease, has_network=False)
             began = time.monotonic()
             victim.send(fault)
             if fault == signal.SIGTERM:
@@ -254,10 +251,10 @@ async def _takeover(launcher: object, url: str, fault: signal.Signals) -> Row:
             last = await notes.wait_for("begun", pid=survivor.pid, count=runs)
             repeated = len(notes.find("begun", "first", survivor.pid))
     what = f"takeover of {runs} runs after {fault.name}"
-    detail = f"lease {LEASE:g} s; {repeated} steps repeated"
+    detail = f"lease {lease:g} s; {repeated} steps repeated"
     if fault == signal.SIGTERM:
         return Row(TOPIC, what, last.at - began, "s", detail, 2, at_least=False, lost=repeated)
-    return Row(TOPIC, what, last.at - began, "s", detail, LEASE + 2, at_least=False)
+    return Row(TOPIC, what, last.at - began, "s", detail, lease + 2, at_least=False)
 
 
 # ---------------------------------------------------------------- many runs that wait
@@ -275,12 +272,12 @@ _COPY_WAITING_RUN: Final = """
 def _waiting(effort: Effort, server: Server) -> list[Row]:
     runs = effort.times(WAITING)
     return [
-        *in_a_process(in_a_loop, _while_tables_grow, server, runs),
-        *in_a_process(in_a_loop, _in_new_replica, server, runs),
+        *in_a_process(in_a_loop, _while_tables_grow, effort, server, runs),
+        *in_a_process(in_a_loop, _in_new_replica, effort, server, runs),
     ]
 
 
-async def _while_tables_grow(server: Server, runs: int) -> list[Row]:
+async def _while_tables_grow(effort: Effort, server: Server, runs: int) -> list[Row]:
     """Measure a replica that has made its plans for small tables, before and after ANALYZE."""
     connection = await import_module("asyncpg").connect(server.url)
     await connection.execute("SET search_path = effactor")
@@ -288,7 +285,7 @@ async def _while_tables_grow(server: Server, runs: int) -> list[Row]:
     async with ActorSystem() as system, Durable(system, server.url, [approval]) as durable:
 
         async def use(number_of_runs: int) -> None:
-            for _ in range(number_of_runs):
+            for _ in range(effort.size(number_of_runs, tiny=1)):
                 run = next(ids)
                 await durable.start(approval(3), id=run)
                 await durable.signal(run, "approved")
@@ -300,16 +297,12 @@ async def _while_tables_grow(server: Server, runs: int) -> list[Row]:
         await connection.execute("ANALYZE")
         await use(20)  # Postgres keeps a plan from the sixth use of a statement on
         await _until_evicted(connection, "original")
-        cost_when_small = await server.cost(use(20))
         await connection.execute(_COPY_WAITING_RUN.format(copies=runs))
 
         made: list[Row] = []
         for when, statement in ("stale statistics", "CHECKPOINT"), ("after ANALYZE", "ANALYZE"):
             await connection.execute(statement)
-            made.append(await _idle(server, f"{runs:,} runs wait, {when}"))
-            growth = await server.cost(use(20)) / cost_when_small
-            what = f"{runs:,} runs wait, {when}: another run"
-            made.append(Row(TOPIC, what, growth, "x as long", "with its status and a page of runs"))
+            made.append(await _idle(effort, server, f"{runs:,} runs wait, {when}"))
     await connection.close()
     return made
 
@@ -322,14 +315,14 @@ async def _until_evicted(connection: Any, run: str) -> None:
     raise AssertionError(f"the run {run} only waits, but is still in memory")
 
 
-async def _in_new_replica(server: Server, runs: int) -> list[Row]:
+async def _in_new_replica(effort: Effort, server: Server, runs: int) -> list[Row]:
     what = f"{runs:,} runs wait, new replica"
     began = time.perf_counter()
     async with ActorSystem() as system, Durable(system, server.url, [approval]) as durable:
         await durable.signal(f"copy {runs}", "approved")
         await durable.result(f"copy {runs}")
         seconds = time.perf_counter() - began
-        idle = await _idle(server, what)
+        idle = await _idle(effort, server, what)
         megabytes = resident() / 1e6
     return [
         Row(TOPIC, f"{what}: start", seconds, "s", "until a run has ended", 2, at_least=False),
@@ -338,6 +331,7 @@ async def _in_new_replica(server: Server, runs: int) -> list[Row]:
     ]
 
 
-async def _idle(server: Server, what: str) -> Row:
-    percent = 100 * await server.cost(asyncio.sleep(IDLE_SECONDS)) / IDLE_SECONDS
+async def _idle(effort: Effort, server: Server, what: str) -> Row:
+    seconds = effort.size(IDLE_SECONDS, tiny=0.01)
+    percent = 100 * await server.cost(asyncio.sleep(seconds)) / seconds
     return Row(TOPIC, f"{what}: idle", percent, "%", "of a core", 2, at_least=False)

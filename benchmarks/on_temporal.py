@@ -61,7 +61,8 @@ async def _rows(effort: Effort, client: Client) -> list[Row]:
                 Counting.run, steps, id=next(ids), task_queue="plain"
             )
 
-        for what, runs, steps in ("one run of 40 steps", 1, 40), ("10 runs of 4 steps", 10, 4):
+        loads = ("one run of 40 steps", 1, 40), ("10 runs of 4 steps", 10, 4)
+        for what, runs, steps in effort.size(loads, tiny=[("two runs of 2 steps", 2, 2)]):
             sides = {OURS: ours, "plain": plain}
             ways = {name: partial(at_once, run, runs, steps) for name, run in sides.items()}
             clock, processor = await timed(effort.times(5), runs * steps, ways)

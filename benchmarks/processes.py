@@ -10,13 +10,14 @@ from __future__ import annotations
 
 import asyncio
 import json
-import shutil
 import socket
 import subprocess
 from collections.abc import Generator
 from contextlib import contextmanager
 from dataclasses import asdict, dataclass
 from typing import Any
+
+import redis.asyncio
 
 from benchmarks.measuring import Case, Effort, Row, compare, overhead
 from effactor import Actor, ActorRef, ActorSystem, Message, handler
@@ -82,11 +83,6 @@ async def work_by_hand(client: Any, countdown: Countdown) -> None:
 
 
 async def rows(effort: Effort) -> list[Row]:
-    """Measure, if there is a redis-server."""
-    if shutil.which("redis-server") is None:
-        return []
-    import redis.asyncio
-
     with redis_server() as url:
         client: Any = redis.asyncio.Redis.from_url(url)  # pyright: ignore[reportUnknownMemberType]
         await client.xgroup_create("by-hand", "all", mkstream=True)

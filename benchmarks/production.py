@@ -12,12 +12,12 @@ from typing import Any
 
 from typing_extensions import override
 
-from benchmarks.actors import Awaited, AwaitedState, Get, Plain, classic_direct
+from benchmarks.actors import Awaited, AwaitedState, Get, classic_direct
 from benchmarks.asks import one_by_one
 from benchmarks.classic import ClassicActor, Direct, stop_all
 from benchmarks.measuring import Case, Effort, Row, compare, overhead, speedup
 from benchmarks.tells import BURST, awaited_bursts
-from effactor import Actor, ActorSystem, MemoryMailbox, Message, Middleware, handler, pool
+from effactor import ActorRef, ActorSystem, MemoryMailbox, Middleware, pool
 
 TOPIC = "production"
 
@@ -39,10 +39,6 @@ class Bounded(Direct):
         reply = self._loop.create_future()
         await self._mailbox.put((message, reply))
         return await reply
-
-    @override
-    async def tell(self, message: Any) -> None:
-        await self._mailbox.put((message, None))
 
 
 class Pooled(Direct):
@@ -82,37 +78,20 @@ def layered() -> Direct:
 async def rows(effort: Effort) -> list[Row]:
     async with ActorSystem("production") as system:
         return [
-            *await with_timeouts(effort, system),
+            await with_timeout(effort, system),
             *await configured(effort, system),
             *await named(effort, system),
         ]
 
 
-class Waits(Message[None]):
-    """Is not replied to before the end of the measurement."""
-
-
-class Blocked(Actor[Waits]):
-    """Its asker waits, with a timeout."""
-
-    def __init__(self, end: asyncio.Event) -> None:
-        self.end = end
-
-    @handler
-    async def wait(self, message: Waits) -> None:
-        await self.end.wait()
-
-
-async def with_timeouts(effort: Effort, system: ActorSystem) -> list[Row]:
+async def with_timeout(effort: Effort, system: ActorSystem) -> Row:
     n = effort.times(10_000)
     message = Get(1)
-    end = asyncio.Event()
-    awaited = await system.spawn(Awaited)
-    plain = await system.spawn(Plain)
+    ref = await system.spawn(Awaited)
     other = classic_direct()
-    blocked = await system.spawn(lambda: Blocked(end))
 
-    async def ours(ask: Callable[..., Awaitable[Any]]) -> None:
+    async def ours() -> None:
+        ask = ref.ask
         for _ in range(n):
             await ask(message, timeout=5)
 
@@ -121,34 +100,10 @@ async def with_timeouts(effort: Effort, system: ActorSystem) -> list[Row]:
             async with asyncio.timeout(5):
                 await other.ask(message)
 
-    async def beside(ask: Callable[..., Awaitable[Any]]) -> None:
-        pending = asyncio.ensure_future(blocked.ask(Waits(), timeout=3600))
-        await asyncio.sleep(0)
-        await one_by_one(ask, message, n)
-        end.set()
-        await pending
-        end.clear()
-
-    measured = await compare(
-        effort,
-        Case("timeout, async", n, lambda: ours(awaited.ask)),
-        Case("timeout, def", n, lambda: ours(plain.ask)),
-        Case("classic timeout", n, classic),
-        Case("async", n, lambda: one_by_one(awaited.ask, message, n)),
-        Case("def", n, lambda: one_by_one(plain.ask, message, n)),
-        Case("beside, async", n, lambda: beside(awaited.ask)),
-        Case("beside, def", n, lambda: beside(plain.ask)),
-    )
+    measured = await compare(effort, Case("ours", n, ours), Case("classic", n, classic))
     await stop_all([other])
-    shown = {"async": "async def", "def": "def"}
-    made: list[Row] = []
-    for kind in ("async", "def"):
-        what = f"ask with timeout=5, {shown[kind]}, against asyncio.timeout"
-        made.append(speedup(TOPIC, what, measured, f"timeout, {kind}", "classic timeout"))
-    for kind in ("async", "def"):
-        what = f"ask, {shown[kind]}, while another ask has a timeout"
-        made.append(overhead(TOPIC, what, measured, f"beside, {kind}", kind, 1.1))
-    return made
+    what = "ask with timeout=5, async def, against asyncio.timeout"
+    return speedup(TOPIC, what, measured, "ours", "classic")
 
 
 async def configured(effort: Effort, system: ActorSystem) -> list[Row]:
@@ -156,46 +111,39 @@ async def configured(effort: Effort, system: ActorSystem) -> list[Row]:
     rounds = effort.times(10)
     message = Get(1)
     get = AwaitedState().get
-    kinds: dict[str, tuple[Any, ClassicActor, float]] = {
-        "MemoryMailbox(1000)": (
-            await system.spawn(Awaited, mailbox=MemoryMailbox(ROOM)),
-            Bounded(get, ROOM),
-            2,
-        ),
-        "one middleware": (
-            await system.spawn(Awaited, middlewares=[Layer()]),
-            layered(),
-            3,
-        ),
-        "pool(C, 4)": (await system.spawn(pool(Awaited, 4)), Pooled(get), 2),
-        "concurrency=4": (await system.spawn(Awaited, concurrency=4), Pooled(get), 2),
-    }
-    made: list[Row] = []
-    for kind, (ref, other, for_tell) in kinds.items():
 
-        def asks(name: str, to: Any) -> Case:
-            return Case(name, n, lambda: one_by_one(to.ask, message, n))
-
-        def tells(name: str, to: Any) -> Case:
-            return Case(name, rounds * BURST, lambda: awaited_bursts(to.tell, to.ask, rounds))
-
+    async def asks(kind: str, ref: ActorRef[Any], other: ClassicActor) -> Row:
         measured = await compare(
             effort,
-            asks("ask", ref),
-            asks("classic ask", other),
-            tells("tell", ref),
-            tells("classic tell", other),
+            Case("ours", n, lambda: one_by_one(ref.ask, message, n)),
+            Case("classic", n, lambda: one_by_one(other.ask, message, n)),
         )
         await stop_all([other])
-        made += [
-            overhead(TOPIC, f"{kind}: ask", measured, "ask", "classic ask"),
-            overhead(TOPIC, f"{kind}: tell", measured, "tell", "classic tell", for_tell),
-        ]
-    return made
+        return overhead(TOPIC, f"{kind}: ask", measured, "ours", "classic")
+
+    async def tells(kind: str, ref: ActorRef[Any], other: ClassicActor, target: float) -> Row:
+        measured = await compare(
+            effort,
+            Case("ours", rounds * BURST, lambda: awaited_bursts(ref.tell, ref.ask, rounds)),
+            Case("classic", rounds * BURST, lambda: awaited_bursts(other.tell, other.ask, rounds)),
+        )
+        await stop_all([other])
+        return overhead(TOPIC, f"{kind}: tell", measured, "ours", "classic", target)
+
+    bounded = await system.spawn(Awaited, mailbox=MemoryMailbox(ROOM))
+    with_layer = await system.spawn(Awaited, middlewares=[Layer()])
+    pooled = await system.spawn(pool(Awaited, 4))
+    return [
+        await asks("MemoryMailbox(1000)", bounded, Bounded(get, ROOM)),
+        await asks("one middleware", with_layer, layered()),
+        await tells("one middleware", with_layer, layered(), 3),
+        await asks("pool(C, 4)", pooled, Pooled(get)),
+        await tells("pool(C, 4)", pooled, Pooled(get), 2),
+    ]
 
 
 async def named(effort: Effort, system: ActorSystem) -> list[Row]:
-    actors = 2000  # in a quick run too
+    actors = effort.size(2000, tiny=10)
 
     async def ours() -> None:
         refs = [await system.spawn(Awaited, f"actor-{n}") for n in range(actors)]

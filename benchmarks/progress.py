@@ -10,11 +10,10 @@ from __future__ import annotations
 import asyncio
 import multiprocessing
 import time
-from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable
+from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Sequence
 from concurrent.futures import ProcessPoolExecutor
 from contextlib import asynccontextmanager
 from importlib import import_module
-from importlib.util import find_spec
 from statistics import median
 from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias
 
@@ -90,11 +89,11 @@ async def stream_reader(url: str) -> AsyncGenerator[Read]:
         yield lambda run: (entry.value async for entry in durable.read_progress(run))
 
 
-async def _write(module: str, url: str, barrier: Barrier) -> list[Sample]:
+async def _write(module: str, url: str, loads: Sequence[Load], barrier: Barrier) -> list[Sample]:
     samples: list[Sample] = []
     async with import_module(module).stream_writer(url) as start:
         await asyncio.to_thread(barrier.wait)  # the tables exist
-        for load in LOADS:
+        for load in loads:
             MAY_WRITE.clear()
             for run in load.ids():
                 await start(run, load.entries)
@@ -107,14 +106,14 @@ async def _write(module: str, url: str, barrier: Barrier) -> list[Sample]:
     return samples
 
 
-async def _read(module: str, url: str, barrier: Barrier) -> list[Sample]:
+async def _read(module: str, url: str, loads: Sequence[Load], barrier: Barrier) -> list[Sample]:
     async def delays_of(reader: AsyncIterator[float]) -> list[float]:
         return [time.monotonic() - written async for written in reader]
 
     samples: list[Sample] = []
     await asyncio.to_thread(barrier.wait)
     async with import_module(module).stream_reader(url) as read:
-        for load in LOADS:
+        for load in loads:
             await asyncio.to_thread(barrier.wait)
             readers = [read(run) for run in load.ids() * load.readers_per_run]
             await asyncio.gather(*(anext(reader) for reader in readers))
@@ -130,35 +129,34 @@ async def _read(module: str, url: str, barrier: Barrier) -> list[Sample]:
     return samples
 
 
-def _measure(module: str, url: str) -> dict[str, list[Sample]]:
+def _measure(module: str, url: str, loads: Sequence[Load]) -> dict[str, list[Sample]]:
     """Return a sample of each load, for the writer and for the reader."""
     spawn = multiprocessing.get_context("spawn")
     with spawn.Manager() as manager, ProcessPoolExecutor(2, spawn) as pool:
         barrier = manager.Barrier(2, timeout=_TIMEOUT)
-        writing = pool.submit(in_a_loop, _write, module, url, barrier)
-        reading = pool.submit(in_a_loop, _read, module, url, barrier)
+        writing = pool.submit(in_a_loop, _write, module, url, loads, barrier)
+        reading = pool.submit(in_a_loop, _read, module, url, loads, barrier)
         for process in writing, reading:
             process.add_done_callback(lambda ended: ended.exception() and barrier.abort())
         return {"writer": writing.result(), "reader": reading.result()}
 
 
 async def rows(effort: Effort) -> list[Row]:
-    modules = {OURS: __name__}
-    if find_spec("dbos") is not None:
-        modules["DBOS"] = "benchmarks.with_dbos"
+    modules = {OURS: __name__, "DBOS": "benchmarks.with_dbos"}
+    loads = effort.size(LOADS, tiny=(Load("two runs", 2, 2, 2),))
     repetitions: dict[str, list[dict[str, list[Sample]]]] = {side: [] for side in modules}
     with support("postgres_node").new_postgres(settings=SETTINGS) as node:
         for _ in range(effort.times(3)):
             for side, module in modules.items():
-                repetitions[side].append(_measure(module, node.new_database()))
+                repetitions[side].append(_measure(module, node.new_database(), loads))
     made: list[Row] = []
-    for index, load in enumerate(LOADS):
+    for index, load in enumerate(loads):
         for side, measured in repetitions.items():
             delay = median(each["reader"][index].delay for each in measured) * MILLI
             target = 60 if side == OURS and index == 0 else None
             what = f"{side}: {load.what}, the median delay"
             made.append(Row(TOPIC, what, delay, "ms", "", target, at_least=False))
-        for role in ("writer", "reader") if "DBOS" in modules else ():
+        for role in ("writer", "reader"):
             costs = {
                 side: [each[role][index].cost for each in repetitions[side]] for side in modules
             }

@@ -81,13 +81,13 @@ async def _slowest_view(
     sample = support("sample_runs")
     clients = support("ui_clients")
     async with ActorSystem() as system, Durable(system, where, [price_all]) as performing:
-        await performing.run(price_all(1_000), id="long")
+        await performing.run(price_all(effort.size(1_000, tiny=2)), id="long")
     await asyncio.to_thread(sample.fill, where)
     async with ActorSystem() as system:
         durable = Durable(system, where, [])
         database = sql_engine_of(TOPIC, durable).database
         with patch.object(postgres, "STATEMENT_TIMEOUT", 600):
-            await database.write(partial(sample.add_copies, RUNS))
+            await database.write(partial(sample.add_copies, effort.size(RUNS, tiny=200)))
         after_filling()
         async with clients.mounted(durable) as web:
             causes = clients.links(await web.get("./?state=stuck"), "cause?")

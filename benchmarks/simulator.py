@@ -5,7 +5,6 @@ What it takes to find bugs is measured by `python -m benchmarks.actorbugs`.
 
 from __future__ import annotations
 
-import asyncio
 import gc
 import time
 from collections.abc import Callable
@@ -67,28 +66,18 @@ async def rows(effort: Effort) -> list[Row]:
     if run.steps != STEPS or not run.ok:
         raise AssertionError(run)
     schedules = effort.times(2000)
-    made: list[Row] = []
-    for strategy in ("random", "portfolio"):
-        speeds: list[float] = []
-        distinct = 0
-        for repetition in range(3):
-            gc.collect()
-            begin = time.process_time()
-            verdict = explore(four_checkouts, schedules, seed=repetition, strategy=strategy)
-            speeds.append(schedules / (time.process_time() - begin))
-            _check(verdict, schedules)
-            distinct = verdict.distinct
-        made.append(
-            Row(
-                TOPIC,
-                f"schedules of {STEPS} steps, {strategy}",
-                median(speeds),
-                "a second",
-                f"{distinct:,} of {schedules:,} different",
-                2000,
-            )
-        )
-    return [*made, *await _costs(effort), _sleeping_tasks()]
+    speeds: list[float] = []
+    distinct = 0
+    for seed in range(3):
+        gc.collect()
+        begin = time.process_time()
+        verdict = explore(four_checkouts, schedules, seed=seed, strategy="portfolio")
+        speeds.append(schedules / (time.process_time() - begin))
+        _check(verdict, schedules)
+        distinct = verdict.distinct
+    what = f"schedules of {STEPS} steps, portfolio"
+    detail = f"{distinct:,} of {schedules:,} different"
+    return [Row(TOPIC, what, median(speeds), "a second", detail, 2000), *await _costs(effort)]
 
 
 async def _costs(effort: Effort) -> list[Row]:
@@ -125,34 +114,6 @@ async def _costs(effort: Effort) -> list[Row]:
         Row(TOPIC, "a run of two empty programs", fixed * MICRO, "us", "", 150, at_least=False),
         Row(TOPIC, "one more step, and its choice", one_more, "us", each, 15, at_least=False),
     ]
-
-
-def _sleeping_tasks() -> Row:
-    """Compare what a task costs among many with what it costs among few."""
-
-    def cost_of_each(clients: int) -> float:
-        async def scenario() -> None:
-            lock = asyncio.Lock()
-
-            async def client() -> None:
-                await asyncio.sleep(0.01)
-                async with lock:
-                    await asyncio.sleep(0)
-
-            await asyncio.gather(*(client() for _ in range(clients)))
-
-        gc.collect()
-        cpu = time.process_time()
-        run = simulate(scenario, max_delay=1)
-        if not run.ok:
-            raise AssertionError(run)
-        return (time.process_time() - cpu) / clients
-
-    few = min(cost_of_each(25) for _ in range(5))
-    many = cost_of_each(1000)
-    each = f"{many * MICRO:.0f} us and {few * MICRO:.0f} us"
-    what = "a sleeping task among 1,000, against one among 25"
-    return Row(TOPIC, what, many / few, "times", each, 3, at_least=False)
 
 
 @program

@@ -42,18 +42,15 @@ ASKED: Final = [f"customer {number}" for number in range(60)]  # some are in eac
 async def rows(effort: Effort) -> list[Row]:
     """Start the workers a third as often as elsewhere, and run the join once."""
     node = run_path(str(ROOT / "tests" / "support" / "kafka_node.py"))
-    if not node["JARS"].exists():
-        print("the rows on tables are left out; `make bench` sets them up", file=sys.stderr)
-        return []
     with node["any_kafka"]() as server:
         return [
             *await large_table(server.address, effort),
             join(server.address, effort),
-            *await idle(server.address),
+            *await idle(server.address, effort.size(IDLE_SECONDS, tiny=0.1)),
         ]
 
 
-async def idle(server: str) -> list[Row]:
+async def idle(server: str, seconds: float) -> list[Row]:
     """Measure this process while agents with a table each wait for events."""
     app = App(uuid4().hex, broker=KafkaBroker(server))
 
@@ -69,10 +66,10 @@ async def idle(server: str) -> list[Row]:
     threads_before = process.num_threads()
     async with app:
         await asyncio.gather(*(agent.cast(1, key="a") for agent in agents))
-        await asyncio.sleep(IDLE_SECONDS)  # the groups form
+        await asyncio.sleep(seconds)  # the groups form
         began = time.process_time()
-        await asyncio.sleep(IDLE_SECONDS)
-        share = 100 * (time.process_time() - began) / IDLE_SECONDS
+        await asyncio.sleep(seconds)
+        share = 100 * (time.process_time() - began) / seconds
         threads = process.num_threads() - threads_before
     what = f"{IDLE_AGENTS} idle agents"
     return [

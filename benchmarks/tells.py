@@ -1,17 +1,12 @@
-"""Tells, measured until the last one is handled; and the start and stop of actors.
-
-The classic actor's start makes its queue and its task; its stop cancels the task and
-awaits it. It has no name, no registry entry and no ref, which effactor's have.
-"""
+"""Tells, measured until the last one is handled."""
 
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
 from typing import Any
 
-from benchmarks.actors import Awaited, Get, classic_direct
-from benchmarks.classic import stop_all
-from benchmarks.crowds import crowds
+from benchmarks.actors import Get
+from benchmarks.crowds import Crowd, classic_crowd, our_crowd
 from benchmarks.measuring import Case, Effort, Row, compare, speedup
 from effactor import ActorSystem
 
@@ -40,61 +35,29 @@ async def awaited_bursts(tell: _Ask, ask: _Ask, rounds: int) -> None:
 
 async def rows(effort: Effort) -> list[Row]:
     async with ActorSystem("tells") as system:
-        return [
-            *await to_one(effort, system),
-            *await to_many(effort, system),
-            *await lives(effort, system),
-        ]
+        return [await to_one(effort, system), await to_many(effort, system)]
 
 
-async def to_one(effort: Effort, system: ActorSystem) -> list[Row]:
+async def to_one(effort: Effort, system: ActorSystem) -> Row:
     rounds = effort.times(20)
-    made = await crowds(system, 1)
 
-    def now(kind: str) -> Case:
-        crowd = made[kind]
+    def case(name: str, crowd: Crowd) -> Case:
         to = crowd.to[0]
         n = rounds * BURST
-        return Case(kind, n, lambda: bursts(to.tell_nowait, to.ask, rounds), crowd.handled)
+        return Case(name, n, lambda: bursts(to.tell_nowait, to.ask, rounds), crowd.handled)
 
-    def awaiting(kind: str) -> Case:
-        crowd = made[kind]
-        to = crowd.to[0]
-        n = rounds * BURST
-        name = f"await {kind}"
-        return Case(name, n, lambda: awaited_bursts(to.tell, to.ask, rounds), crowd.handled)
-
-    measured = await compare(
-        effort,
-        *map(now, made),
-        *map(awaiting, ("async", "def", "classic async", "classic def")),
-    )
-    for crowd in made.values():
-        await crowd.stop()
-    rows: list[Row] = []
-    for kind in ("async", "def"):
-        rows += [
-            speedup(TOPIC, f"tell_nowait, {kind}", measured, kind, f"classic {kind}", 2.3),
-            speedup(
-                TOPIC,
-                f"tell_nowait, {kind}, classic dispatches too",
-                measured,
-                kind,
-                f"dispatching {kind}",
-            ),
-            speedup(
-                TOPIC, f"await tell, {kind}", measured, f"await {kind}", f"await classic {kind}"
-            ),
-        ]
-    return rows
+    ours = await our_crowd(system, 1)
+    theirs = classic_crowd(1)
+    measured = await compare(effort, case("ours", ours), case("classic", theirs))
+    await ours.stop()
+    await theirs.stop()
+    return speedup(TOPIC, "tell_nowait, async", measured, "ours", "classic", 2.3)
 
 
-async def to_many(effort: Effort, system: ActorSystem) -> list[Row]:
-    # in a quick run too: the ratio depends on how many
-    actors = 1000
+async def to_many(effort: Effort, system: ActorSystem) -> Row:
+    actors = effort.size(1000, tiny=10)
     each = 100
     message = Get(1)
-    made = await crowds(system, actors)
 
     async def all_told(to: list[Any]) -> None:
         for actor in to:
@@ -104,66 +67,13 @@ async def to_many(effort: Effort, system: ActorSystem) -> list[Row]:
         for actor in to:
             await actor.ask(message)
 
-    def case(kind: str) -> Case:
-        crowd = made[kind]
-        return Case(kind, actors * each, lambda: all_told(crowd.to), crowd.handled)
+    def case(name: str, crowd: Crowd) -> Case:
+        return Case(name, actors * each, lambda: all_told(crowd.to), crowd.handled)
 
-    measured = await compare(effort, *map(case, ("async", "def", "classic async", "classic def")))
-    for crowd in made.values():
-        await crowd.stop()
-    return [
-        speedup(
-            TOPIC,
-            f"{actors:,} actors, {each} messages each, {kind}",
-            measured,
-            kind,
-            f"classic {kind}",
-            4,
-        )
-        for kind in ("async", "def")
-    ]
-
-
-async def lives(effort: Effort, system: ActorSystem) -> list[Row]:
-    actors = 5000  # in a quick run too
-
-    async def spawn_and_stop() -> None:
-        refs = [await system.spawn(Awaited) for _ in range(actors)]
-        for ref in refs:
-            await ref.stop()
-        for ref in refs:
-            await ref.join()
-
-    async def classic_start_and_stop() -> None:
-        others = [classic_direct() for _ in range(actors)]
-        # A task that is cancelled before its first step would do nothing at all.
-        await others[-1].ask(Get(1))
-        await stop_all(others)
-
-    async def short_lives() -> None:
-        for _ in range(actors):
-            ref = await system.spawn(Awaited)
-            await ref.ask(Get(1))
-            await ref.stop()
-            await ref.join()
-
-    async def classic_short_lives() -> None:
-        for _ in range(actors):
-            other = classic_direct()
-            await other.ask(Get(1))
-            other.stop()
-            await other.join()
-
-    measured = await compare(
-        effort,
-        Case("effactor", actors, spawn_and_stop),
-        Case("classic", actors, classic_start_and_stop),
-        Case("short", actors, short_lives),
-        Case("classic short", actors, classic_short_lives),
-    )
-    what = f"spawn, stop and join of {actors:,} actors"
-    short = f"{actors:,} actors one after another: spawn, an ask, stop, join"
-    return [
-        speedup(TOPIC, what, measured, "effactor", "classic", 4),
-        speedup(TOPIC, short, measured, "short", "classic short"),
-    ]
+    ours = await our_crowd(system, actors)
+    theirs = classic_crowd(actors)
+    measured = await compare(effort, case("ours", ours), case("classic", theirs))
+    await ours.stop()
+    await theirs.stop()
+    what = f"{actors:,} actors, {each} messages each, async"
+    return speedup(TOPIC, what, measured, "ours", "classic", 4)

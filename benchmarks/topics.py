@@ -70,7 +70,7 @@ async def rows(effort: Effort) -> list[Row]:
 
 async def hops(effort: Effort, burst: int) -> Comparison:
     """Compare topics with a hop over a queue."""
-    rounds = effort.times(20_000) // burst
+    rounds = max(1, effort.times(20_000) // burst)
     counting = Counting()
     message = Get(1)
     queue: asyncio.Queue[Get] = asyncio.Queue()

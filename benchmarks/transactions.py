@@ -8,12 +8,10 @@ The sweeps have the default options and pools, and a check that lets them cancel
 
 from __future__ import annotations
 
-import sys
 import time
 from collections.abc import AsyncGenerator, Awaitable, Callable
 from contextlib import asynccontextmanager
 from importlib import import_module
-from importlib.util import find_spec
 from itertools import count
 from typing import Any, Final, cast
 
@@ -59,7 +57,7 @@ async def _ours(url: str, engine: Engine) -> AsyncGenerator[Callable[[int], Awai
         yield lambda steps: durable.run(save_up(steps), id=next(ids))
 
 
-async def cost_of(side: str, server: Server) -> float:
+async def cost_of(side: str, server: Server, steps: int) -> float:
     """Return the processor time of one step."""
     engine = create_engine(server.url.replace("postgresql", "postgresql+psycopg"))
     with engine.begin() as connection:
@@ -70,12 +68,12 @@ async def cost_of(side: str, server: Server) -> float:
         opened = import_module("benchmarks.with_dbos").transactions(server.url, engine, add)
     async with opened as run:
         await at_once(run, 1, 20)  # opens the connections, and prepares the statements
-        cost = await server.cost(at_once(run, 1, STEPS))
+        cost = await server.cost(at_once(run, 1, steps))
     with engine.connect() as connection:
-        if connection.scalar(text("SELECT cents FROM account")) != 20 + STEPS:
+        if connection.scalar(text("SELECT cents FROM account")) != 20 + steps:
             raise AssertionError(f"{side} has not committed each step once")
     engine.dispose()
-    return cost / STEPS
+    return cost / steps
 
 
 def _step(number: int, kind: str, sessions: Any) -> Callable[[], Program[int]]:
@@ -95,11 +93,11 @@ def _step(number: int, kind: str, sessions: Any) -> Callable[[], Program[int]]:
     return step
 
 
-def _sweep(server: Server, kind: str) -> Row:
+def _sweep(server: Server, kind: str, length: int) -> Row:
     engine = create_engine(server.url.replace("postgresql", "postgresql+psycopg"))
     on_loop = create_async_engine(server.url.replace("postgresql", "postgresql+asyncpg"))
     sessions = sessionmaker(engine) if kind == "def" else async_sessionmaker(on_loop)
-    steps = [_step(number, kind, sessions) for number in range(SWEPT_STEPS)]
+    steps = [_step(number, kind, sessions) for number in range(length)]
 
     @program
     def save_up() -> Do[None]:
@@ -114,7 +112,7 @@ def _sweep(server: Server, kind: str) -> Row:
     def check(outcome: object) -> bool:
         with engine.connect() as connection:
             cents = int(connection.scalar(text("SELECT cents FROM account")))
-        return cents == SWEPT_STEPS or (outcome == Interrupted() and cents < SWEPT_STEPS)
+        return cents == length or (outcome == Interrupted() and cents < length)
 
     began = time.perf_counter()
     used = server.processor_time()
@@ -122,31 +120,28 @@ def _sweep(server: Server, kind: str) -> Row:
     seconds = server.processor_time() - used
     if not verdict.ok:
         raise AssertionError(str(verdict))
-    what = f"crash_sweep of {SWEPT_STEPS} of them, with {kind}"
+    what = f"crash_sweep of {length} of them, with {kind}"
     detail = f"of CPU, for {verdict.runs} runs; {time.perf_counter() - began:.3g} s by the clock"
     return Row(TOPIC, what, seconds, "s", detail, SWEEP_SECONDS, at_least=False)
 
 
 async def rows(effort: Effort) -> list[Row]:
     sides = [OURS, DBOS]
-    if find_spec("dbos") is None:
-        way_out = "`make bench` brings it"
-        print(f"dbos is not installed: its row is left out; {way_out}", file=sys.stderr)
-        sides = [OURS]
     comparison = Comparison({side: [] for side in sides}, {})
     with support("postgres_node").new_postgres(settings=SETTINGS) as node:
         for _ in range(effort.times(3)):
             for side in sides:
                 server = Server(node.new_database(), node.process.pid)
-                comparison.samples[side].append(in_a_process(in_a_loop, cost_of, side, server))
+                cost = in_a_process(in_a_loop, cost_of, side, server, effort.size(STEPS, tiny=2))
+                comparison.samples[side].append(cost)
+        length = effort.size(SWEPT_STEPS, tiny=1)
         sweeps = [
-            in_a_process(_sweep, Server(node.new_database(), node.process.pid), kind)
+            in_a_process(_sweep, Server(node.new_database(), node.process.pid), kind, length)
             for kind in ("def", "async def")
         ]
     what = f"a @transaction, in one run of {STEPS}"
     made = [Row(TOPIC, what, comparison.seconds(OURS) * MILLI, "ms", "of CPU")]
-    if DBOS in sides:
-        detail = f"against {comparison.seconds(DBOS) * MILLI:.3g} ms"
-        detail += comparison.spread(DBOS, OURS)
-        made.append(Row(TOPIC, f"DBOS: {what}", comparison.ratio(DBOS, OURS), "x", detail, TARGET))
+    detail = f"against {comparison.seconds(DBOS) * MILLI:.3g} ms"
+    detail += comparison.spread(DBOS, OURS)
+    made.append(Row(TOPIC, f"DBOS: {what}", comparison.ratio(DBOS, OURS), "x", detail, TARGET))
     return [*made, *sweeps]

@@ -8,10 +8,10 @@ from typing import Any, Final
 
 from typing_extensions import override
 
-from benchmarks.actors import Get, Handled, Hop
+from benchmarks.actors import Get, Handled
 from benchmarks.libraries import Library
 
-# By name: it is in the group `bench` only, and type checkers need not find it.
+# By name: type checkers need not find it.
 pykka: Any = import_module("pykka")
 
 TIMEOUT: Final = 60.0
@@ -30,15 +30,6 @@ class Counting(pykka.ThreadingActor):  # type: ignore[misc]  # see `pykka`
         return message.number
 
 
-class Relay(pykka.ThreadingActor):  # type: ignore[misc]  # see `pykka`
-    def __init__(self, following: Any) -> None:
-        super().__init__()  # pyright: ignore[reportUnknownMemberType]  # see `pykka`
-        self.following = following
-
-    def on_receive(self, message: Any) -> Any:
-        return 0 if self.following is None else 1 + self.following.ask(message)
-
-
 class Pykka(Library):
     """The library on PyPI."""
 
@@ -47,13 +38,6 @@ class Pykka(Library):
     @override
     async def start(self, count: int) -> list[Any]:
         return [Counting.start() for _ in range(count)]
-
-    @override
-    async def start_chain(self, length: int) -> Any:
-        first = None
-        for _ in range(length):
-            first = Relay.start(first)
-        return first
 
     @override
     async def stop(self, actors: Sequence[Any]) -> None:
@@ -71,26 +55,5 @@ class Pykka(Library):
             actor.ask(message)
 
     @override
-    async def ask_chain(self, first: Any, times: int) -> int:
-        message = Hop()
-        answer = 0
-        for _ in range(times):
-            answer = first.ask(message)
-        return answer
-
-    @override
-    async def tell(self, actors: Sequence[Any], each: int) -> None:
-        message = Get(1)
-        for actor in actors:
-            for _ in range(each - 1):
-                actor.tell(message)
-        for actor in actors:
-            actor.ask(message)
-
-    @override
     async def handled(self, actors: Sequence[Any]) -> int:
         return sum(actor.ask(Handled(), timeout=TIMEOUT) for actor in actors)
-
-    @override
-    async def live_and_die(self, count: int) -> None:
-        await self.stop(await self.start(count))

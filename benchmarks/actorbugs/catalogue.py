@@ -22,9 +22,6 @@ from benchmarks.actorbugs import (
 )
 from benchmarks.actorbugs.bug import Bug
 
-RACES: tuple[Bug, ...] = (*asyncio_state.BUGS, *asyncio_waits.BUGS, *asyncio_cancels.BUGS)
-"""Programs in plain asyncio code."""
-
 BUGS: tuple[Bug, ...] = (
     *atomicity.BUGS,
     *sctbench.BUGS,
@@ -39,6 +36,8 @@ BUGS: tuple[Bug, ...] = (
     *commits.BUGS,
     *raft.BUGS,
     *consensus.BUGS,
-    *RACES,
+    *asyncio_state.BUGS,
+    *asyncio_waits.BUGS,
+    *asyncio_cancels.BUGS,
 )
 """Every program, by theme."""

@@ -16,7 +16,7 @@ TOPIC = "databases"
 
 
 async def rows(effort: Effort) -> list[Row]:
-    """Measure in a new process, so that the other topics do not import FastAPI and SQLAlchemy."""
+    """Measure in a new process, because the searches need event loops of their own."""
     made: list[Row] = in_a_process(_rows, effort)
     return made
 

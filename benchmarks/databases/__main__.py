@@ -7,7 +7,7 @@ import sys
 
 from benchmarks.databases.figures import PARTS, measure
 from benchmarks.databases.scenarios import SCENARIOS
-from benchmarks.measuring import FULL, QUICK, Row, table
+from benchmarks.measuring import Row, add_effort, exit_status, table
 
 
 def main() -> int:
@@ -16,15 +16,15 @@ def main() -> int:
     names = [scenario.name for scenario in SCENARIOS]
     parser.add_argument("--only", choices=names, action="append", help="may be given again")
     parser.add_argument("--part", choices=PARTS, action="append", help="may be given again")
-    parser.add_argument("--quick", action="store_true", help="one seed, and fewer runs")
+    add_effort(parser)
     options = parser.parse_args()
     scenarios = [scenario for scenario in SCENARIOS if scenario.name in (options.only or names)]
     rows: list[Row] = []
-    for row in measure(QUICK if options.quick else FULL, scenarios, options.part or PARTS):
+    for row in measure(options.effort, scenarios, options.part or PARTS):
         print(f"{row.what}: {row.value:.3g} {row.unit}; {row.detail}", file=sys.stderr)
         rows.append(row)
     print(table(rows))
-    return 0 if all(row.ok for row in rows) else 1
+    return exit_status(rows, options.effort)
 
 
 if __name__ == "__main__":

@@ -4,10 +4,8 @@ from __future__ import annotations
 
 import gc
 import math
-import sys
 from collections.abc import Collection, Iterator, Sequence
 from contextlib import ExitStack
-from importlib.util import find_spec
 from pathlib import Path
 from statistics import median
 from tempfile import TemporaryDirectory
@@ -34,10 +32,6 @@ def measure(
     effort: Effort, scenarios: Sequence[Scenario] = SCENARIOS, parts: Collection[str] = PARTS
 ) -> Iterator[Row]:
     """Yield each row when it is known."""
-    has_frontrun = find_spec("frontrun") is not None
-    if "frontrun" in parts and not has_frontrun:
-        way_out = "`make bench` brings it"
-        print(f"frontrun is not installed: its rows are left out; {way_out}", file=sys.stderr)
     # Else each collection spends longer on the imported modules than on the runs.
     gc.collect()
     gc.freeze()
@@ -47,7 +41,7 @@ def measure(
         postgres = stack.enter_context(new_postgres(settings=["--deadlock_timeout=200ms"]))
         redis = support("redis_servers").RedisServer(folder)
         stack.callback(redis.stop)
-        for scenario in scenarios:
+        for scenario in effort.size(scenarios, tiny=scenarios[:1]):
             url = f"sqlite:///{folder}/bank.db" if scenario.on_sqlite else postgres.new_database()
             has_bug = scenario.symptom is not None
             with deployed(url, redis.url) as deployment:
@@ -57,8 +51,8 @@ def measure(
                     yield _fix_row(effort, scenario, deployment)
                 if "costs" in parts and has_bug:
                     yield _cost_row(effort, scenario, deployment)
-            if "frontrun" in parts and has_bug and has_frontrun:
-                yield from _frontrun_rows(scenario, url, redis.url)
+            if "frontrun" in parts and has_bug:
+                yield from _frontrun_rows(effort, scenario, url, redis.url)
 
 
 def _bug_rows(effort: Effort, scenario: Scenario, deployment: Deployment) -> Iterator[Row]:
@@ -83,7 +77,8 @@ def _fix_row(effort: Effort, scenario: Scenario, deployment: Deployment) -> Row:
 
 
 def _cost_row(effort: Effort, scenario: Scenario, deployment: Deployment) -> Row:
-    costs = searching.costs(scenario, deployment, RUNS_IN_A_SAMPLE, effort.times(SAMPLES))
+    runs = effort.size(RUNS_IN_A_SAMPLE, tiny=1)
+    costs = searching.costs(scenario, deployment, runs, effort.times(SAMPLES))
     simulated = costs.seconds(searching.SIMULATED) * MILLI
     plain = costs.seconds(searching.PLAIN) * MILLI
     detail = f"{simulated:.0f} ms of CPU against {plain:.0f} ms on asyncio"
@@ -93,13 +88,16 @@ def _cost_row(effort: Effort, scenario: Scenario, deployment: Deployment) -> Row
     return Row(TOPIC, what, ratio, "x as long", detail, MAX_COST, at_least=False)
 
 
-def _frontrun_rows(scenario: Scenario, database_url: str, redis_url: str) -> Iterator[Row]:
+def _frontrun_rows(
+    effort: Effort, scenario: Scenario, database_url: str, redis_url: str
+) -> Iterator[Row]:
     of_bug = {False: "found", True: "NOT FOUND", None: "UNDECIDED"}
     of_fix = {False: "FAILS", True: "passes", None: "is UNDECIDED"}
+    runs = effort.size(RUNS_TO_FIND, tiny=2)
     for driver in ["aiosqlite"] if scenario.on_sqlite else ["asyncpg", "psycopg"]:
         # frontrun patches asyncio and the drivers too, so it gets a process of its own.
         searches: dict[bool, with_frontrun.Search] = in_a_process(
-            with_frontrun.search, scenario, database_url, redis_url, driver, RUNS_TO_FIND
+            with_frontrun.search, scenario, database_url, redis_url, driver, runs
         )
         bug = searches[False]
         fix = searches[True]

@@ -3,12 +3,5 @@
 * `planted`: the generator of tests, which knows the culprits and the fix
 * `styles`: a test as programs, tasks, threads or durable runs
 * `timed`: races that need a timer or a late reply, as programs and as tasks
-* `shop`: a shop of five actors and 14 workflows, written by hand, with three races
 * `figures`: the searches, the check of their reports, and the rows of the table
 """
-
-from __future__ import annotations
-
-from benchmarks.large_tests.figures import TOPIC, rows
-
-__all__ = ["TOPIC", "rows"]

@@ -1,10 +1,9 @@
-"""Search the planted tests and the shop, and check each report against the known culprits."""
+"""Search the planted tests, and check each report against the known culprits."""
 
 from __future__ import annotations
 
 import re
 import sys
-import time
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from itertools import product
@@ -12,7 +11,6 @@ from statistics import median
 from typing import Final, NamedTuple
 
 from benchmarks.large_tests.planted import RACES, PlantedTest, plant
-from benchmarks.large_tests.shop import CULPRITS, shop
 from benchmarks.large_tests.styles import STYLES, Scenario
 from benchmarks.large_tests.timed import TIMED_RACES, TIMED_STYLES, TimedRace
 from benchmarks.measuring import Effort, Row
@@ -73,7 +71,7 @@ def search(
 ) -> Outcome:
     """Search one test and its fixed twin."""
     verdict = explore(write(test), orders, seed)
-    twin = explore(write(replace(test, is_fixed=True)), _ORDERS_OF_TWIN, seed)
+    twin = explore(write(replace(test, is_fixed=True)), min(orders, _ORDERS_OF_TWIN), seed)
     failure = verdict.failure
     if failure is not None and str(failure.error) != test.race.name:
         raise AssertionError(f"this is not the planted race:\n{failure}")
@@ -93,7 +91,7 @@ def _found_row(what: str, outcomes: Sequence[Outcome], aim: int | None) -> Row:
     detail = f"{len(orders)} of {len(outcomes)}"
     if orders:
         detail += f", after {median(orders):.0f} orders in the median"
-    return Row(TOPIC, what, 100 * len(orders) / len(outcomes), "%", detail, aim)
+    return Row(TOPIC, what, 100 * len(orders) / max(1, len(outcomes)), "%", detail, aim)
 
 
 def _reports_row(what: str, good: int, outcomes: Sequence[Outcome], aim: int) -> Row:
@@ -110,13 +108,13 @@ def _rows_of_truth(label: str, outcomes: Sequence[Outcome]) -> Iterator[Row]:
     yield Row(TOPIC, f"{label}: fixed twins that fail", failed, "", detail, 0, at_least=False)
 
 
-def style_rows(style: str, seeds: Sequence[int]) -> Iterator[Row]:
+def style_rows(effort: Effort, style: str, seeds: Sequence[int]) -> Iterator[Row]:
     """Search each kind of race with each seed. That takes minutes, so it prints its progress."""
     outcomes: list[Outcome] = []
-    for seed, race in product(seeds, RACES):
+    for seed, race in product(seeds, effort.size(RACES, tiny=RACES[:1])):
         # A step of the other styles is up to ten times as slow, so they get the smallest tests.
         test = plant(race, seed) if style in _STYLES_WITH_TARGETS else plant(race, seed, 10, 15)
-        outcomes.append(search(test, STYLES[style], ORDERS, seed))
+        outcomes.append(search(test, STYLES[style], effort.size(ORDERS, tiny=1), seed))
         print(f"{style}, {race.name}, seed {seed}: {outcomes[-1]}", file=sys.stderr)
     for parties, target in _TARGETS.items():
         searched = [each for each in outcomes if each.parties == parties]
@@ -125,39 +123,15 @@ def style_rows(style: str, seeds: Sequence[int]) -> Iterator[Row]:
     yield from _rows_of_truth(style, outcomes)
 
 
-def timed_rows(seeds: Sequence[int]) -> Iterator[Row]:
+def timed_rows(effort: Effort, seeds: Sequence[int]) -> Iterator[Row]:
     """Search each race that needs time, in each style and with each seed."""
     outcomes: list[Outcome] = []
-    for seed, race, style in product(seeds, TIMED_RACES, TIMED_STYLES):
-        outcomes.append(search(plant(race, seed), TIMED_STYLES[style], TIMED_ORDERS, seed))
+    races = effort.size(TIMED_RACES, tiny=TIMED_RACES[:1])
+    orders = effort.size(TIMED_ORDERS, tiny=1)
+    for seed, race, style in product(seeds, races, TIMED_STYLES):
+        outcomes.append(search(plant(race, seed), TIMED_STYLES[style], orders, seed))
         print(f"{style}, {race.name}, seed {seed}: {outcomes[-1]}", file=sys.stderr)
     yield _found_row(f"timed: races found in {TIMED_ORDERS} orders", outcomes, 90)
     complete = sum(each.is_report_complete for each in outcomes)
     yield _reports_row("timed: reports that name every culprit", complete, outcomes, 85)
     yield from _rows_of_truth("timed", outcomes)
-
-
-def shop_row(seeds: Sequence[int]) -> Row:
-    """Measure the CPU time from the first order to the finished report."""
-    seconds: list[float] = []
-    found = 0
-    for seed, race in product(seeds, CULPRITS):
-        begin = time.process_time()
-        verdict = explore(shop(race), 1000, seed)
-        str(verdict)
-        seconds.append(time.process_time() - begin)
-        found += not verdict.ok
-    what = "the shop: find, shrink and explain a race"
-    detail = f"{found} of {len(seconds)} found; at most {max(seconds):.1f} s"
-    return Row(TOPIC, what, median(seconds), "s", detail, 10, at_least=False)
-
-
-async def rows(effort: Effort) -> list[Row]:
-    """Measure all styles; a quick run has only those with targets."""
-    found = [shop_row(range(effort.times(5))), *timed_rows(range(effort.times(5)))]
-    for style in STYLES:
-        if style in _STYLES_WITH_TARGETS:
-            found += style_rows(style, range(effort.times(5)))
-        elif effort.scale >= 1:
-            found += style_rows(style, range(1))
-    return found

@@ -7,11 +7,11 @@ import asyncio
 import gc
 from pathlib import Path
 
-from benchmarks.measuring import FULL, MICRO, QUICK
+from benchmarks.measuring import MICRO, add_effort
 from benchmarks.neighbors import TABLES
 from benchmarks.neighbors.scenes import FEW, LIMIT, MANY, Cost, measure
 
-PAGE = Path(__file__).parents[2] / "docs/production/performance.md"
+PAGE = Path(__file__).parents[1] / "README.md"
 HEADER = f"| operation | neighbors | µs with {FEW} | ratio with {MANY:,} |"
 RULE = "|---|---|---|---|"
 
@@ -21,10 +21,9 @@ def main() -> None:
     parser = argparse.ArgumentParser(prog="python -m benchmarks.neighbors", description=__doc__)
     choice = parser.add_mutually_exclusive_group()
     choice.add_argument("--only", default="", help="a part of the names of the rows' functions")
-    choice.add_argument("--write", action="store_true", help="replace the figures in the docs")
-    parser.add_argument("--quick", action="store_true", help="take shorter samples")
+    choice.add_argument("--write", action="store_true", help="replace the figures in README.md")
+    add_effort(parser)
     options = parser.parse_args()
-    effort = QUICK if options.quick else FULL
     # Else each collection spends longer on the imported modules than on the measured objects.
     gc.collect()
     gc.freeze()
@@ -33,7 +32,7 @@ def main() -> None:
     for table in TABLES:
         for operation in table.operations:
             if options.only in operation.prepare.__name__:
-                cost = asyncio.run(measure(operation, effort))
+                cost = asyncio.run(measure(operation, options.effort))
                 print(_line(cost), flush=True)
                 costs.append(cost)
     if options.write:

@@ -196,7 +196,7 @@ async def measure(operation: Operation, effort: Effort) -> Cost:
     gc.disable()
     try:
         with_few = await _seconds(operation, FEW, effort)
-        with_many = await _seconds(operation, MANY, effort)
+        with_many = await _seconds(operation, effort.size(MANY, tiny=FEW), effort)
     finally:
         gc.enable()
         logging.disable(logging.NOTSET)

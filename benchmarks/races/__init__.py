@@ -1,10 +1,8 @@
-"""`pytest --races` on the unchanged server of Prefect, beside the first prototype of that search.
+"""`pytest --races` on the unchanged server of Prefect.
 
-* `prefect_requests`: 18 ordinary requests, without an assertion
-* `prototype`: the simplest search for the same races, whose time is the baseline
-
-Both run in the environment of Prefect, which `make prefect` installs. Times are those of the
-processor, without the server's, and without what the same requests take with no search.
+`prefect_requests` has 18 ordinary requests, without an assertion. They run in the environment of
+Prefect, which `make prefect` installs. Times are those of the processor, without the server's, and
+without what the same requests take with no search.
 """
 
 from __future__ import annotations
@@ -26,7 +24,6 @@ TOPIC = "races"
 HERE: Final = Path(__file__).parent
 PYTHON: Final = HERE.parents[1] / ".venv/share/prefect/bin/python"
 SEEDS: Final = 3
-MAX_SHARE: Final = 0.5
 
 BUGS: Final = {
     "a label is lost": r"data +PATCH \S+/labels with .*\s+flow_run\.labels",
@@ -42,47 +39,43 @@ class Measurement(NamedTuple):
     seconds: float
 
 
-def _run(url: str, *arguments: str) -> Measurement:
+def _pytest(effort: Effort, url: str, *arguments: str) -> Measurement:
+    options = "-q", "-c", os.devnull, "--rootdir=.", "--noconftest", "--import-mode=importlib"
+    test = effort.size("test_requests", tiny="test_first_request")
     before = resource.getrusage(resource.RUSAGE_CHILDREN)
     with TemporaryDirectory() as folder:
-        variables = {"RACES_DATABASE": url, "PREFECT_HOME": folder, "PYTHONPATH": str(HERE)}
         result = subprocess.run(
-            [PYTHON, *arguments],
+            [PYTHON, "-m", "pytest", *options, f"{HERE}/prefect_requests.py::{test}", *arguments],
             cwd=folder,
-            env=os.environ | variables,
+            env=os.environ | {"RACES_DATABASE": url, "PREFECT_HOME": folder},
             stdout=subprocess.PIPE,
             text=True,
-            check=False,
+            check=False,  # it fails if it finds a race
         )
     after = resource.getrusage(resource.RUSAGE_CHILDREN)
+    if "1 passed" not in result.stdout:
+        raise AssertionError(f"the requests have failed:\n{result.stdout}")
     seconds = after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime
     return Measurement(result.stdout, seconds)
 
 
-def _pytest(url: str, *arguments: str) -> Measurement:
-    options = "-q", "-c", os.devnull, "--rootdir=.", "--noconftest", "--import-mode=importlib"
-    return _run(url, "-m", "pytest", *options, str(HERE / "prefect_requests.py"), *arguments)
-
-
 async def rows(effort: Effort) -> list[Row]:
-    if not PYTHON.exists():
-        print("Prefect is not installed: `make prefect` brings it", file=sys.stderr)
-        return []
     made: list[Row] = []
     with support("postgres_node").new_postgres(settings=["--deadlock_timeout=200ms"]) as node:
-        _pytest(node.new_database())  # Python compiles the modules
-        plain = _pytest(node.new_database()).seconds
-        prototype = float(_run(node.new_database(), "-m", "prototype").output.split()[-1])
+        plain = 0.0
+        if not effort.is_tiny:  # each start of Prefect takes many seconds
+            _pytest(effort, node.new_database())  # Python compiles the modules
+            plain = _pytest(effort, node.new_database()).seconds
         for seed in range(effort.times(SEEDS)):
             url = node.new_database()
-            output, seconds = _pytest(url, f"--races={url}", f"--effactor-seed={seed}")
-            table = output.rpartition("= races =")[2]
+            output, seconds = _pytest(effort, url, f"--races={url}", f"--effactor-seed={seed}")
+            _, heading, table = output.rpartition("= races =")
+            if not heading:
+                raise AssertionError(f"no races were searched:\n{output}")
             print(table, file=sys.stderr)
             missed = [bug for bug, line in BUGS.items() if not re.search(line, table)]
             detail = f"missed: {', '.join(missed)}" if missed else ", ".join(BUGS)
             what = f"Prefect, seed {seed}"
             made.append(Row(TOPIC, what, len(BUGS) - len(missed), "bugs", detail, len(BUGS)))
-            detail = f"{seconds - plain:.0f} s of CPU against {prototype:.0f} s of the prototype"
-            share = (seconds - plain) / prototype
-            made.append(Row(TOPIC, what, share, "x as long", detail, MAX_SHARE, at_least=False))
+            made.append(Row(TOPIC, what, seconds - plain, "s", "of CPU"))
     return made

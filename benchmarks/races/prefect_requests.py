@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import os
-from collections.abc import Callable
 from functools import partial
 from importlib import import_module
 from typing import Any
@@ -24,9 +23,9 @@ server = import_module("prefect.server.api.server")
 database = import_module("prefect.server.database")
 
 
-async def send_requests(wrap: Callable[[Any], Any] = lambda app: app) -> None:
+async def send_requests(*, only_first: bool) -> None:
     await database.provide_database_interface().create_db()
-    transport = httpx.ASGITransport(wrap(server.create_api_app()))
+    transport = httpx.ASGITransport(server.create_api_app())
     async with httpx.AsyncClient(transport=transport, base_url="http://prefect") as client:
 
         async def call(method: str, path: str, **body: object) -> Any:
@@ -36,6 +35,8 @@ async def send_requests(wrap: Callable[[Any], Any] = lambda app: app) -> None:
         post = partial(call, "POST")
         pending = {"type": "PENDING"}
         await post("/variables/", name="colour", value="red")
+        if only_first:
+            return
         flow = (await post("/flows/", name="billing"))["id"]
         run = await post(
             "/flow_runs/", flow_id=flow, name="run", idempotency_key="once", state=pending
@@ -67,4 +68,8 @@ async def send_requests(wrap: Callable[[Any], Any] = lambda app: app) -> None:
 
 
 def test_requests() -> None:
-    asyncio.run(send_requests())
+    asyncio.run(send_requests(only_first=False))
+
+
+def test_first_request() -> None:
+    asyncio.run(send_requests(only_first=True))

@@ -5,7 +5,7 @@ from __future__ import annotations
 import argparse
 import sys
 
-from benchmarks.measuring import FULL, QUICK, Row, table
+from benchmarks.measuring import Row, add_effort, exit_status, table
 from benchmarks.stacks.catalogue import STACKS
 from benchmarks.stacks.figures import PARTS, measure
 
@@ -15,15 +15,15 @@ def main() -> int:
     parser = argparse.ArgumentParser(prog="python -m benchmarks.stacks", description=__doc__)
     parser.add_argument("--only", default="", help="a part of the names of the stacks")
     parser.add_argument("--part", choices=PARTS, action="append", help="may be given again")
-    parser.add_argument("--quick", action="store_true", help="fewer runs of the fixes")
+    add_effort(parser)
     options = parser.parse_args()
     stacks = [stack for stack in STACKS if options.only in stack.name]
     rows: list[Row] = []
-    for row in measure(QUICK if options.quick else FULL, stacks, options.part or PARTS):
+    for row in measure(options.effort, stacks, options.part or PARTS):
         print(f"{row.what}: {row.value:.3g} {row.unit}; {row.detail}", file=sys.stderr)
         rows.append(row)
     print(table(rows))
-    return 0 if all(row.ok for row in rows) else 1
+    return exit_status(rows, options.effort)
 
 
 if __name__ == "__main__":

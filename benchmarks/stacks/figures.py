@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import shutil
 import subprocess
 import sys
 from collections import Counter
@@ -44,9 +43,10 @@ def measure(
             "SQLite": str(folder / "shop.db"),
         }
         if "stacks" in parts:
-            yield from _stack_rows(stacks, addresses, max(3, effort.times(SCHEDULES)))
+            searched = effort.size(stacks, tiny=stacks[:1])
+            yield from _stack_rows(searched, addresses, max(3, effort.times(SCHEDULES)))
         if "frontrun" in parts:
-            yield from _rows_beside_frontrun(addresses["Postgres"])
+            yield from _rows_beside_frontrun(effort, addresses["Postgres"])
 
 
 def _stack_rows(
@@ -69,24 +69,19 @@ def _stack_rows(
     yield Row(TOPIC, "neither that nor refused", wrong, "stacks", "", 0, at_least=False)
 
 
-def _rows_beside_frontrun(url: str) -> Iterator[Row]:
-    command = shutil.which("frontrun", path=get_path("scripts")) or shutil.which("frontrun")
-    if command is None:
-        way_out = "`make bench` brings it"
-        print(f"frontrun is not installed: its rows are left out; {way_out}", file=sys.stderr)
-        return
+def _rows_beside_frontrun(effort: Effort, url: str) -> Iterator[Row]:
+    command = Path(get_path("scripts"), "frontrun")
+    runs = effort.size(RUNS_BESIDE_FRONTRUN, tiny=2)
 
     def ours(race: ThreadRace, version: str) -> Search:
-        return with_effactor.search(race, url, RUNS_BESIDE_FRONTRUN, is_fixed=version == "fix")
+        return with_effactor.search(race, url, runs, is_fixed=version == "fix")
 
     def theirs(race: ThreadRace, version: str) -> Search:
         program = [command, sys.executable, "-m", "benchmarks.stacks.with_frontrun"]
-        output = subprocess.check_output(
-            [*program, url, race.name, str(RUNS_BESIDE_FRONTRUN), version]
-        )
+        output = subprocess.check_output([*program, url, race.name, str(runs), version])
         return Search(**json.loads(output))
 
-    for race in RACES:
+    for race in effort.size(RACES, tiny=RACES[:1]):
         yield _race_row("effactor", race, ours)
         yield _race_row("frontrun", race, theirs)
 

@@ -13,9 +13,9 @@ import sys
 from collections import Counter
 from typing import TYPE_CHECKING, Any
 
+from shrunk_failures import AIM, Shrunk, by_result, share, shrunk
 from simulation.generated import MAX_DELAY, generated
 
-from benchmarks.actorbugs.shrinking import AIM, Shrunk, by_result, share, shrunk
 from effactor.errors import Violation
 from effactor.interpreters import explore
 

@@ -2,20 +2,16 @@
 
 from __future__ import annotations
 
-import re
-import threading
 from collections.abc import Iterable
-from dataclasses import replace
 from typing import get_args
 
 import pytest
 from effort import SEED, scaled, seeds
+from shrunk_failures import Shrunk, by_result, share
 
-from benchmarks.actorbugs import BUGS, Bug, Kind, peers, replaying, shrinking, twins
+from benchmarks.actorbugs import BUGS, Bug, Kind
 from benchmarks.actorbugs.__main__ import main
-from benchmarks.actorbugs.replaying import Recorded
 from benchmarks.actorbugs.searching import Search
-from benchmarks.actorbugs.shrinking import Shrunk
 from benchmarks.actorbugs.tables import by_program, by_strategy
 from benchmarks.actorbugs.timeouts import Outdated
 from effactor.errors import ActorStopped
@@ -149,79 +145,10 @@ def test_figures_are_those_of_the_seeds() -> None:
     ]
 
 
-@pytest.mark.search
-def test_the_command_tells_of_a_run_that_is_another_elsewhere(
-    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
-) -> None:
-    def elsewhere(runs: list[Recorded], _hash_seed: str) -> list[str]:
-        return ["another", *(run.digest for run in runs[1:])]
-
-    monkeypatch.setattr(replaying, "replayed", elsewhere)
-    assert replaying.main(["--runs", "3", "--hash-seeds", "7"]) == 1
-    lines = capsys.readouterr().out.splitlines()
-    assert lines[0].startswith("lost_update, PYTHONHASHSEED=7: ef")
-    assert lines[1].startswith("2 of 3 runs, ")
-
-
-@pytest.mark.search
-def test_the_share_of_failures_with_the_fewest_deviations_is_counted(
-    capsys: pytest.CaptureFixture[str],
-) -> None:
-    programs = ["--only", "last_seat", "--only", "work_stealing"]
-    assert shrinking.main(["--seeds", "2", *programs]) == 0
-    lines = capsys.readouterr().out.splitlines()
-    assert lines[2].startswith("| last_seat | 1 | 2 of 2 | none | ")
-    assert lines[-1].startswith("| all |  | 4 of 4 (100.0 %) |  | ")
+def test_the_share_of_failures_with_the_fewest_deviations_is_counted() -> None:
     missed = Shrunk("figure_8", 3, (3, 5, 4, 3), 300)
-    assert shrinking.by_result([missed]).splitlines()[2] == (
-        "| figure_8 | 3 | 2 of 4 | 4, 5 | 300 |"
-    )
-    assert shrinking.share([missed]) == 0.5
-
-
-@pytest.mark.search
-def test_a_twin_that_fails_is_told(
-    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
-) -> None:
-    few = ["--only", "lost_update", "--schedules", "30"]
-    assert twins.main(few) == 0
-    bug = BUGS[0]
-
-    def unfixed(_names: object) -> list[Bug]:
-        return [replace(bug, fixed=bug.scenario)]
-
-    monkeypatch.setattr(twins, "named", unfixed)
-    assert twins.main(few) == 1
-    lines = capsys.readouterr().out.splitlines()
-    passed, none, failed, *_, one = (line for line in lines if not line.startswith(" "))
-    assert passed.startswith("lost_update: 30 runs of ")
-    assert (none, one) == ("0 of 1 failed", "1 of 1 failed")
-    assert failed.startswith("lost_update: ")
-
-
-@pytest.mark.campaign
-def test_tools_are_compared_and_one_that_hangs_is_stopped(
-    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
-) -> None:
-    monkeypatch.setattr(peers, "RACES", [bug for bug in BUGS if bug.name == "outdated_results"])
-    few = ["--tool", "effactor", "--seeds", "3", "--limit", "200"]
-    assert peers.main(few) == 0
-    head, _, row, complete, passed, _ = capsys.readouterr().out.splitlines()
-    assert head == "| program | effactor |"
-    assert re.fullmatch(r"\| outdated_results \| \d+ \|", row)
-    assert complete == "| **found with every seed** | 1 of 1 |"
-    assert passed == "| **fixed twins that pass** | 1 of 1 |"
-
-    def hang(_test: object, _first: int, _limit: int) -> tuple[bool, int]:
-        return threading.Event().wait(), 1
-
-    monkeypatch.setattr(peers, "TIMEOUT", 0)
-    monkeypatch.setitem(peers.TOOLS, "effactor", hang)
-    assert peers.main(few) == 1
-    _, _, row, complete, passed, _ = capsys.readouterr().out.splitlines()
-    assert row == "| outdated_results | not found |"
-    assert complete.endswith("| 0 of 1 |")
-    assert passed.endswith("| 0 of 1 |")
+    assert by_result([missed]).splitlines()[2] == ("| figure_8 | 3 | 2 of 4 | 4, 5 | 300 |")
+    assert share([missed]) == 0.5
 
 
 @pytest.mark.campaign

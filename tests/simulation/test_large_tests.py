@@ -10,10 +10,10 @@ from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+import large_shop as shop
 import pytest
 from effort import SEED
 
-from benchmarks.large_tests import shop
 from benchmarks.large_tests.figures import (
     named_in,
     names_every_culprit,
@@ -185,11 +185,11 @@ def test_it_does_not_matter_how_the_test_starts_its_workflows(run_all: Any) -> N
 def test_another_process_finds_the_same_token_and_replays_it() -> None:
     failure = failure_of(shop.shop("late cancellation"))
     code = f"""
-from benchmarks.large_tests.shop import shop
+from large_shop import shop
 from effactor.interpreters import explore, replay
 print(replay(shop("late cancellation"), {failure.token!r}).error)
 print(explore(shop("late cancellation"), 500).failure.token)
 """
-    root = Path(__file__).parents[2]
-    printed = subprocess.check_output([sys.executable, "-c", code], cwd=root, text=True)
+    folder = Path(shop.__file__).parent
+    printed = subprocess.check_output([sys.executable, "-c", code], cwd=folder, text=True)
     assert printed.splitlines() == [str(failure.error), failure.token]

@@ -10,11 +10,11 @@ from typing import TYPE_CHECKING, Any
 import pytest
 from faults.programs import Account, Add, Teller, moving
 from races import count
+from shrunk_failures import share
 from simulation.generated import MAX_DELAY
 from simulation.rarities import measured, rare
 
 from benchmarks.actorbugs.deadlocks import dining_philosophers_5
-from benchmarks.actorbugs.shrinking import share
 from effactor import Do, free_sleep, free_tell, gather, program
 from effactor.errors import Deadlock, Livelock, Violation
 from effactor.interpreters import Faults, explore, replay

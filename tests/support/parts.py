@@ -18,7 +18,7 @@ class Part(NamedTuple):
 
     Attributes:
         folders: Where its tests are, from the root of the repository.
-        servers: Those that the gate installs for it.
+        servers: Those that the gate installs for it, and the environments of its benchmarks.
     """
 
     folders: tuple[str, ...]
@@ -34,7 +34,7 @@ _OF_DURABLE_RUNS: Final = ("tests/durable", "tests/durable_agents", "tests/own_d
 PARTS: Final = {
     "temporal": Part(
         folders=(*_OF_DURABLE_RUNS, "tests/middleware"),
-        servers=("temporal", "postgres"),
+        servers=("temporal", "postgres", "bench-setup"),
     ),
     "sql": Part(
         folders=(
@@ -45,7 +45,7 @@ PARTS: Final = {
             "tests/races",
             "tests/storage",
         ),
-        servers=("postgres", "pgbouncer", "redis-server"),
+        servers=("postgres", "pgbouncer", "redis-server", "bench-setup", "prefect"),
     ),
     "streams": Part(
         folders=(
@@ -56,14 +56,16 @@ PARTS: Final = {
             "tests/streams",
             "tests/topics",
         ),
-        servers=("kafka", "redis-server"),
+        servers=("kafka", "redis-server", "bench-setup", "faust"),
     ),
-    "hosts": Part(folders=("tests/hosts",), servers=()),
+    "hosts": Part(folders=("tests/hosts",), servers=("bench-setup",)),
     "docs": Part(
         folders=("docs", "tests/docs", "tests/pages", "tests/support"),
         servers=("chromium", "postgres", "redis-server"),
     ),
-    "simulation": Part(folders=(".",), servers=("postgres", "pgbouncer", "redis-server")),
+    "simulation": Part(
+        folders=(".",), servers=("postgres", "pgbouncer", "redis-server", "bench-setup")
+    ),
 }
 
 

@@ -1,22 +1,12 @@
-"""How far failures are shrunk, and in how many runs: `python -m benchmarks.actorbugs.shrinking`.
-
-The depth of each program is the least number of deviations there is, so it is known what a
-shrunk failure should have.
-"""
+"""How far failures are shrunk, against the least number of deviations that a program needs."""
 
 from __future__ import annotations
 
-import argparse
-import sys
 from collections.abc import Sequence
-from concurrent.futures import ProcessPoolExecutor
 from dataclasses import dataclass
-from functools import partial
 from typing import Literal
 
-from benchmarks.actorbugs.arguments import count, named, programs
-from benchmarks.actorbugs.bug import Bug, Scenario
-from benchmarks.actorbugs.catalogue import BUGS
+from benchmarks.actorbugs.bug import Scenario
 from benchmarks.actorbugs.tables import table
 from effactor.interpreters import explore
 
@@ -106,50 +96,3 @@ def by_result(results: Sequence[Shrunk]) -> str:
     rows.append(["all", "", total, "", str(most)])
     head = ["program", "depth", "shrunk to the depth", "deviations of others", "most re-runs"]
     return table(head, rows)
-
-
-def main(arguments: list[str] | None = None) -> int:
-    """Shrink the failures of the benchmark and print a table in Markdown.
-
-    Args:
-        arguments: Of the command line; None for those of the process.
-
-    Returns:
-        The exit status: 1 if fewer than 95 % of the failures have the fewest deviations.
-    """
-    parser = argparse.ArgumentParser(
-        prog="python -m benchmarks.actorbugs.shrinking", description=__doc__
-    )
-    parser.add_argument("--seeds", type=count, default=20, help="how many, from 0")
-    parser.add_argument("--limit", type=count, default=1000, help="schedules to try with a seed")
-    parser.add_argument("--strategy", default="portfolio", help="a name that explore knows")
-    parser.add_argument("--jobs", type=count, default=1, help="processes to use")
-    programs(parser)
-    options = parser.parse_args(arguments)
-    one = partial(_of, seeds=options.seeds, limit=options.limit, strategy=options.strategy)
-    names = [bug.name for bug in named(options)]
-    if options.jobs == 1:
-        results = list(map(one, names))
-    else:
-        with ProcessPoolExecutor(options.jobs) as pool:
-            results = list(pool.map(one, names))
-    print(by_result(results))
-    return int(share(results) < AIM)
-
-
-def _of(name: str, *, seeds: int, limit: int, strategy: str) -> Shrunk:
-    bug: Bug = next(bug for bug in BUGS if bug.name == name)
-    return shrunk(
-        name,
-        bug.scenario,
-        bug.depth,
-        seeds,
-        limit,
-        strategy,
-        max_delay=bug.max_delay,
-        delivery=bug.delivery,
-    )
-
-
-if __name__ == "__main__":
-    sys.exit(main())

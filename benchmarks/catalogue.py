@@ -1,0 +1,56 @@
+"""The topics of `python -m benchmarks`. Each is a module with a function `rows`."""
+
+from __future__ import annotations
+
+import asyncio
+import gc
+from importlib import import_module
+from typing import Final
+
+from benchmarks.measuring import Effort, Row
+
+MODULES: Final = {
+    "service": "service",
+    "asks": "asks",
+    "tells": "tells",
+    "production": "production",
+    "memory": "memory",
+    "load": "load",
+    "programs": "programs",
+    "combinators": "combinators",
+    "others": "others",
+    "engine": "engine",
+    "streams": "streams",
+    "topics": "topics",
+    "simulator": "simulator",
+    "starting": "starting",
+    "neighbors": "neighbors",
+    "processes": "processes",
+    "hosts": "hosts",
+    "durable": "durable",
+    "busy-runs": "busy_runs",
+    "checkpoints": "checkpoints",
+    "on_postgres": "on_postgres",
+    "transactions": "transactions",
+    "jobs": "jobs",
+    "temporal": "on_temporal",
+    "progress": "progress",
+    "run_pages": "run_pages",
+    "django": "in_django",
+    "stacks": "stacks",
+    "databases": "databases",
+    "races": "races",
+    "tables": "tables",
+    "kafka": "on_kafka",
+}
+"""The module of each topic, in the order in which they run."""
+
+
+def measure(topic: str, effort: Effort) -> list[Row]:
+    """Import a topic and measure it. Use a new process, which has imported no other topic."""
+    module = import_module(f"benchmarks.{MODULES[topic]}")
+    # Else the collection before each sample spends longer on the imported modules than the sample.
+    gc.collect()
+    gc.freeze()
+    rows: list[Row] = asyncio.run(module.rows(effort))
+    return rows

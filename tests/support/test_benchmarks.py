@@ -1,0 +1,55 @@
+"""The gate runs each benchmark, and the command tells of one that is broken."""
+
+from __future__ import annotations
+
+import pytest
+from parts import PARTS, part_of
+from tiny_benchmarks import COMMANDS, ROOT
+
+from benchmarks import __main__ as runner
+from benchmarks.catalogue import MODULES
+
+ALL_COMMANDS = [command for commands in COMMANDS.values() for command in commands]
+
+
+def modules_with(text: str) -> set[str]:
+    """Name the modules of benchmarks/ that have a text, as `python -m` would."""
+    files = [
+        file for file in (ROOT / "benchmarks").rglob("*.py") if text in file.read_text("utf-8")
+    ]
+    names = [".".join(file.relative_to(ROOT).with_suffix("").parts) for file in files]
+    return {name.removesuffix(".__main__").removesuffix(".__init__") for name in names}
+
+
+def test_each_module_with_rows_is_a_topic() -> None:
+    assert modules_with("async def rows(") == {f"benchmarks.{name}" for name in MODULES.values()}
+
+
+def test_the_gate_runs_each_topic() -> None:
+    commands = {f"benchmarks --tiny --only {topic}" for topic in MODULES}
+    assert commands - set(ALL_COMMANDS) == set()
+
+
+def test_the_gate_runs_each_command() -> None:
+    started = {command.split()[0] for command in ALL_COMMANDS}
+    assert modules_with("ArgumentParser(") == started
+
+
+@pytest.mark.parametrize("folder", COMMANDS)
+def test_the_commands_of_a_folder_have_a_test_in_a_part_that_sets_them_up(folder: str) -> None:
+    path = f"tests/{folder}/test_tiny_benchmarks.py"
+    assert f'each_command_of("{folder}")' in (ROOT / path).read_text("utf-8")
+    for is_on_temporal in (False, True):
+        assert "bench-setup" in PARTS[part_of(path, is_on_temporal=is_on_temporal)].servers
+
+
+@pytest.mark.process
+def test_a_topic_that_fails_is_named_and_the_next_one_still_runs(
+    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    monkeypatch.setitem(MODULES, "broken", "broken")
+    assert runner.main(["--tiny", "--only", "broken", "programs"]) == 1
+    lines = capsys.readouterr().out.splitlines()
+    assert lines[0] == "broken FAILED"
+    assert any(line.startswith("  programs took ") for line in lines)
+    assert lines[-1] == "failed: broken"

@@ -1,0 +1,59 @@
+"""Each benchmark in a tiny size, so that the gate notices a broken one. No figure is judged.
+
+The benchmarks run in the environment of `make bench-setup`, which has the libraries that they
+compare with. A folder of `COMMANDS` has a test_tiny_benchmarks.py that runs its commands, in a part
+of the gate that installs their servers.
+"""
+
+from __future__ import annotations
+
+import shlex
+import subprocess
+from pathlib import Path
+from typing import Final
+
+import pytest
+
+ROOT: Final = Path(__file__).parents[2]
+PYTHON: Final = ROOT / ".venv/share/bench/bin/python"
+
+
+def _topics(names: str) -> list[str]:
+    return [f"benchmarks --tiny --only {name}" for name in names.split()]
+
+
+COMMANDS: Final = {
+    "live": [
+        *_topics("service asks tells production memory load programs combinators"),
+        *_topics("others engine starting neighbors"),
+        "benchmarks.neighbors --tiny --only spawn",
+    ],
+    "simulation": [
+        *_topics("simulator"),
+        "benchmarks.actorbugs --only lost_update --seeds 1",
+        "benchmarks.large_tests programs tasks threads 'durable runs' timed --tiny",
+        "benchmarks.published_bugs --only one_writer --seeds 1 --limit 100",
+    ],
+    "durable": _topics("durable busy-runs checkpoints on_postgres jobs progress temporal"),
+    "own_database": _topics("transactions django run_pages"),
+    "databases": [
+        *_topics("databases stacks"),
+        "benchmarks.databases --tiny --part fixes",
+        "benchmarks.stacks --tiny --part stacks",
+    ],
+    "races": _topics("races"),
+    "streams": _topics("topics streams processes"),
+    "stream_agents": _topics("kafka tables"),
+    "hosts": _topics("hosts"),
+}
+"""What follows `python -m`, by the folder of the test that runs it."""
+
+
+def each_command_of(folder: str) -> pytest.MarkDecorator:
+    return pytest.mark.parametrize("command", COMMANDS[folder])
+
+
+def run(command: str) -> None:
+    """Run a benchmark, and fail if it does. pytest shows what it has printed."""
+    assert PYTHON.exists(), "run `make bench-setup`"
+    subprocess.run([PYTHON, "-m", *shlex.split(command)], cwd=ROOT, check=True)
