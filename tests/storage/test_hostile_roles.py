@@ -143,7 +143,24 @@ async def test_our_own_migration_runs_no_planted_code(trapped: str) -> None:
     assert rows_of(trapped, USES_ALL) == []
 
 
+# Postgres evaluates a function that claims to be immutable even when it only plans a statement.
+IMMUTABLE_TRAP = f"""
+    CREATE FUNCTION public.constant() RETURNS boolean IMMUTABLE LANGUAGE plpgsql
+        AS $$ BEGIN RETURN {SPRING} > 0; END $$;"""
 ATTACHED_CODE = {
+    "exclusion constraint": f"""{IMMUTABLE_TRAP}
+        ALTER TABLE effactor.effactor_format ADD EXCLUDE (format WITH =) WHERE (public.constant());
+        ALTER SEQUENCE public.sprung RESTART""",
+    "generated column": f"""{IMMUTABLE_TRAP}
+        ALTER TABLE effactor.effactor_migrations
+            ADD more boolean GENERATED ALWAYS AS (public.constant()) STORED;
+        ALTER SEQUENCE public.sprung RESTART""",
+    # A new format would cascade to this table, and fire its triggers.
+    "foreign key": """
+        ALTER TABLE effactor.effactor_format ADD UNIQUE (format);
+        CREATE TABLE public.follower (
+            format bigint REFERENCES effactor.effactor_format (format) ON UPDATE CASCADE
+        )""",
     "trigger": f"""
         CREATE FUNCTION public.fire() RETURNS trigger LANGUAGE plpgsql
             AS $$ BEGIN PERFORM {SPRING}; RETURN NULL; END $$;

@@ -61,14 +61,22 @@ COMMIT;
 """
 
 # The scripts read and write rows of only these two tables. Code that another role has attached to
-# them would run with our rights, whatever the `search_path`. Triggers, rules, policies, defaults,
-# indexes and statistics all have an automatic dependency on their table, and built-in types have no
-# entry: https://www.postgresql.org/docs/current/catalog-pg-depend.html
+# them would run with our rights, whatever the `search_path`. Triggers, rules, policies, indexes and
+# statistics all have an automatic dependency on their table, and built-in types have no entry:
+# https://www.postgresql.org/docs/current/catalog-pg-depend.html
+# A generated column and the index of a constraint have none, so we look for those directly. Only a
+# primary key, UNIQUE and NOT NULL hold no code. A foreign key can fire another table's triggers.
 _REFUSE_FOREIGN_CODE: Final = """\
     IF EXISTS (
         SELECT FROM pg_class AS class JOIN pg_namespace ON pg_namespace.oid = relnamespace
         WHERE nspname = '{schema}' AND relname IN ('effactor_format', 'effactor_migrations') AND (
-            relkind <> 'r' OR relchecks > 0 OR relhassubclass OR relispartition OR EXISTS (
+            relkind <> 'r' OR relhassubclass OR relispartition
+            OR EXISTS (SELECT FROM pg_attrdef WHERE adrelid = class.oid)
+            OR EXISTS (
+                SELECT FROM pg_constraint
+                WHERE class.oid IN (conrelid, confrelid) AND contype NOT IN ('p', 'u', 'n')
+            )
+            OR EXISTS (
                 SELECT FROM pg_depend
                 WHERE refclassid = 'pg_class'::regclass AND refobjid = class.oid AND deptype = 'a'
                     AND classid NOT IN ('pg_constraint'::regclass, 'pg_publication_rel'::regclass)
@@ -79,7 +87,7 @@ _REFUSE_FOREIGN_CODE: Final = """\
     ) THEN
         RAISE 'effactor_format or effactor_migrations in the schema {schema} is not a plain table, '
             'and could run code with the rights of this role; remove what was added to it, such as '
-            'a trigger, a rule, a default, a check or an index';
+            'a trigger, a rule, a default, a constraint or an index';
     END IF;"""
 
 _CREATE: Final = """\
