@@ -168,6 +168,7 @@ def printable(text: str) -> str:
 
 _MAX_ITEMS: Final = 20  # how many items of a container we show
 _MAX_NESTED_ERRORS: Final = 10  # how deep we look for exceptions in the `args` of exceptions
+_SEARCHED_FOR_PARTIALS: Final = 10_000  # how many characters of an exception's argument we search
 _MAX_LEVELS: Final = 4  # how many levels of nested containers we show
 _MAX_REDACTED_LENGTH: Final = (
     1_000_000  # how many characters of a value we format before we redact and shorten it
@@ -222,27 +223,41 @@ def error_message(error: BaseException, width: int = 400) -> str:
 def _prints_hidden_field(error: object) -> bool:
     """Return whether `str(error)` would show a field that its class hides from its repr.
 
-    The default `BaseException.__str__` prints every argument, even a field with `repr=False`.
+    The `__str__` of a builtin exception prints its arguments, even a field with `repr=False`.
     """
     cls = class_of(error)
-    if cls.__str__ is not BaseException.__str__:
+    if not issubclass(cls, BaseException) or not isinstance(cls.__str__, WrapperDescriptorType):
         return False
     return any(field.is_hidden for field in declared_fields(cls) or ())
 
 
 def prints_hidden_argument(error: BaseException, depth: int = _MAX_NESTED_ERRORS) -> bool:
-    """Return whether `str(error)` would show a hidden field of an exception in its `args`."""
+    """Return whether `str(error)` would show a secret of a value in its `args`.
+
+    Such a secret is a hidden field of an exception, or an argument of a `partial`.
+    """
     # A subclass may have a field named `args` that holds any value.
     if depth == 0 or class_of(error.args) is not tuple:
         return False
     for argument in error.args:
-        if not issubclass(class_of(argument), BaseException):
-            continue
-        if _prints_hidden_field(argument) or prints_hidden_argument(argument, depth - 1):
+        if issubclass(class_of(argument), BaseException):
+            is_hiding = _prints_hidden_field(argument) or prints_hidden_argument(
+                argument, depth - 1
+            )
+        else:
+            is_hiding = _has_partial(argument)
+        if is_hiding:
             secret = _write_safely(str, argument)
             if secret and secret in _write_safely(str, error):
                 return True
     return False
+
+
+def _has_partial(value: object) -> bool:
+    """Return whether the repr of *value* has a `partial` near its start, at any depth."""
+    if issubclass(class_of(value), str | bytes):
+        return False
+    return "functools.partial(" in _write(value, _SEARCHED_FOR_PARTIALS, level=0)
 
 
 def _message_of(error: object, width: int) -> str:
@@ -428,7 +443,12 @@ def _error(value: BaseException, room: int, level: int) -> str:
 
 def _method(value: MethodType | BuiltinMethodType, room: int, level: int) -> str:
     name = _shared_name(value.__self__)
-    return _other(value, room, level) if name is None else f"<{name}>.{value.__name__}"
+    if name is not None:
+        return f"<{name}>.{value.__name__}"
+    if isinstance(value, MethodType):
+        # Python's repr has that of the object, which holds the settings of an actor that it makes.
+        return f"<bound method {value.__qualname__}>"
+    return _other(value, room, level)
 
 
 def _partial(value: partial[object], room: int, level: int) -> str:

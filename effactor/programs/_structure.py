@@ -435,10 +435,13 @@ def function_name(function: object) -> str:
 
 
 def factory_name(factory: object) -> str:
-    """Return the name of the class or function that creates an actor, even behind a `partial`."""
+    """Return the name of the class or function that creates an actor, even behind a `partial`.
+
+    A callable object is named by its class, because its fields may be secrets for the actor.
+    """
     while isinstance(factory, functools.partial):
         factory = factory.func
-    return function_name(factory)
+    return function_name(factory if hasattr(factory, "__qualname__") else type(factory))
 
 
 def defined_at(function: object) -> str:

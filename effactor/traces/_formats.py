@@ -14,6 +14,7 @@ from __future__ import annotations
 import json
 import math
 from collections import defaultdict, deque
+from dataclasses import replace
 from datetime import date, datetime, time
 from decimal import Decimal
 from enum import Enum
@@ -29,7 +30,8 @@ from effactor._internal.declared import content_of
 from effactor._internal.fields import fields, shown_fields
 from effactor._internal.quoting import class_of, one_line
 from effactor.programs._names import format_value
-from effactor.traces._record import describe_record, factory_name
+from effactor.programs._structure import factory_name
+from effactor.traces._record import describe_record
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
@@ -61,6 +63,8 @@ def to_json(trace: Trace) -> str:
 
 def _fields_of_record(record: TraceRecord) -> dict[str, object]:
     path = (id(record),)
+    if record.kind == "spawn":  # the fields of a factory may be the secrets of its actor
+        record = replace(record, subject=factory_name(record.subject))
     return {name: jsonable(content, path) for name, content in fields(record) or ()}
 
 

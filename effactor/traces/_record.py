@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, field
-from functools import partial
 from typing import Any, Final, Literal, NamedTuple
 
 from typing_extensions import override
@@ -12,6 +11,7 @@ from effactor._internal.quoting import class_of, quoted
 from effactor.programs._exits import Died, Exit, FailedWith, Interrupted, Succeeded
 from effactor.programs._names import format_value
 from effactor.programs._operation import Operation
+from effactor.programs._structure import factory_name
 
 Kind = Literal[
     "begin",
@@ -97,10 +97,11 @@ class TraceRecord:
 
     @override
     def __repr__(self) -> str:
-        # The subject may be a `partial`, whose own repr would show the secrets of an actor.
+        # The repr of a factory, such as a `partial`, would show the secrets of its actor.
+        subject = factory_name(self.subject) if self.kind == "spawn" else quoted(self.subject)
         return (
             f"TraceRecord(step={self.step}, kind={self.kind!r}, source={self.source!r}, "
-            f"target={self.target!r}, subject={quoted(self.subject)}, time={self.time!r}, "
+            f"target={self.target!r}, subject={subject}, time={self.time!r}, "
             f"within={self.within!r})"
         )
 
@@ -149,13 +150,6 @@ def describe_record(record: TraceRecord) -> str:
                 # it.
                 return format_value(subject)
             return kind if subject is None else f"{kind} {format_value(subject)}"
-
-
-def factory_name(factory: object) -> str:
-    """Return the name of the class or function that creates an actor."""
-    while isinstance(factory, partial):
-        factory = factory.func
-    return format_value(factory)
 
 
 def seconds(value: object) -> str:

@@ -31,6 +31,7 @@ SECRETS = "storage/test_values_secrets.py"
 SEEDS = "durable/test_secret_seeds.py"
 STORAGE = "durable/test_storage_of_runs.py"
 TEMPORAL = "durable/test_security_on_temporal.py"
+STRANGER = f"{SEEDS}::test_whoever_knows_an_id_reads_the_name_of_an_approval_and_sends_it"
 
 PROMISES: dict[str, list[str]] = {
     "The names in the reference are public": [
@@ -91,6 +92,13 @@ PROMISES: dict[str, list[str]] = {
         "topics/test_plain_json.py::test_forged_data_is_a_value_of_a_declared_type_or_undecodable",
         f"{REDIS}::test_an_undeclared_error_arrives_as_its_built_in_base_and_stash_is_refused",
     ],
+    "effactor checks no caller": [STRANGER],
+    "any run whose id your code gives it": [STRANGER],
+    "A UUID is displayed like any other value": [STRANGER],
+    "If it is the name of a signal": [STRANGER],
+    "displayed as it was sent": [
+        f"{MARKED}::test_only_a_signal_that_is_sent_as_plain_json_is_displayed_as_it_was_sent",
+    ],
     "never displays these fields": [
         f"{SECRETS}::test_a_hidden_field_is_stored_but_in_no_text",
         f"{STORAGE}::test_a_hidden_field_is_in_no_text_of_a_run",
@@ -100,6 +108,7 @@ PROMISES: dict[str, list[str]] = {
     ],
     "nor the arguments of a `partial`": [
         f"{MARKED}::test_the_arguments_of_a_partial_that_makes_an_actor_are_not_shown",
+        f"{MARKED}::test_no_view_of_durable_runs_shows_a_secret",
         f"{MARKED}::test_no_drawing_of_a_flow_shows_the_deps_of_an_agent",
     ],
     "convert the JSON to that type before you send it": [
@@ -135,7 +144,10 @@ PROMISES: dict[str, list[str]] = {
         "cli/test_runs.py::test_no_command_creates_tables_or_shows_the_password",
         f"{COMMAND}::test_a_database_that_is_away_is_named_without_its_password",
     ],
-    "forge outcomes and permits": [f"{TEMPORAL}::test_an_outcome_can_be_forged"],
+    "forge outcomes and permits": [
+        f"{TEMPORAL}::test_an_outcome_can_be_forged",
+        f"{TEMPORAL}::test_a_permit_can_be_forged",
+    ],
     "names something that your programs use": [
         f"{TEMPORAL}::test_a_forged_step_can_call_what_the_programs_use",
     ],
@@ -178,7 +190,10 @@ PROMISES: dict[str, list[str]] = {
     "gets it from the operating system": [
         f"{SEEDS}::test_a_live_uuid_does_not_follow_from_the_state_of_the_random_numbers",
     ],
-    "a secret of 128 bits": [f"{SEEDS}::test_nothing_shows_a_part_of_the_secret_of_a_run"],
+    "a secret of 128 bits": [
+        f"{SEEDS}::test_nothing_shows_a_part_of_the_secret_of_a_run",
+        f"{SEEDS}::test_an_unreadable_start_does_not_show_the_secret_of_its_run",
+    ],
     "also holds for children, rounds": [
         f"{SEEDS}::test_runs_with_equal_ids_and_keys_draw_other_values",
         f"{SEEDS}::test_on_temporal_runs_with_equal_ids_and_keys_draw_other_values",
@@ -223,16 +238,12 @@ WITHOUT_PROMISE = (
     "So can each process that has the URL",
     "Browsers send that cookie to all ports",
     "`redact` does not change ids",
-    "displayed as it was sent",
+    "pydantic's errors repeat their input",
     "stores a string or another builtin value itself",
-    "effactor checks no caller",
-    "any run whose id your code gives it",
     "idempotency keys are public",
     "stored with the run's arguments",
     "can compute the run's UUIDs",
     "anybody who can read the database",
-    "A UUID is displayed like any other value",
-    "If it is the name of a signal",
     "`free_random` is no source of secrets",
     "could still add such code",
     "use the `search_path` of their connection",

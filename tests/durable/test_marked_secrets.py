@@ -409,11 +409,24 @@ def make_till(key: str) -> Till:
     return Till(key)
 
 
+@dataclass
+class TillMaker:
+    key: str
+
+    def __call__(self) -> Till:
+        return Till(self.key)
+
+    def make(self) -> Till:
+        return Till(self.key)
+
+
 FORECAST: Any = agent(partial(Forecaster, deps=Deps(MARK)))
 MADE_BY_PARTIALS: dict[str, Callable[[], Program[Any, Any, Any]]] = {
     "agent": partial(FORECAST.to_program, "Oslo"),
     "class": lambda: free_ask(partial(Till, MARK), Crash(1)),
     "function": lambda: free_ask(partial(make_till, key=MARK), Crash(1)),
+    "callable object": lambda: free_ask(TillMaker(MARK), Crash(1)),
+    "bound method": lambda: free_ask(TillMaker(MARK).make, Crash(1)),
     "constructor raises": lambda: free_ask(partial(Till, MARK, is_broken=True), Crash(1)),
     "wrong arguments": lambda: free_ask(cast("Any", partial)(Till, MARK, MARK), Crash(1)),
     "spawn": lambda: free_spawn(partial(Till, MARK)),

@@ -8,13 +8,15 @@ from __future__ import annotations
 import asyncio
 import logging
 import re
+import sqlite3
+from contextlib import closing
 from datetime import timedelta
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 import httpx
 import pytest
 from click.testing import CliRunner
-from lives import Engine
+from lives import Engine, waits
 from waiting import until
 
 from effactor import (
@@ -33,6 +35,7 @@ from effactor import (
     virtual,
 )
 from effactor.cli._runs import runs
+from effactor.errors import RunStuck
 from effactor.interpreters import Durable, simulate, ui
 from effactor.programs import Again, free_cron, free_run_child, free_start, step_key
 from effactor_interpreters.durable.programs import DecodedCall, Programs
@@ -241,6 +244,58 @@ async def test_nothing_shows_a_part_of_the_secret_of_a_run(
     assert {len(secret) for secret in secrets} == {32}
     parts = {secret[start : start + 12] for secret in secrets for start in range(21)}
     assert [part for part in parts if part in shown] == []
+
+
+UNREADABLE_STARTS = {
+    "removed class": """replace(body, '[]', '[{"$lives:Gone":{}}]')""",
+    "later release": """replace(body, '[]', '[{"$later":1}]')""",
+    "cut off": "substr(body, 1, 45)",
+    "nested": "'[' || body || ']'",
+}
+
+
+@pytest.mark.parametrize("damage", UNREADABLE_STARTS)
+async def test_an_unreadable_start_does_not_show_the_secret_of_its_run(
+    damage: str, tmp_path: Path, secrets: set[str], caplog: pytest.LogCaptureFixture
+) -> None:
+    caplog.set_level(logging.DEBUG, "effactor")
+    engine = Engine(str(tmp_path / "shop.db"), {})
+    async with engine.process(*PROGRAMS) as durable:
+        await durable.start(in_rounds(), id="r")
+        await waits(durable, "r", "signal 'kind'")
+    with closing(sqlite3.connect(engine.where)) as connection, connection:
+        connection.execute(f"UPDATE events SET body = {UNREADABLE_STARTS[damage]} WHERE n = 0")  # noqa: S608
+    async with engine.process(*PROGRAMS) as durable:
+        await durable.signal("r", "kind", "late")
+        with pytest.raises(RunStuck) as stuck:
+            await durable.result("r")
+        shown = f"{stuck.value} {await durable.status('r')} {await durable.check()}"
+        shown += await all_pages(durable)
+        shown += await all_command_output(durable, engine.where)
+    [secret] = secrets
+    assert secret[:12] not in shown + caplog.text
+
+
+@program
+def approval() -> Do[bool]:
+    return (yield from free_wait_for_signal(str((yield from free_uuid())), bool))
+
+
+async def test_whoever_knows_an_id_reads_the_name_of_an_approval_and_sends_it(
+    tmp_path: Path,
+) -> None:
+    engine = Engine(str(tmp_path / "shop.db"), {})
+    async with engine.process(approval) as durable:
+        await durable.start(approval(), id="cancelled")
+        await durable.start(approval(), id=engine.id)
+        await engine.waits(durable, "signal")
+    async with engine.process(approval) as stranger:
+        status = await stranger.status(engine.id)
+        [name] = set(re.findall(r"[0-9a-f-]{36}", str(status.waits)))
+        assert name in await all_pages(stranger)
+        await stranger.signal(engine.id, name, True)
+        assert await stranger.result(engine.id) is True
+        assert await stranger.cancel("cancelled")
 
 
 async def test_a_live_uuid_does_not_follow_from_the_state_of_the_random_numbers() -> None:

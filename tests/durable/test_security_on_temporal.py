@@ -29,8 +29,10 @@ from effactor.coordination import Limit
 from effactor.errors import RunStuck
 from effactor.programs import Again, free_progress, step_key
 from effactor_interpreters.durable.programs import Programs
+from effactor_interpreters.durable.run_steps import permit_body, permit_signal
 from effactor_interpreters.durable.step_codec import StepCodec
 from effactor_interpreters.durable.temporal.payloads import label_of, payload_of
+from effactor_interpreters.durable.temporal.workflow_state import PERMIT, SignalItem
 from effactor_interpreters.storage.values import Values
 
 if TYPE_CHECKING:
@@ -115,6 +117,35 @@ async def test_an_outcome_can_be_forged(shop: Engine) -> None:
         forged = Values().dumps_exit(Succeeded("forged"))
         await step.complete(json.loads(forged))
         assert await ticking(durable.result(shop.id)) == "forged"
+
+
+async def test_a_permit_can_be_forged(shop: Engine) -> None:
+    only_one = Limit(shop.id, 1)
+
+    @program
+    def holding() -> Do[None]:
+        yield from only_one.with_permit(free_wait_for_signal("go"))
+
+    @program
+    def queuing() -> Do[None]:
+        yield from only_one.with_permit(free_call(pay, 5))
+
+    async with shop.process(holding, queuing) as durable:
+        await durable.start(holding(), id=shop.id)
+        await shop.waits(durable, "signal 'go'")
+        second = f"{shop.id} second"
+        await durable.start(queuing(), id=second)
+        await waits(durable, second, f"permit of Limit {shop.id!r}")
+        handle = (await connected(shop.where)).get_workflow_handle(second)
+        # The ticket is the key of the step that has asked for the permit, so it is public.
+        history = await all_that_temporal_has(await connected(shop.where), second)
+        key = rf"{re.escape(second)}/[0-9a-f]{{8}}/[\w.]+"
+        ticket = re.findall(key, history.decode("latin-1"))[0]
+        item = SignalItem(permit_signal(shop.id, ticket), permit_body(Values(), 0.0))
+        await handle.signal(PERMIT, item.payload())
+        await ticking(durable.result(second))
+        assert len(PAID) == 1
+        assert await durable.terminate(shop.id)  # it has held the only permit all the time
 
 
 async def test_foreign_signals_that_cannot_be_decoded_are_set_aside(

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import threading
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import partial, wraps
 from typing import TYPE_CHECKING, Any, ParamSpec
 from unittest import mock
@@ -657,6 +657,25 @@ async def test_a_message_whose_class_was_renamed_is_set_aside_and_can_be_retried
         await delivered(system)
     assert "OldCredit" in entry.error
     assert got == [Credit(5)]
+
+
+@dataclass(frozen=True)
+class Pin:
+    holder: str
+    digits: str = field(repr=False)
+
+
+@simulated
+async def test_the_dead_letter_of_an_entry_that_cannot_be_decoded_has_no_hidden_field() -> None:
+    await leave_entries(Pin("ada", "80417"))
+    rename = "UPDATE effactor_outbox SET body = replace(body, 'Pin', 'OldPin')"
+    async with ActorSystem(store=BANK) as system:
+        await store_of(system).database.write(partial(execute, rename))
+        await receiver(system)
+        await asyncio.sleep(600)
+        [dead_letter] = system.dead_letters
+    assert "ada" in dead_letter.message
+    assert "80417" not in dead_letter.message
 
 
 @simulated

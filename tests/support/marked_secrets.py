@@ -151,6 +151,14 @@ class Denied(Exception):
 
 
 @dataclass
+class NoSuchCard(KeyError):
+    """`KeyError` has its own `__str__`, which prints the arguments too."""
+
+    holder: str
+    number: str = field(repr=False)
+
+
+@dataclass
 class Gateway:
     key: str
 
@@ -265,6 +273,18 @@ async def deny_in_a_group(value: object) -> None:
     raise ExceptionGroup("two", [Refused(value), Denied("ada", MARK)])
 
 
+async def miss(value: object) -> None:
+    raise NoSuchCard("ada", MARK)
+
+
+async def post(key: str, value: object, *, token: str = "") -> None:
+    raise Refused(value)
+
+
+async def refuse_a_partial(value: object) -> None:
+    raise Refused(value, [partial(post, MARK)])
+
+
 async def deny_as_context(value: object) -> None:
     try:
         await deny(value)
@@ -317,6 +337,9 @@ FAILURES: dict[str, Callable[[Any], Program[Any, Any, Any]]] = {
     "defect": partial(free_call, refuse),
     "defect with a hidden field": partial(free_call, deny),
     "failure as defect": lambda value: fail(Box(value)).or_defect(),
+    "builtin base with a hidden field": partial(free_call, miss),
+    "step is a partial": partial(free_call, partial(post, MARK, token=MARK)),
+    "partial in an exception": partial(free_call, refuse_a_partial),
     "group": partial(free_call, deny_in_a_group),
     "context": partial(free_call, deny_as_context),
     "timeout": lambda value: free_call(hang, value).timeout(0.01),

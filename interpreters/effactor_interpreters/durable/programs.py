@@ -15,8 +15,8 @@ from effactor._internal.module_names import importable_module
 from effactor._internal.quoting import class_of, quoted
 from effactor.programs._program import Block
 from effactor.programs._structure import function_name, is_program, require_program
-from effactor.topics._errors import Unencodable
-from effactor_interpreters.durable.seeds import first_seed
+from effactor.topics._errors import Undecodable, Unencodable
+from effactor_interpreters.durable.seeds import first_seed, without_secret
 from effactor_interpreters.storage.django_databases import has_django_app, unless_django_app
 from effactor_interpreters.storage.values.vocabulary import MAX_BYTES
 
@@ -216,7 +216,13 @@ class Programs:
         definition = self._definitions.get(name)
         if definition is None:
             raise ValueError(f"its program {name} is not among the programs; add it")
-        parts = self.values.loads(body)
+        try:
+            parts = self.values.loads(body)
+        except Undecodable as error:
+            # We change the error itself, because it may be marked as due to a later release.
+            error.data = without_secret(error.data.decode()).encode()
+            error.args = (error.type_name, error.data, error.reason)
+            raise
         is_list = class_of(parts) is list
         is_cleanup = is_list and is_call_of_cleanup(body)
         if is_list:

@@ -16,6 +16,7 @@ the same call again, also inside a Temporal workflow.
 
 from __future__ import annotations
 
+import re
 from hashlib import blake2b
 from typing import TYPE_CHECKING, Final
 
@@ -28,6 +29,8 @@ _LABEL_DIGITS: Final = 8
 # After `Again` and in a new round, the id is reused, and only the label keeps the keys distinct.
 # With 8 digits, a collision would be likely after 80,000 reuses.
 _LONG_LABEL_DIGITS: Final = 16
+# It also matches a seed that was cut off.
+_SECRET: Final = re.compile(rf"(?<=[0-9a-f]{{{_LABEL_DIGITS}}})-[0-9a-f]+")
 
 
 def first_seed(world: World) -> str:
@@ -60,6 +63,11 @@ def derived(seed: str, purpose: str) -> bytes:
 def label_of(seed: str) -> str:
     """Return the public part of *seed*."""
     return seed.partition("-")[0]
+
+
+def without_secret(stored_call: str) -> str:
+    """Leave out the secret of the seed with which a stored call, or its display, begins."""
+    return _SECRET.sub("-...", stored_call, count=1)
 
 
 def _hash(text: str) -> bytes:

@@ -7,6 +7,8 @@ from functools import lru_cache, partial
 from types import FunctionType, NoneType
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast
 
+from typing_extensions import override
+
 from effactor._internal.quoting import class_of, quoted
 from effactor.actors._ref import Ask, Join, Stop, Tell
 from effactor.actors._sending import AskEphemeral
@@ -245,6 +247,17 @@ def is_immutable(arguments: Any) -> bool:
     )
 
 
+class _Hidden:
+    """Stands for an argument that we do not display."""
+
+    @override
+    def __repr__(self) -> str:
+        return "..."
+
+
+_HIDDEN: Final = _Hidden()
+
+
 def shown_arguments(operation: Any) -> dict[str, str]:
     """Format a step's arguments for display, by parameter name, in about 2 kB at most."""
     arguments = _named_arguments(operation)
@@ -260,7 +273,13 @@ def _named_arguments(operation: Any) -> dict[str, Any]:
         return {"message": operation.message}
     if kind is not Call:
         return {}
-    invocation = _unwrapped(operation.function, operation.args, operation.kwargs)
+    # The arguments of a `partial` are never displayed, so only their places remain.
+    function, args, kwargs = _unwrapped(operation.function, (), {})
+    invocation = _Invocation(
+        function,
+        (*[_HIDDEN] * len(args), *operation.args),
+        dict.fromkeys(kwargs, _HIDDEN) | operation.kwargs,
+    )
     if (bound := _bind_arguments(invocation)) is not None:
         return bound.arguments
     positional = {str(index): argument for index, argument in enumerate(invocation.args)}

@@ -345,12 +345,13 @@ class Receivers:
 
     def dead_letter(self, need: Need, body: str, reason: str) -> None:
         """Record a dead letter for an entry that we have stopped retrying."""
-        message: object = body
+        message: object = None
         target = need.name
         try:
             parts = encoding_of(self._system).values_of_actors.loads(body)
-        except Undecodable:
+        except Undecodable as error:
             parts = None
+            message = error.data.decode()  # unlike the body, it has no hidden fields
         if parts is not None and need.kind in {"topic", "program"}:
             message = parts[0]
         elif parts is not None:
