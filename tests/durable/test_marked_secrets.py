@@ -425,7 +425,6 @@ MADE_BY_PARTIALS: dict[str, Callable[[], Program[Any, Any, Any]]] = {
     "agent": partial(FORECAST.to_program, "Oslo"),
     "class": lambda: free_ask(partial(Till, MARK), Crash(1)),
     "function": lambda: free_ask(partial(make_till, key=MARK), Crash(1)),
-    "callable object": lambda: free_ask(TillMaker(MARK), Crash(1)),
     "bound method": lambda: free_ask(TillMaker(MARK).make, Crash(1)),
     "constructor raises": lambda: free_ask(partial(Till, MARK, is_broken=True), Crash(1)),
     "wrong arguments": lambda: free_ask(cast("Any", partial)(Till, MARK, MARK), Crash(1)),
@@ -451,6 +450,11 @@ def test_the_arguments_of_a_partial_that_makes_an_actor_are_not_shown(kind: str)
         assert simulate(run_durably).error is None
         add_reports(shown, MADE_BY_PARTIALS[kind])
     assert shown.leaks() == {}
+
+
+def test_a_step_names_a_callable_factory_by_its_class() -> None:
+    asking: Any = free_ask(TillMaker(MARK), Crash(1))
+    assert asking.describe() == "ask a new TillMaker Crash(value=1)"
 
 
 def test_no_drawing_of_a_flow_shows_the_deps_of_an_agent() -> None:
