@@ -240,7 +240,7 @@ def _check_declared(
             behavior.is_simple = False
             behavior.incomplete = (
                 f"{cls.__qualname__} declares {message.__name__} but has no handler for it; "
-                f"add one, or an on_receive"
+                "put @handler above a method that takes it, or add an on_receive"
             )
             # If the class has no methods, defer the error to `spawn`. We need this for as long as
             # cloudpickle restores a class by creating it empty and adding the methods later; see

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from types import CoroutineType
 
 import effactor.programs._structure as structure
 from effactor._internal.arguments import bad_argument, check_choice, check_type
@@ -22,6 +23,8 @@ def require_ref(
             hint = "; spawn the actor and use the ref that spawn returns"
         elif structure.is_program(ref):
             hint = "; it is a Program: get its result with yield from first"
+        elif isinstance(ref, CoroutineType):
+            hint = '; an await is missing, as in "ref = await system.spawn(...)"'
         raise TypeError(f"{where}: {argument} must be {wanted}, got {quoted(ref)}{hint}")
 
 

@@ -255,6 +255,13 @@ def test_free_ask_takes_a_ref_or_a_class(target: Any, hint: str) -> None:
     assert hint in str(caught.value)
 
 
+def test_a_spawn_without_await_is_refused_as_a_ref() -> None:
+    spawning: Any = ActorSystem().spawn(Echo)
+    with pytest.raises(TypeError, match="an await is missing"):
+        _ = free_ask(spawning, "x")
+    spawning.close()
+
+
 # ---------------------------------------------------------------- systems and refs
 
 CALLS: list[Use] = [

@@ -462,7 +462,7 @@ def test_generator_functions_are_refused_with_the_way_out() -> None:
 
 
 def test_a_declared_message_without_handler_is_refused() -> None:
-    with refused("Half declares Get but has no handler for it", "add one, or an on_receive"):
+    with refused("Half declares Get but has no handler for it", "put @handler", "on_receive"):
 
         class Half(Actor[Inc | Get]):
             @handler

@@ -9,7 +9,6 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from datetime import datetime, timedelta
 from pathlib import Path
-from textwrap import indent
 from types import ModuleType, SimpleNamespace
 from typing import Any, Final
 from unittest.mock import Mock
@@ -25,7 +24,6 @@ from fragments import (
     file_of,
     fragment,
     pair,
-    ways_of,
 )
 
 from effactor import (
@@ -358,7 +356,7 @@ from effactor import Actor, ActorSystem
 
 Render = str
 
-{right}
+{renderer}
     def __init__(self, connection=None):
         self.connection = connection
 
@@ -369,7 +367,7 @@ async def main():
     async with ActorSystem() as system:
         renderer = await system.spawn(Renderer, dispatcher="process")
         print(await renderer.ask("page"))
-{wrong}
+        await system.spawn(partial(Renderer, connect()), dispatcher="process")
 
 if __name__ == "__main__":
     asyncio.run(main())
@@ -378,9 +376,9 @@ if __name__ == "__main__":
 
 @pytest.mark.process
 def test_a_connection_is_opened_on_the_host_and_cannot_be_sent_there(tmp_path: Path) -> None:
-    ways = ways_of(fragment("production/scaling-out.md", "await system.spawn"))
+    renderer = fragment("production/scaling-out.md", "class Renderer")
     script = tmp_path / "rendering.py"
-    script.write_text(RENDERING.format(right=ways.right, wrong=indent(ways.wrong, " " * 8)))
+    script.write_text(RENDERING.format(renderer=renderer))
     ran = subprocess.run(
         [sys.executable, script], capture_output=True, text=True, check=False, timeout=120
     )
