@@ -18,6 +18,7 @@ AGENTS = "agents/test_pydantic_ai.py"
 COMMAND = "pages/test_command.py"
 FLOWS = "flow/test_forms.py"
 FORGED = "storage/test_values_forged.py"
+LEVELS = "api/test_stable_api.py"
 LIMITS = "durable/test_input_limits.py"
 MARKED = "durable/test_marked_secrets.py"
 MESSAGES = "storage/test_released_messages.py"
@@ -36,6 +37,14 @@ STRANGER = f"{SEEDS}::test_whoever_knows_an_id_reads_the_name_of_an_approval_and
 PROMISES: dict[str, list[str]] = {
     "The names in the reference are public": [
         "api/test_public_names.py::test_a_public_module_shows_its_public_names",
+    ],
+    "Each has one of two levels": [
+        f"{LEVELS}::test_each_public_module_has_one_level",
+        f"{LEVELS}::test_the_index_of_the_reference_gives_each_module_its_level",
+        "docs/test_pages.py::test_the_reference_marks_what_is_provisional",
+    ],
+    "Stable are programs": [
+        f"{LEVELS}::test_the_stable_names_and_signatures_are_those_of_the_list",
     ],
     "Stored data outlives releases": [f"{RELEASED}::test_no_stored_name_has_changed"],
     "continues the durable runs of every earlier release": [
@@ -220,8 +229,10 @@ PROMISES: dict[str, list[str]] = {
 WITHOUT_PROMISE = (
     # What the maintainers do, which no test of one release can show.
     "only the newest release gets fixes",
-    "removed only after at least one minor release",
+    "removed or broken only after at least one minor release",
     # Warnings.
+    "Provisional are agents",
+    "their API may change in a minor release",
     "Everything else can change",
     "A replay token is only promised",
     "imports the modules that you name",

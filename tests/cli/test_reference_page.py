@@ -23,6 +23,9 @@ It needs `pip install 'effactor[cli]'`, see [installation](../start/install.md).
 
 This page lists the commands. For the options of a command, its examples and its exit status, add
 `--help`, as in `effactor runs check --help`.
+
+The commands `flow`, `mailbox`, `topics` and `worker` are
+[provisional](../SECURITY.md#compatibility).
 """
 
 
