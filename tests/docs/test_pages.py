@@ -266,7 +266,7 @@ def test_the_reference_marks_what_is_provisional() -> None:
     def description(path: str) -> str:
         """Return the text from a name's signature to the end of its first paragraphs."""
         after = built(path.rpartition(".")[0]).partition(f'id="{path}"')[2]
-        first_paragraphs = after.partition("<dd>")[2].split("</p>")[:2]
+        first_paragraphs = after.partition("<dd>")[2].split("</p>")[:3]  # bases, "Note", mark
         return re.sub(r"<[^>]*>", "", "".join(first_paragraphs))
 
     for module in (*LEVELS.stable_modules, *LEVELS.provisional_modules):
