@@ -192,7 +192,7 @@ class MoASystem:
         return self.agent_system.run_flow_stream(tree, input, run_id, **options)
 
     async def shutdown(
-        self, mode: ShutdownMode | When = "drain", timeout: Duration | None = 10.0
+        self, mode: ShutdownMode | When = "drain", *, timeout: Duration | None = 10.0
     ) -> None:
         """Stop all agents; see `ActorSystem.shutdown`.
 
@@ -200,7 +200,7 @@ class MoASystem:
             mode: The mode.
             timeout: Seconds after which running handlers are cancelled; None for no limit.
         """
-        await self.agent_system.shutdown(mode, timeout)
+        await self.agent_system.shutdown(mode, timeout=timeout)
 
     async def __aenter__(self) -> Self:
         """Start the system."""

@@ -282,7 +282,7 @@ class ActorRef(Generic[M_contra], metaclass=_RefType):
         """
         await self._binding.tell(message, options)
 
-    def tell_nowait(self, message: M_contra, options: SendOptions | None = None) -> None:
+    def tell_nowait(self, message: M_contra, *, options: SendOptions | None = None) -> None:
         """Send a message without `await`.
 
         Args:

@@ -9,9 +9,10 @@ from typing import Any, Protocol, final, overload
 from returns.maybe import Maybe, Some
 from typing_extensions import override
 
-from effactor._internal.arguments import Duration, check_type, count, in_seconds
+from effactor._internal.arguments import Duration, check_type, checked_timeout, count, in_seconds
 from effactor._internal.quoting import quoted
 from effactor._internal.typevars import A, E, M
+from effactor.actors._checks import require_ref
 from effactor.actors._errors import AskFailed
 from effactor.actors._message import Query
 from effactor.actors._ref import ActorRef
@@ -80,6 +81,10 @@ def replies(
 
     The arguments are those of `free_ask_stream`.
     """
+    # We check here too, so that an error names the function that the user has called.
+    require_ref("replies", ref)
+    timeout = checked_timeout("replies", timeout)
+    credits = count("replies", "credits", credits)  # noqa: A001 - the standard term
     return ReplyItems(free_ask_stream(ref, message, timeout=timeout, credits=credits))
 
 

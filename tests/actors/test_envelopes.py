@@ -491,7 +491,7 @@ async def test_options_of_another_kind_are_refused_where_they_are_given(
     with pytest.raises(TypeError, match="options must be"):
         _ = free_ask(ref, Look(), options=wrong)
     with pytest.raises(TypeError, match="options must be"):
-        ref.tell_nowait(Look(), wrong)
+        ref.tell_nowait(Look(), options=wrong)
 
 
 @dataclass(frozen=True)

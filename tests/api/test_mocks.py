@@ -40,7 +40,7 @@ async def test_a_mock_of_a_ref_refuses_wrong_arguments() -> None:
     with pytest.raises(TypeError, match="unexpected keyword argument 'within'"):
         await ref.ask("tea", within=1)
     with pytest.raises(TypeError, match="too many positional arguments"):
-        ref.tell_nowait("tea", None, 1)
+        ref.tell_nowait("tea", None)
 
 
 def test_help_shows_how_to_send_messages() -> None:

@@ -38,6 +38,25 @@ def test_the_stable_names_and_signatures_are_those_of_the_list() -> None:
         )
 
 
+@pytest.mark.parametrize(
+    ("member", "is_stable"),
+    [
+        ("Schedule.delays", True),
+        ("Schedule.decide", False),  # its docstring marks it as private
+        ("TraceRecord.branches", False),  # its comment does
+        ("OneForOneStrategy.shares_limit", False),  # its base class does
+        ("Durable.__init__", True),
+        ("Simulation.__init__", False),  # it needs an object of a private class
+        ("SimulatedRun.steps", True),
+        ("SimulationFailure.deviations", True),
+        ("Verdict.bound", True),
+        ("Verdict.left_out", False),  # it is diagnostic
+    ],
+)
+def test_the_list_promises_only_what_is_meant_for_users(member: str, is_stable: bool) -> None:
+    assert (member in re.findall(r"\w+\.\w+", LIST.read_text("utf-8"))) == is_stable
+
+
 def test_each_public_module_has_one_level() -> None:
     names = [module.name for module in pkgutil.walk_packages(effactor.__path__, "effactor.")]
     public = [name for name in names if "._" not in name and ".django." not in name]

@@ -11,7 +11,17 @@ import pytest
 from watched_sources import Watched
 from worlds import Live, in_one_of_each, in_one_world
 
-from effactor import Actor, ActorSystem, Message, free_call, free_sleep, handler, pure, streams
+from effactor import (
+    Actor,
+    ActorRef,
+    ActorSystem,
+    Message,
+    free_call,
+    free_sleep,
+    handler,
+    pure,
+    streams,
+)
 from effactor.agents import AgentActor, AgentSystem
 from effactor.errors import ChannelClosed, ChannelFull
 from effactor.interpreters import Channel
@@ -318,6 +328,9 @@ one: Any = stream_of([1])
 WRONG: Final[dict[str, Callable[[], Any]]] = {
     "stream_of: items must be an iterable or an async iterable, got 3": lambda: api.stream_of(3),
     "stream_of: ahead must be a whole number >= 0": lambda: api.stream_of([], ahead=-1),
+    "^replies: ref must be an ActorRef": lambda: api.replies("/book", 1),
+    "^replies: timeout must be": lambda: api.replies(ActorRef.at("/book"), 1, timeout=-1),
+    "^replies: credits must be": lambda: api.replies(ActorRef.at("/book"), 1, credits=0),
     "received: expected a Topic or a Subscription": lambda: api.received("prices"),
     "every: seconds must be a finite number of seconds > 0": lambda: api.every(0),
     "map: function must be a function that returns the new item": lambda: one.map(3),

@@ -32,7 +32,7 @@ COMMAND: Final = "python tests/support/stable_api.py"
 
 # Special names that say how a class is built, not how it is used.
 _IMPLEMENTATION = re.compile(
-    r"__(slots|repr|reduce|reduce_ex|[gs]etstate|dir|post_init|effactor_\w+)__"
+    r"__(slots|repr|reduce|reduce_ex|[gs]etstate|dir|del|getattribute|post_init|effactor_\w+)__"
 )
 
 
@@ -182,10 +182,12 @@ def members(owner: griffe.Class) -> dict[str, griffe.Object]:
 def _is_public(owner: griffe.Class, member: griffe.Object) -> bool:
     """Return whether a member is a special method, a field, or described in the reference."""
     name = member.name
+    if name == "__init__" and _needs_a_private_class(member):
+        return False
     if name.startswith("__") and name.endswith("__"):
         # griffe derives the `__init__` of a dataclass, in line 0, from the fields that we list.
         return bool(member.lineno) and not _IMPLEMENTATION.fullmatch(name)
-    if name.startswith("_"):
+    if name.startswith("_") or _is_marked_private(owner, name):
         return False
     if member.is_attribute and "property" not in member.labels and not _is_set_in_init(member):
         return True
@@ -197,6 +199,19 @@ def _is_public(owner: griffe.Class, member: griffe.Object) -> bool:
         if each.docstring and re.search(rf"(?m)^ +{name}:|`{name}`", each.docstring.value):
             return True
     return False
+
+
+def _needs_a_private_class(constructor: griffe.Function) -> bool:
+    """Return whether only effactor can call a constructor, such as that of `Simulation`."""
+    annotations = [each.annotation for each in constructor.parameters if each.required]
+    needed = [definition(each.canonical_path) for each in annotations if _is_ours(each)]
+    return any(each.is_class and each.path not in _stable_definitions() for each in needed)
+
+
+def _is_marked_private(owner: griffe.Class, name: str) -> bool:
+    """Return whether the class or a base says `:meta private:` in a docstring or comment."""
+    found = [each.members[name] for each in (owner, *owner.mro()) if name in each.members]
+    return any(":meta private:" in member.source for member in found if not member.is_alias)
 
 
 def _is_set_in_init(attribute: griffe.Attribute) -> bool:

@@ -197,7 +197,7 @@ class LocalAgentEngine:
         for agent_id in agents:
             if agent_id != context.sender:
                 try:
-                    self._actors.find(agent_id).tell_nowait(delivery, delivery.options)
+                    self._actors.find(agent_id).tell_nowait(delivery, options=delivery.options)
                 except ActorStopped as error:  # the engine is stopping, so no agent can start
                     target = f"/{system.actor_system.name}/{agent_id}"
                     system.dead_letter(delivery, target, str(error), Loss.SHUT_DOWN)

@@ -44,7 +44,7 @@ class Sender:
         """Tell without waiting for room."""
         entry = self._begins(ref, job, "tell", options)
         try:
-            ref.tell_nowait(job, options)
+            ref.tell_nowait(job, options=options)
         except Exception as error:
             self._ends(entry, error)
         else:
