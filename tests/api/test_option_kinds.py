@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from effactor import ActorRef, ActorSystem
+from effactor import ActorRef, ActorSystem, MemoryMailbox, ThreadedMailbox
 from effactor.agents import AgentSystem
 from effactor.moa import MoASystem
 
@@ -15,6 +15,8 @@ from effactor.moa import MoASystem
 @pytest.mark.parametrize(
     ("owner", "method", "option"),
     [
+        (MemoryMailbox, "__init__", "order"),
+        (ThreadedMailbox, "__init__", "order"),
         (ActorRef, "tell", "options"),
         (ActorRef, "tell_nowait", "options"),
         (ActorRef, "ask_nowait", "options"),

@@ -7,6 +7,7 @@ import importlib
 import pkgutil
 import re
 
+import griffe
 import pytest
 from stable_api import (
     COMMAND,
@@ -85,8 +86,9 @@ def test_an_exception_names_something_in_a_stable_module(path: str) -> None:
 @pytest.mark.parametrize("path", LEVELS.provisional_members)
 def test_each_provisional_member_exists(path: str) -> None:
     owner = definition(path)
+    assert isinstance(owner, griffe.Class | griffe.Function)
     existing = {f"{parameter.name}=" for parameter in owner.parameters}
-    if owner.is_class:
+    if isinstance(owner, griffe.Class):
         existing |= set(members(owner))
     assert set(LEVELS.provisional_members[path]) - existing == set()
 

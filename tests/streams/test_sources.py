@@ -24,7 +24,7 @@ from effactor import (
 )
 from effactor.agents import AgentActor, AgentSystem
 from effactor.errors import ChannelClosed, ChannelFull
-from effactor.interpreters import Channel
+from effactor.interpreters import Channel, Simulation, simulate
 from effactor.streams import Stream, every, received, replies, stream_of
 from effactor.topics import topic
 
@@ -64,6 +64,26 @@ async def test_replies_of_an_actor_are_a_stream(system: ActorSystem) -> None:
     first = await system.run_free(replies(book, Read(9), credits=1).take(2).to_list())
     assert first == [0, 1]
     assert sorted(await system.run_free(both.to_list())) == [0, 1, 2, 10, 11]
+
+
+@pytest.mark.parametrize("allowed", [1, 5])
+def test_the_credits_of_replies_limit_how_far_the_actor_gets_ahead(allowed: int) -> None:
+    printed: list[int] = []
+
+    class Printer(Actor[Read]):
+        @handler
+        async def read(self, message: Read) -> AsyncIterator[int]:
+            for page in range(message.pages):
+                printed.append(page)
+                yield page
+
+    def scenario(sim: Simulation) -> None:
+        pages = replies(sim.spawn(Printer, "printer"), Read(100), credits=allowed)
+        sim.run(pages.take(1).for_each(lambda _: free_sleep(1)))
+
+    assert simulate(scenario).ok
+    # The reader has taken at most *allowed* pages, and the actor has the next one in its hand.
+    assert allowed <= len(printed) <= 2 * allowed + 1
 
 
 async def test_messages_of_topics_are_a_stream_from_its_first_pull_on(system: ActorSystem) -> None:

@@ -230,6 +230,15 @@ def _attribute(path: str, attribute: griffe.Attribute) -> str:
     return text
 
 
+def _keyword_only_fields(owner: griffe.Class) -> list[str]:
+    """Return the keyword-only parameters of the `__init__` that griffe derives for a dataclass."""
+    derived = owner.members.get("__init__")
+    if not isinstance(derived, griffe.Function) or derived.lineno:
+        return []
+    keyword_only = griffe.ParameterKind.keyword_only
+    return [each.name for each in derived.parameters if each.kind is keyword_only]
+
+
 def _class(path: str, owner: griffe.Class, provisional: list[str]) -> Iterator[str]:
     for decorator in owner.decorators:
         yield f"@{decorator.value}"
@@ -247,6 +256,8 @@ def _class(path: str, owner: griffe.Class, provisional: list[str]) -> Iterator[s
     # Fields keep their order, because that is the order of the constructor's parameters.
     fields = [each for each in stable if each.is_attribute and "property" not in each.labels]
     others = sorted((each for each in stable if each not in fields), key=lambda each: each.name)
+    if keywords := [name for name in _keyword_only_fields(owner) if name not in provisional]:
+        yield f"    keyword-only fields: {', '.join(keywords)}"
     for member in (*fields, *others):
         hidden = provisional if member.name == "__init__" else []
         yield from (f"    {line}" for line in _describe(f"{path}.{member.name}", member, hidden))

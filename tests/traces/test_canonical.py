@@ -25,6 +25,7 @@ from returns.result import Failure, Success
 
 from effactor import ActorRef, Do, Message, free_ask, program, pure
 from effactor._internal.canonical import canonical
+from effactor.actors import Timer
 from effactor.errors import HandlerFailed
 from effactor.interpreters import Trace
 from effactor.traces import TraceRecord, digest
@@ -283,6 +284,11 @@ def test_a_bound_ref_is_its_path() -> None:
     assert canonical(free_ask(ActorRef[Any].at("/a"), "x")) == (
         "Ask(message='x', options=None, ref=ActorRef(path='/a'), time_limit=None)"
     )
+
+
+def test_a_timer_is_its_message_receiver_and_delay() -> None:
+    timer = Timer(5.0, ActorRef[Any].at("/a"), "ring")
+    assert canonical(timer) == "Timer(message='ring', ref=ActorRef(path='/a'), delay=5.0)"
 
 
 def test_messages_of_errors_have_no_addresses() -> None:
