@@ -49,15 +49,16 @@ EXCEPTIONS: Final = {
         steps.extend stock table.column team_id teams test_settings.py wallet.balance
     """,
     "of a library that this test cannot import": """
-        Agent.run AsyncToSync.executors AwareDatetime BuildContext.is_final Consumer.position
-        DoesNotExist Engine.raw_connection Flask.__call__ HTTPStatusError.response HttpUrl
-        INSTALLED_APPS Meter.create_observable_gauge MoreQuietAction NoArgsIsHelpError
-        Producer.close PydanticSerializationError QuerySet RayActorError RootModel TestCase
-        _HASH_CACHE_FIELD _bind_params_regex _class_setstate _deliver_cancellation _django_db_helper
-        _do_commit _get_module_attributes _lookup_module_and_qualname _make_skeleton_class
-        _serialize_secret _usage_attribution aget aiterator any_causes_overload_ambiguity
-        assertNumQueries assume async_to_sync asyncpg.connect attr.ib autospec close_old_connections
-        config.cache construct_yaml_int control.py core.py done_reason dual_schema_id_deserializer
+        Agent.run AsyncToSync.executors AwareDatetime BuildContext.is_final ClientResponseError
+        Consumer.position DoesNotExist Engine.raw_connection Flask.__call__ HTTPStatusError.response
+        HttpUrl INSTALLED_APPS Meter.create_observable_gauge ModelError MoreQuietAction
+        NoArgsIsHelpError Producer.close PydanticSerializationError QuerySet RayActorError
+        RetryPromptPart RootModel TestCase ToolReturnPart _HASH_CACHE_FIELD _bind_params_regex
+        _class_setstate _deliver_cancellation _django_db_helper _do_commit _get_module_attributes
+        _lookup_module_and_qualname _make_skeleton_class _pgconn _serialize_secret
+        _usage_attribution aget aiterator any_causes_overload_ambiguity assertNumQueries assume
+        async_to_sync asyncpg.connect attr.ib autospec close_old_connections config.cache
+        construct_yaml_int control.py core.py done_reason dual_schema_id_deserializer
         force_authenticate found.captured_kwargs gettext_lazy item._excinfo item.setup lib
         mail.outbox message_history model_construct num_gpus numpy.float64 orDie parametrize pgcode
         process_view ray.init ray.shutdown rename reproduce_failure request.auser request.node
@@ -82,11 +83,11 @@ EXCEPTIONS: Final = {
         effactor.attempt effactor.run effactor.seconds_waited effactor.sender effactor.step
     """,
     "no name in Python": """
-        COPY DataclassInfo_post_decode Date LogAppendTime NO_COLOR PR_SET_PDEATHSIG
+        Authorization COPY DO DataclassInfo_post_decode Date LogAppendTime NO_COLOR PR_SET_PDEATHSIG
         Py_TPFLAGS_IMMUTABLETYPE api.example.com application_id assert_same_process c_headers_to_py
         cfl_exception_fetch classid coalesce deadlock_detected deadlock_timeout
         effactor_inbox_internal effactor_rounds effactor_runs effactor_runs_queued manage.py
-        maxEdges maxTextSize nextval objid objsubid p2 pg_locks proc
+        maxEdges maxTextSize nextval objid objsubid p2 pg_catalog pg_locks pg_temp proc
         rd_kafka_ListOffsets_response_merge rd_kafka_txn_require_states0 reportInvalidTypeVarUse
         rest_for_one search_path to_regclass traceparent validateOffsetCommit yes
     """,
