@@ -1,8 +1,9 @@
 """Quote values in errors, log lines and reports: short, redacted, and safe for a terminal.
 
 A message may hold a megabyte, or have a repr that raises. Fields that its class hides from its repr
-stay hidden, and so do the arguments of a `partial` and the password in a URL. As in the standard
-library's `reprlib`, only the start of a large value is written.
+stay hidden, and so do the arguments of a `partial`, the fields of a callable object and the
+password in a URL. As in the standard library's `reprlib`, only the start of a large value is
+written.
 
 The exception is a run with `redact=`: then the whole value is written, redacted, and only then
 shortened. A shortened text could end in a part of a secret, which no pattern would match.
@@ -17,7 +18,7 @@ from contextlib import contextmanager
 from contextvars import ContextVar
 from functools import lru_cache, partial
 from itertools import islice
-from types import BuiltinMethodType, MethodType, NoneType, WrapperDescriptorType
+from types import BuiltinMethodType, FunctionType, MethodType, NoneType, WrapperDescriptorType
 from typing import Any, Final, TypeAlias, cast
 
 from effactor._internal.declared import declared_fields, pydantic_extras
@@ -168,7 +169,7 @@ def printable(text: str) -> str:
 
 _MAX_ITEMS: Final = 20  # how many items of a container we show
 _MAX_NESTED_ERRORS: Final = 10  # how deep we look for exceptions in the `args` of exceptions
-_SEARCHED_FOR_PARTIALS: Final = 10_000  # how many characters of an exception's argument we search
+_SEARCHED_FOR_SETTINGS: Final = 10_000  # how many characters of an exception's argument we search
 _MAX_LEVELS: Final = 4  # how many levels of nested containers we show
 _MAX_REDACTED_LENGTH: Final = (
     1_000_000  # how many characters of a value we format before we redact and shorten it
@@ -177,6 +178,9 @@ _MAX_SORTED_ITEMS: Final = 1_000  # we neither sort nor show the items of a larg
 # The size in bits of the largest integer whose digits we show. Python refuses to convert much
 # larger integers to decimal.
 _MAX_BITS: Final = 10_000
+
+# The callable objects of these packages, such as a pool or `Literal["a"]`, have a safe repr.
+_NOT_OF_THE_USER: Final = {"effactor", "effactor_interpreters", "typing", "typing_extensions"}
 
 _CREDENTIALS: Final = re.compile(r"://[^/\s:@]*:[^/\s]*@")
 # The repr of aiohttp's `ClientResponseError` has all headers of the request. See `__repr__` in:
@@ -234,7 +238,7 @@ def _prints_hidden_field(error: object) -> bool:
 def prints_hidden_argument(error: BaseException, depth: int = _MAX_NESTED_ERRORS) -> bool:
     """Return whether `str(error)` would show a secret of a value in its `args`.
 
-    Such a secret is a hidden field of an exception, or an argument of a `partial`.
+    Such a secret is a hidden field of an exception, or a setting of a callable.
     """
     # A subclass may have a field named `args` that holds any value.
     if depth == 0 or class_of(error.args) is not tuple:
@@ -245,7 +249,7 @@ def prints_hidden_argument(error: BaseException, depth: int = _MAX_NESTED_ERRORS
                 argument, depth - 1
             )
         else:
-            is_hiding = _has_partial(argument)
+            is_hiding = _has_settings(argument)
         if is_hiding:
             secret = _write_safely(str, argument)
             if secret and secret in _write_safely(str, error):
@@ -253,11 +257,12 @@ def prints_hidden_argument(error: BaseException, depth: int = _MAX_NESTED_ERRORS
     return False
 
 
-def _has_partial(value: object) -> bool:
-    """Return whether the repr of *value* has a `partial` near its start, at any depth."""
+def _has_settings(value: object) -> bool:
+    """Return whether the repr of *value* has a callable with settings near its start."""
     if issubclass(class_of(value), str | bytes):
         return False
-    return "functools.partial(" in _write(value, _SEARCHED_FOR_PARTIALS, level=0)
+    text = _write(value, _SEARCHED_FOR_SETTINGS, level=0)
+    return any(form in text for form in ("functools.partial(", "<bound method ", "(...)"))
 
 
 def _message_of(error: object, width: int) -> str:
@@ -347,14 +352,27 @@ def class_of(value: object) -> Any:
     return type(value)
 
 
+def _is_callable_object(value: object) -> bool:
+    """Return whether *value* is an instance of a user's class that defines `__call__`.
+
+    Its fields are what the arguments of a `partial` are: settings, such as an actor's API key.
+    """
+    if not callable(value) or isinstance(value, type):
+        return False
+    cls = class_of(value)
+    is_foreign = str(cls.__module__).partition(".")[0] not in _NOT_OF_THE_USER
+    return is_foreign and isinstance(cls.__call__, FunctionType)
+
+
 def repr_fields(value: object) -> list[tuple[str, Any]] | None:
     """Return `(name, value)` for each field that the value's generated repr shows.
 
     This works for dataclasses, attrs, pydantic, msgspec and named tuples. Return None for other
     classes, or if a field cannot be read. Also return None for a hand-written repr, because we
-    cannot know which fields it hides, and for a shared object, of which only the name is shown.
+    cannot know which fields it hides, and for a shared or a callable object, of which only the name
+    is shown.
     """
-    if _shared_name(value) is not None:
+    if _shared_name(value) is not None or _is_callable_object(value):
         return None
     try:
         names = names_in_repr(class_of(value))
@@ -425,6 +443,8 @@ def _write_safely(write: Callable[..., str], value: object, *arguments: int) -> 
 
 
 def _other(value: object, room: int, level: int) -> str:
+    if _is_callable_object(value):
+        return f"{type(value).__name__}(...)"
     fields = repr_fields(value)
     if fields is None:
         return with_public_modules(without_addresses(without_shared(repr(value))))

@@ -9,6 +9,7 @@ from typing import Any, Generic, final
 from typing_extensions import override
 
 from effactor._internal.arguments import count
+from effactor._internal.quoting import quoted
 from effactor._internal.typevars import M
 from effactor.actors._actor import Actor
 from effactor.actors._checks import check_spawn
@@ -65,6 +66,11 @@ class Pool(Generic[M]):
     def __call__(self) -> Actor[M]:
         """Create the actor at the pool's path. The runtime creates the workers."""
         return PoolFront(self.strategy)
+
+    @override
+    def __repr__(self) -> str:
+        # The generated repr would show the arguments of a `partial`.
+        return f"Pool(worker={quoted(self.worker)}, size={self.size}, strategy={self.strategy!r})"
 
 
 def pool(

@@ -72,7 +72,7 @@ _REPR_WIDTH: Final = 60  # the maximum length of a callable object's repr in a n
 def name_of_function(function: object) -> str:
     """Return a short name for a callable, such as `Shop.charge` or `lambda`.
 
-    A callable object without a name is shown by its repr.
+    A callable object without a name is quoted, which shows its class and hides its fields.
     """
     while isinstance(function, functools.partial):
         function = function.func

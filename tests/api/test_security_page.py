@@ -116,9 +116,19 @@ PROMISES: dict[str, list[str]] = {
         f"{MARKED}::test_no_view_of_runs_on_a_server_shows_a_secret",
     ],
     "nor the arguments of a `partial`": [
-        f"{MARKED}::test_the_arguments_of_a_partial_that_makes_an_actor_are_not_shown",
+        f"{MARKED}::test_the_settings_in_the_factory_of_an_actor_are_not_shown",
         f"{MARKED}::test_no_view_of_durable_runs_shows_a_secret",
-        f"{MARKED}::test_no_drawing_of_a_flow_shows_the_deps_of_an_agent",
+        f"{MARKED}::test_no_drawing_of_a_flow_and_no_pool_shows_the_settings_in_a_factory",
+        f"{MARKED}::test_a_virtual_actor_shows_no_settings_of_its_factory",
+    ],
+    "factory is shown only by its name": [
+        f"{MARKED}::test_the_settings_in_the_factory_of_an_actor_are_not_shown",
+    ],
+    "give its secrets `repr=False`": [
+        f"{MARKED}::test_a_stored_callable_object_is_displayed_without_its_hidden_fields",
+    ],
+    "the logger `temporalio`": [
+        f"{MARKED}::test_on_temporal_no_log_has_the_api_key_and_only_the_debug_log_of_the_sdk_has_values",
     ],
     "convert the JSON to that type before you send it": [
         f"{MARKED}::test_only_a_signal_that_is_sent_as_plain_json_is_displayed_as_it_was_sent",

@@ -9,8 +9,8 @@ import random
 import re
 import sqlite3
 import traceback
-from contextlib import asynccontextmanager, closing
-from dataclasses import dataclass
+from contextlib import asynccontextmanager, closing, suppress
+from dataclasses import dataclass, field, is_dataclass
 from functools import partial
 from typing import TYPE_CHECKING, Any, cast
 
@@ -51,6 +51,7 @@ from multidict import CIMultiDict, CIMultiDictProxy
 from pydantic_ai import Agent
 from pydantic_ai.models.function import FunctionModel
 from shell import Shell
+from temporalio.client import Client
 from traced import Traced
 from typing_extensions import override
 from ui_clients import mounted
@@ -66,9 +67,11 @@ from effactor import (
     free_spawn,
     free_wait_for_signal,
     program,
+    virtual,
 )
 from effactor._internal.quoting import error_text, quoted
-from effactor.agents import PydanticAgent
+from effactor.actors import MemoryMailbox, pool
+from effactor.agents import PydanticAgent, Task
 from effactor.errors import NotStored
 from effactor.flow import agent, to_json, to_mermaid
 from effactor.interpreters import (
@@ -76,18 +79,20 @@ from effactor.interpreters import (
     KafkaBroker,
     RedisMailbox,
     RedisRegistryStore,
+    VirtualActorRegistry,
     crash_sweep,
     dry_run,
     explore,
     simulate,
     trace_messages,
 )
-from effactor.topics import Codec
+from effactor.moa import moa_layer, moa_tree
+from effactor.topics import Codec, Topic
 from effactor_interpreters.redis.encoding import write_error
 from effactor_interpreters.storage.values import Values
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncGenerator, Callable
+    from collections.abc import AsyncGenerator, Awaitable, Callable
     from pathlib import Path
 
     from effactor import Program
@@ -420,24 +425,77 @@ class TillMaker:
         return Till(self.key)
 
 
-FORECAST: Any = agent(partial(Forecaster, deps=Deps(MARK)))
-MADE_BY_PARTIALS: dict[str, Callable[[], Program[Any, Any, Any]]] = {
-    "agent": partial(FORECAST.to_program, "Oslo"),
-    "class": lambda: free_ask(partial(Till, MARK), Crash(1)),
-    "function": lambda: free_ask(partial(make_till, key=MARK), Crash(1)),
-    "bound method": lambda: free_ask(TillMaker(MARK).make, Crash(1)),
-    "constructor raises": lambda: free_ask(partial(Till, MARK, is_broken=True), Crash(1)),
-    "wrong arguments": lambda: free_ask(cast("Any", partial)(Till, MARK, MARK), Crash(1)),
-    "spawn": lambda: free_spawn(partial(Till, MARK)),
+@dataclass
+class ForecasterMaker:
+    key: str
+
+    def __call__(self) -> Forecaster:
+        return Forecaster(deps=Deps(self.key))
+
+
+@dataclass
+class WrongMaker:
+    key: str
+
+    def __call__(self) -> str:
+        return "no actor"
+
+
+FACTORIES: dict[str, Any] = {
+    "class": partial(Till, MARK),
+    "function": partial(make_till, key=MARK),
+    "bound method": TillMaker(MARK).make,
+    "callable object": TillMaker(MARK),
+    "partial of a callable object": partial(TillMaker(MARK)),
+    "constructor raises": partial(Till, MARK, is_broken=True),
+    "wrong arguments": cast("Any", partial)(Till, MARK, MARK),
+    "wrong result": WrongMaker(MARK),
+    "agent": partial(Forecaster, deps=Deps(MARK)),
+    "callable object for an agent": ForecasterMaker(MARK),
 }
 
 
-@pytest.mark.search
-@pytest.mark.parametrize("kind", MADE_BY_PARTIALS)
-def test_the_arguments_of_a_partial_that_makes_an_actor_are_not_shown(kind: str) -> None:
+async def raise_with(factory: object) -> None:
+    raise OSError("cannot use", factory)
+
+
+def ask_spawned(factory: Any, **options: Any) -> Program[Any, Any, Any]:
+    spawning: Any = free_spawn(factory, "till", **options)
+    asking: Program[Any, Any, Any] = spawning.bind(lambda till: free_ask(till, Task("Oslo")))
+    return asking
+
+
+USES: dict[str, Callable[[Any], Program[Any, Any, Any]]] = {
+    "ask": lambda factory: free_ask(factory, Task("Oslo")),
+    "spawn": ask_spawned,
+    "spawn with options": partial(ask_spawned, mailbox=MemoryMailbox(1)),
+    "pool": lambda factory: ask_spawned(pool(factory, 2)),
+    "flow": lambda factory: agent(factory).to_program("Oslo"),
+    "mixture": lambda factory: moa_tree([moa_layer([factory], factory)]).to_program("Oslo"),
+    "step": free_call,
+    "exception": lambda factory: free_call(partial(raise_with, factory)),
+}
+# The gate tries each use with two kinds of factory, and each kind of factory with one use.
+FACTORIES_IN_USE = [
+    pytest.param(
+        kind,
+        use,
+        marks=pytest.mark.search
+        if use == "ask" or kind in {"agent", "callable object"}
+        else pytest.mark.campaign,
+    )
+    for kind in FACTORIES
+    for use in USES
+]
+
+
+@pytest.mark.parametrize(("kind", "use"), FACTORIES_IN_USE)
+def test_the_settings_in_the_factory_of_an_actor_are_not_shown(kind: str, use: str) -> None:
+    make = partial(USES[use], FACTORIES[kind])
+
     @program
     def main() -> Do[Any, Any, Any]:
-        return (yield from MADE_BY_PARTIALS[kind]())
+        return (yield from make())
 
     async def run_durably() -> None:
         async with worker(shown, Engine("shop.db", {}), [main]) as durable:
@@ -447,8 +505,10 @@ def test_the_arguments_of_a_partial_that_makes_an_actor_are_not_shown(kind: str)
             shown.add("history", await durable.history("r"))
 
     with watching() as shown:
-        assert simulate(run_durably).error is None
-        add_reports(shown, MADE_BY_PARTIALS[kind])
+        # A journal stores a dataclass in an exception, and displays it like any other value.
+        if not (use == "exception" and is_dataclass(FACTORIES[kind])):
+            assert simulate(run_durably).error is None
+        add_reports(shown, make)
     assert shown.leaks() == {}
 
 
@@ -457,11 +517,56 @@ def test_a_step_names_a_callable_factory_by_its_class() -> None:
     assert asking.describe() == "ask a new TillMaker Crash(value=1)"
 
 
-def test_no_drawing_of_a_flow_shows_the_deps_of_an_agent() -> None:
+@dataclass
+class CarefulMaker:
+    shop: str
+    key: str = field(repr=False)
+
+    def __call__(self) -> Till:
+        return Till(self.key)
+
+
+def test_a_stored_callable_object_is_displayed_without_its_hidden_fields() -> None:
+    async def scenario() -> None:
+        async with worker(shown, Engine("shop.db", {}), PROGRAMS) as durable:
+            with shown.raised("run"):
+                await durable.run(failing("defect", CarefulMaker("Oslo", MARK)), id="r")
+            shown.add("history", await durable.history("r"))
+
     with watching() as shown:
-        shown.add("flow", FORECAST, FORECAST.retry(2), to_mermaid(FORECAST))
-        with shown.raised("document"):
-            shown.add("document", to_json(FORECAST))
+        assert simulate(scenario).error is None
+    assert shown.has("history", "Oslo")
+    assert shown.leaks() == {}
+
+
+@pytest.mark.parametrize("kind", FACTORIES)
+def test_no_drawing_of_a_flow_and_no_pool_shows_the_settings_in_a_factory(kind: str) -> None:
+    factory = FACTORIES[kind]
+    with watching() as shown:
+        shown.add("pool", pool(factory, 2))
+        with shown.raised("flow"):
+            for flow in agent(factory).retry(2), moa_layer([factory], factory):
+                shown.add("flow", flow, to_mermaid(flow))
+                try:
+                    shown.add("document", to_json(flow))
+                except (TypeError, ValueError) as error:
+                    shown.add("no document", error)
+    assert shown.leaks() == {}
+
+
+@pytest.mark.parametrize("kind", FACTORIES)
+def test_a_virtual_actor_shows_no_settings_of_its_factory(kind: str) -> None:
+    async def scenario() -> None:
+        async with observed(shown) as system:
+            try:
+                shown.add("registry", VirtualActorRegistry(system, actors=[FACTORIES[kind]]))
+                await system.ask(virtual(Till, "a"), Crash(1))
+            except Exception as error:
+                shown.add("error", "".join(traceback.format_exception(error)))
+
+    with watching() as shown:
+        add_trace(shown, "simulation", simulate(scenario).trace)
+    assert shown.has("error", "Traceback")
     assert shown.leaks() == {}
 
 
@@ -493,6 +598,72 @@ async def test_the_password_of_a_server_that_is_away_is_not_shown(server: str) -
             except Exception as error:
                 shown.add("error", error, "".join(traceback.format_exception(error)))
     assert shown.leaks() == {}
+
+
+async def use_mailbox(shown: Shown) -> None:
+    mailbox = RedisMailbox(f"redis://ada:{MARK}@{NOBODY_LISTENS}", "till")
+    shown.add("program", free_spawn(partial(Till, MARK), mailbox=mailbox))
+    async with observed(shown) as system:
+        with suppress(OSError):
+            await system.spawn(partial(Till, MARK), mailbox=mailbox)
+        await system.ask(mailbox.ref(system), Crash(1))
+
+
+async def use_registry(shown: Shown) -> None:
+    store = RedisRegistryStore(f"redis://{NOBODY_LISTENS}?password={MARK}")
+    async with observed(shown) as system:
+        VirtualActorRegistry(system, store=store, actors=[partial(Till, MARK)])
+        await system.ask(virtual(Till, "a"), Crash(1))
+
+
+async def use_kafka(_shown: Shown) -> None:
+    config = {"security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "PLAIN"}
+    config |= {"sasl.username": "ada", "sasl.password": MARK}
+    broker = KafkaBroker(NOBODY_LISTENS, config=config, session_timeout=1)
+    async with ActorSystem(broker=broker) as system:
+        await system.publish(Topic("orders", str), "tea")
+
+
+async def use_temporal(shown: Shown) -> None:
+    client = await Client.connect(NOBODY_LISTENS, api_key=MARK, lazy=True)
+    async with observed(shown) as system:
+        durable = Durable(system, client, PROGRAMS, queue="shop")
+        shown.add("client", durable)
+        await durable.status("r")
+
+
+@pytest.mark.campaign
+@pytest.mark.parametrize("use", [use_mailbox, use_registry, use_kafka, use_temporal])
+async def test_using_a_server_that_is_away_shows_no_password(
+    use: Callable[[Shown], Awaitable[None]], capfd: pytest.CaptureFixture[str]
+) -> None:
+    with watching() as shown:
+        try:
+            async with asyncio.timeout(10):  # some clients keep waiting for their server
+                await use(shown)
+        except Exception as error:
+            shown.add("error", error, "".join(traceback.format_exception(error)))
+    shown.add("output", *capfd.readouterr())
+    assert not shown.has("error", "TypeError")
+    assert shown.leaks() == {}
+
+
+@pytest.mark.campaign
+@pytest.mark.parametrize("level", ["INFO", "DEBUG"])
+async def test_on_temporal_no_log_has_the_api_key_and_only_the_debug_log_of_the_sdk_has_values(
+    level: str, temporal_server: Any, tmp_path: Path, caplog: pytest.LogCaptureFixture
+) -> None:
+    api_key = MARK[::-1]
+    url = await asyncio.to_thread(temporal_server.url_in_new_namespace)
+    host, namespace, queue = url.removeprefix("temporal://").split("/")
+    client = await Client.connect(host, namespace=namespace, api_key=api_key, tls=False)
+    with_key = Engine(client, {"store": tmp_path / "shop.db", "queue": queue})
+    caplog.set_level(level, "temporalio")
+    with watching() as shown:
+        await fail_durably(shown, with_key, EVERY_HOLDER, has_pages=False)
+    assert not shown.has("", api_key)
+    assert bool(shown.leaks()) == (level == "DEBUG")
+    assert [place for place in shown.leaks() if not place.startswith("log temporalio")] == []
 
 
 def test_a_password_is_hidden_wherever_a_text_is_cut_off() -> None:

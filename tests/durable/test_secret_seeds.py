@@ -38,6 +38,7 @@ from effactor.cli._runs import runs
 from effactor.errors import RunStuck
 from effactor.interpreters import Durable, simulate, ui
 from effactor.programs import Again, free_cron, free_run_child, free_start, step_key
+from effactor_interpreters.durable import seeds
 from effactor_interpreters.durable.programs import DecodedCall, Programs
 from effactor_interpreters.live.world import LiveWorld
 from effactor_interpreters.runtime.system.actor_system import system_of
@@ -205,6 +206,28 @@ async def test_runs_with_equal_ids_and_keys_draw_other_values(
     everything = [*ours.values(), *theirs.values()]
     assert len({drawn.uuid for drawn in everything}) == len(everything)
     assert len({drawn.number for drawn in everything}) == len(everything)
+
+
+async def test_no_secret_follows_from_the_label_that_a_run_gets_after_again(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    # That label is public but differs between stores, which would hide a secret that is derived
+    # from it. So make it equal too: then the stores differ only in their first secret.
+    derived = seeds.derived
+
+    def with_equal_labels(seed: str, purpose: str) -> bytes:
+        return derived(seeds.label_of(seed) if purpose == "label after Again" else seed, purpose)
+
+    monkeypatch.setattr(seeds, "derived", with_equal_labels)
+    monkeypatch.setattr(LiveWorld, "identity", fixed_identity)
+    stores: list[dict[str, Drawn]] = []
+    for name in "ours.db", "theirs.db":
+        async with Engine(str(tmp_path / name), {}).process(*PROGRAMS) as durable:
+            await draw_in_all_kinds_of_runs(durable)
+        stores.append(dict(DRAWN))
+    ours, theirs = stores
+    assert {kind for kind in KINDS if ours[kind].key != theirs[kind].key} == set()
+    assert {kind for kind in KINDS if ours[kind].uuid == theirs[kind].uuid} == set()
 
 
 @pytest.mark.process

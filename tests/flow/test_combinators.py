@@ -400,7 +400,7 @@ def test_a_function_may_make_the_state_of_each_run(world: World) -> None:
 def test_a_timeout_is_for_any_flow(world: World) -> None:
     slow = agent(Job("slow", 10))
     assert run(world, a.timeout(1)) == "a(x)"
-    with pytest.raises(Timeout, match=r"the flow from Job\(name='a'.* did not end within 2 s"):
+    with pytest.raises(Timeout, match=r"the flow from Job\(\.\.\.\) did not end within 2 s"):
         run(world, a.flat_map(slow).map(upper).timeout(2), least=2)
     assert log == ["a begins", "a ends", "slow begins", "slow is interrupted"]
 

@@ -19,6 +19,7 @@ import httpx
 import pytest
 from effort import SEED, scaled
 from fragments import file_of
+from marked_secrets import MARK, excerpt_with_mark
 from race_sessions import kinds_in, table_in
 from sessions import ENVIRONMENT, plugin_options
 from waiting import TIMEOUT, block_until
@@ -160,6 +161,19 @@ def test_its_tests_pass_on_postgres(
     project.variables["SHOP_DRIVER"] = driver
     pass_tests(project, "in_project.py", EAGER_TESTS)
     assert postgres_server.sql("SELECT to_regnamespace('effactor')", postgres_url) == [""]
+
+
+@pytest.mark.campaign
+@pytest.mark.parametrize(
+    ("command", "status"),
+    [("check", 0), ("effactor worker", 1), ("effactor runs list", 1), ("effactor runs check", 1)],
+)
+def test_no_command_shows_the_password_of_a_database_that_is_away(
+    project: Project, command: str, status: int
+) -> None:
+    options = {"OPTIONS": {"sslpassword": MARK}}
+    project.use(postgres(f"postgresql://ada:{MARK}@127.0.0.1:1/shop") | options)
+    assert excerpt_with_mark(project.run("django", *command.split(), status=status)) is None
 
 
 def compare_twins(project: Project, first_seed: int, cases: int) -> None:

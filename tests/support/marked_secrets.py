@@ -339,6 +339,7 @@ FAILURES: dict[str, Callable[[Any], Program[Any, Any, Any]]] = {
     "failure as defect": lambda value: fail(Box(value)).or_defect(),
     "builtin base with a hidden field": partial(free_call, miss),
     "step is a partial": partial(free_call, partial(post, MARK, token=MARK)),
+    "partial in an exception": partial(free_call, refuse_a_partial),
     "group": partial(free_call, deny_in_a_group),
     "context": partial(free_call, deny_as_context),
     "timeout": lambda value: free_call(hang, value).timeout(0.01),
@@ -359,8 +360,6 @@ FAILURES: dict[str, Callable[[Any], Program[Any, Any, Any]]] = {
 }
 DURABLE_FAILURES: dict[str, Callable[[Any], Program[Any, Any, Any]]] = {
     **FAILURES,
-    # The repr of the simulator's `Failure` has the exception's own repr, which shows the partial.
-    "partial in an exception": partial(free_call, refuse_a_partial),
     "child": lambda value: free_run_child(child(value), id="child"),
     "next round": lambda value: free_call(echo, value).map(lambda _: Again(child(value))),
     "progress": lambda value: free_progress(Box(value)).then(free_call(refuse, value)),

@@ -18,7 +18,9 @@ from uuid import UUID
 
 import fastapi
 from fastapi import Body, Depends, FastAPI, Header, HTTPException, Request
+from fastapi.exceptions import RequestValidationError
 from fastapi.middleware.trustedhost import TrustedHostMiddleware
+from fastapi.responses import JSONResponse
 from fastapi.sse import EventSourceResponse, ServerSentEvent
 from fastapi.staticfiles import StaticFiles
 from sqlalchemy.dialects.sqlite import insert
@@ -83,6 +85,13 @@ TURN = "/chats/{chat}/turns/{number}"
 app = FastAPI(lifespan=lifespan)
 # Otherwise, any web page could point its own name at this machine and chat here (DNS rebinding).
 app.add_middleware(TrustedHostMiddleware, allowed_hosts=["127.0.0.1", "localhost"])
+
+
+@app.exception_handler(RequestValidationError)
+async def refuse_request(_request: Request, error: RequestValidationError) -> JSONResponse:
+    # FastAPI's own answer repeats the input, and so fails with status 500 if it cannot encode that
+    # input, such as half of a surrogate pair.
+    return JSONResponse({"detail": " ".join(each["msg"] for each in error.errors())}, 422)
 
 
 @app.get("/chats/{chat}/turns")

@@ -121,3 +121,13 @@ def test_only_our_own_host_is_served(server: Server, turns: str, host: str, stat
 
 def test_a_long_question_is_refused(server: Server, turns: str) -> None:
     assert server.put(f"{turns}/1", question="a" * 10_001) == 422
+
+
+@pytest.mark.parametrize("question", [r'"Hello \ud83d"', r'["\ud83d"]', "NaN"])
+def test_a_question_that_cannot_be_encoded_is_refused(
+    server: Server, turns: str, question: str
+) -> None:
+    body = f'{{"question": {question}}}'
+    headers = {"Content-Type": "application/json"}
+    assert server.client.put(f"{turns}/1", content=body, headers=headers).status_code == 422
+    assert server.client.get(turns).json() == []
