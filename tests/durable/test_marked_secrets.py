@@ -87,7 +87,7 @@ from effactor.interpreters import (
     trace_messages,
 )
 from effactor.moa import moa_layer, moa_tree
-from effactor.topics import Codec, Topic
+from effactor.topics import Codec, topic
 from effactor_interpreters.redis.encoding import write_error
 from effactor_interpreters.storage.values import Values
 
@@ -459,14 +459,16 @@ async def raise_with(factory: object) -> None:
     raise OSError("cannot use", factory)
 
 
+def ask(target: Any) -> Program[Any, Any, Any]:
+    return free_ask(target, Task("Oslo"))
+
+
 def ask_spawned(factory: Any, **options: Any) -> Program[Any, Any, Any]:
-    spawning: Any = free_spawn(factory, "till", **options)
-    asking: Program[Any, Any, Any] = spawning.bind(lambda till: free_ask(till, Task("Oslo")))
-    return asking
+    return free_spawn(factory, "till", **options).bind(ask)
 
 
 USES: dict[str, Callable[[Any], Program[Any, Any, Any]]] = {
-    "ask": lambda factory: free_ask(factory, Task("Oslo")),
+    "ask": ask,
     "spawn": ask_spawned,
     "spawn with options": partial(ask_spawned, mailbox=MemoryMailbox(1)),
     "pool": lambda factory: ask_spawned(pool(factory, 2)),
@@ -481,7 +483,7 @@ FACTORIES_IN_USE = [
         kind,
         use,
         marks=pytest.mark.search
-        if use == "ask" or kind in {"agent", "callable object"}
+        if use == "ask" or kind in {"class", "callable object"}
         else pytest.mark.campaign,
     )
     for kind in FACTORIES
@@ -621,7 +623,7 @@ async def use_kafka(_shown: Shown) -> None:
     config |= {"sasl.username": "ada", "sasl.password": MARK}
     broker = KafkaBroker(NOBODY_LISTENS, config=config, session_timeout=1)
     async with ActorSystem(broker=broker) as system:
-        await system.publish(Topic("orders", str), "tea")
+        await system.publish(topic("orders", str), "tea")
 
 
 async def use_temporal(shown: Shown) -> None:

@@ -380,6 +380,11 @@ class Activations(Part):
         except TypeError as error:
             way_out = f"write actors=[partial({name}, ...)] in VirtualActorRegistry or Durable"
             raise TypeError(f"{where}: cannot create {name}: {error}; {way_out}") from None
+        except ValueError as error:
+            # This error of `inspect` quotes a `partial` with its arguments, but its cause does not.
+            reason = error.__cause__ or "its signature cannot be read"
+            way_out = "check the arguments of its partial"
+            raise TypeError(f"{where}: cannot create {name}: {reason}; {way_out}") from None
         self.kinds[kind] = cls
         return cls
 
