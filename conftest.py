@@ -75,7 +75,12 @@ pytest_plugins = [
 ]
 
 # `make test` does not install what these import. In the gate, other tests fail if it is missing.
-collect_ignore = [] if find_spec("pydantic_ai") else ["tests/durable_agents"]
+_NEED_LIBRARIES = [
+    "tests/durable_agents",
+    "tests/durable/test_marked_secrets.py",
+    "tests/storage/test_hostile_roles.py",
+]
+collect_ignore = [] if find_spec("pydantic_ai") else _NEED_LIBRARIES
 collect_ignore.append("docs/_build")  # the site has copies of the examples' tests
 
 os.environ.pop("COLUMNS", None)  # it would change the width of the reports that tests compare

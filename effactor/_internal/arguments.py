@@ -59,6 +59,8 @@ def count(
         return value
     else:
         error = ValueError
+    if isinstance(value, int) and value > sys.maxsize:
+        most = min(most, sys.maxsize)
     bounds = f">= {least}" if most == math.inf else f"from {least} to {most}"
     raise bad_argument(
         error, where, f"{argument} must be a whole number {bounds}, got {quoted(value)}{hint}"

@@ -96,7 +96,8 @@ def test_json_has_an_object_for_each_entry_after_the_given_one(shell: Shell) -> 
     [
         ("other", "'other'"),
         ("r --after=5", "ends at 4"),
-        (f"r --after={10**30}", "ends at 4"),
+        (f"r --after={2**62}", "ends at 4"),
+        (f"r --after={10**30}", f"from 0 to {2**63 - 1}"),
         ("r --after=-1", "--after"),
     ],
 )

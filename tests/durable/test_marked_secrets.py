@@ -98,6 +98,8 @@ if TYPE_CHECKING:
     from effactor import Program
     from effactor.interpreters import Trace
 
+pytestmark = pytest.mark.process  # it needs the group `libraries`
+
 EVERY_HOLDER = list(HOLDERS.values())
 
 
@@ -194,7 +196,6 @@ async def fail_durably(
     return ["waiting", *calls]
 
 
-@pytest.mark.search
 @pytest.mark.parametrize("value", [EVERY_HOLDER, GATEWAY], ids=["fields", "shared"])
 def test_no_view_of_durable_runs_shows_a_secret(
     value: object, tmp_path: Path, capsys: pytest.CaptureFixture[str]
@@ -222,7 +223,6 @@ async def test_no_view_of_runs_on_a_server_shows_a_secret(engine: Engine) -> Non
     assert shown.leaks() == {}
 
 
-@pytest.mark.search
 async def test_a_persistent_actor_stores_only_the_name_of_a_shared_object(tmp_path: Path) -> None:
     engine = Engine(tmp_path / "shop.db", {})
     for run in "first", "after a restart":
@@ -236,7 +236,6 @@ def files_in(folder: Path) -> list[Path]:
     return list(folder.iterdir())
 
 
-@pytest.mark.search
 async def test_no_page_shows_what_redact_matches(tmp_path: Path) -> None:
     shown = Shown()
     async with worker(Shown(), Engine(tmp_path / "shop.db", {}), PROGRAMS) as durable:
@@ -269,7 +268,6 @@ def add_reports(shown: Shown, make: Callable[[], Program[Any, Any, Any]]) -> Non
     shown.add("failure page", html.unescape(failure.html()))
 
 
-@pytest.mark.search
 @pytest.mark.parametrize("failure", FAILURES)
 def test_no_report_of_the_simulator_shows_a_secret(failure: str) -> None:
     with watching() as shown:
@@ -278,7 +276,6 @@ def test_no_report_of_the_simulator_shows_a_secret(failure: str) -> None:
     assert shown.has("simulation", "ada")
 
 
-@pytest.mark.search
 @pytest.mark.parametrize("failure", ["result", "defect with a hidden field", "actor crashes"])
 def test_no_report_of_the_crash_sweep_shows_a_secret(failure: str) -> None:
     def check(*_: object) -> None:
@@ -332,7 +329,6 @@ CHANGES: dict[str, Callable[[pytest.MonkeyPatch, str], None]] = {
 }
 
 
-@pytest.mark.search
 @pytest.mark.parametrize("change", CHANGES)
 def test_a_run_that_no_longer_fits_shows_no_secret(
     change: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
@@ -360,7 +356,6 @@ def test_a_run_that_no_longer_fits_shows_no_secret(
     assert shown.leaks() == {}
 
 
-@pytest.mark.search
 @pytest.mark.parametrize("is_plain", [True, False])
 def test_only_a_signal_that_is_sent_as_plain_json_is_displayed_as_it_was_sent(
     *, is_plain: bool, tmp_path: Path
@@ -482,9 +477,7 @@ FACTORIES_IN_USE = [
     pytest.param(
         kind,
         use,
-        marks=pytest.mark.search
-        if use == "ask" or kind in {"class", "callable object"}
-        else pytest.mark.campaign,
+        marks=() if use == "ask" or kind in {"class", "callable object"} else pytest.mark.campaign,
     )
     for kind in FACTORIES
     for use in USES
@@ -587,7 +580,6 @@ SERVERS: dict[str, Callable[[ActorSystem], object]] = {
 }
 
 
-@pytest.mark.process
 @pytest.mark.parametrize("server", SERVERS)
 async def test_the_password_of_a_server_that_is_away_is_not_shown(server: str) -> None:
     with watching() as shown:
@@ -691,7 +683,6 @@ def error_of_aiohttp() -> aiohttp.ClientResponseError:
     return aiohttp.ClientResponseError(request, (), status=401)
 
 
-@pytest.mark.process
 @pytest.mark.parametrize("make", [error_of_psycopg, error_of_httpx, error_of_aiohttp])
 def test_the_connection_in_the_error_of_a_driver_is_not_stored(make: Callable[[], Any]) -> None:
     wrapper = RuntimeError("the step has failed")

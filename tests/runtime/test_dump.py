@@ -180,9 +180,8 @@ def test_a_publish_that_waits_for_room_does_not_show_its_message() -> None:
 @program
 def saga(password: str) -> Do[None, Any]:
     yield from free_sleep(10)
-    yield from zip_(
-        free_wait_for_signal("paid"), free_call(log_in, password).named("login")
-    )  # saga
+    payment = free_wait_for_signal("paid")
+    yield from zip_(payment, free_call(log_in, password).named("login"))  # saga
 
 
 def test_a_durable_run_has_its_id_its_lines_and_the_time_since_before_its_resume() -> None:

@@ -21,6 +21,8 @@ if TYPE_CHECKING:
 
     from postgres_node import PostgresNode
 
+pytestmark = pytest.mark.process  # it needs the group `libraries`
+
 HOSTILE_PATH = "public, pg_catalog"
 # A trap counts its calls in a sequence, which a rollback does not reset. Each built-in operator on
 # common types gets a twin, and so does each function that a script might call.
