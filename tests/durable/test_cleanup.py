@@ -68,6 +68,7 @@ if TYPE_CHECKING:
     from effactor.interpreters import Durable
 
     Bodies = dict[str, Program[Any, Any, Any]]
+    Wrapper = Callable[[Program[Any, Any]], Program[Any, Any]]
 
 ALWAYS: Final = 10_000  # calls that an outage lasts
 SKIPS: Final = "fail would skip the rest of that cleanup"
@@ -1039,6 +1040,73 @@ async def test_a_bug_that_leaves_a_timeout_is_not_overtaken_by_the_bug_of_a_fork
         assert await ends_of(durable, bodies) == dict.fromkeys(bodies, RunCancelled)
     assert provider.calls.count("refund done") == len(bodies)
     assert "skipped" not in provider.calls
+
+
+BUGGY_AT_ONCE: Final = BUG.then(step("skipped"))
+WAITING_REFUND: Final = REFUND.then(free_wait_for_signal("go")).then(step("refund done"))
+
+PLACES_OF_TIMEOUTS: Final[dict[str, Callable[[Wrapper], Program[Any, Any]]]] = {
+    "around the ensure": lambda timed: timed(BUGGY_AT_ONCE.ensure(WAITING_REFUND)),
+    "twice around it": lambda timed: timed(timed(BUGGY_AT_ONCE.ensure(WAITING_REFUND))),
+    "around the bug": lambda timed: timed(BUGGY_AT_ONCE).ensure(WAITING_REFUND),
+    "ending at the bug": lambda timed: timed(BUG).then(step("skipped")).ensure(WAITING_REFUND),
+    "before the ensure": lambda timed: timed(pure(1)).then(BUGGY_AT_ONCE.ensure(WAITING_REFUND)),
+    "around the step before": lambda timed: timed(CHARGE).then(
+        BUGGY_AT_ONCE.ensure(WAITING_REFUND)
+    ),
+    "around another timeout": lambda timed: timed(
+        BUGGY_AT_ONCE.timeout(DAY).ensure(WAITING_REFUND)
+    ),
+}
+
+
+async def deploy_timeouts(engine: Engine, *, is_added: bool, is_fixed: bool) -> None:
+    """Add or remove the timeouts while the cleanups of caught bugs run. Each must finish once."""
+
+    def bodies(*, has_timeouts: bool) -> Bodies:
+        def timed(body: Program[Any, Any]) -> Program[Any, Any]:
+            return body.timeout(DAY) if has_timeouts else body
+
+        return {place: make(timed).refine(KeyError) for place, make in PLACES_OF_TIMEOUTS.items()}
+
+    old = bodies(has_timeouts=not is_added)
+    new = bodies(has_timeouts=is_added)
+    async with started(engine, old):
+        await until(lambda: provider.calls.count("refund") == len(old))
+    provider.is_fixed = is_fixed
+    async with started(engine, new) as durable:
+        for run in new:
+            await durable.signal(run, "go")
+        assert await ends_of(durable, new) == dict.fromkeys(new, KeyError)
+    assert provider.calls.count("refund done") == len(new)
+    assert provider.calls.count("charge") == 1
+    assert "skipped" not in provider.calls
+
+
+@on("simulated")
+async def test_the_cleanup_of_a_caught_bug_survives_a_new_timeout(engine: Engine) -> None:
+    await deploy_timeouts(engine, is_added=True, is_fixed=False)
+
+
+@on("simulated")
+async def test_the_cleanup_of_a_caught_bug_survives_the_removal_of_a_timeout(
+    engine: Engine,
+) -> None:
+    await deploy_timeouts(engine, is_added=False, is_fixed=False)
+
+
+@on("simulated")
+async def test_the_cleanup_of_a_caught_bug_survives_a_fix_with_a_new_timeout(
+    engine: Engine,
+) -> None:
+    await deploy_timeouts(engine, is_added=True, is_fixed=True)
+
+
+@on("simulated")
+async def test_the_cleanup_of_a_caught_bug_survives_a_fix_that_removes_a_timeout(
+    engine: Engine,
+) -> None:
+    await deploy_timeouts(engine, is_added=False, is_fixed=True)
 
 
 @on_each_engine

@@ -16,6 +16,7 @@ from hypothesis import strategies as st
 from lives import as_main, outsider, process
 from random_workflows import (
     CHANGES,
+    NEVER,
     SIGNAL,
     TUNINGS,
     Node,
@@ -170,6 +171,11 @@ def test_a_stored_bug_is_not_raised_in_a_cleanup_that_has_become_the_body() -> N
     cleanup = Node("step", "cleanup")
     old = Node("ensure", "outer", parts=(body, cleanup))
     assert fate_of(old, replace(old, parts=(cleanup, body)), 0.25) == "right"
+
+
+def test_a_run_continues_with_a_new_timeout_around_the_cleanup_of_a_caught_bug() -> None:
+    guarded = Node("ensure", "guarded", parts=(BUG, Node("step", "cleanup")))
+    assert fate_of(guarded, Node("timeout", seconds=NEVER, parts=(guarded,)), 0.25) == "right"
 
 
 @settings(max_examples=scaled(30), deadline=None)

@@ -3,7 +3,7 @@
 `uncaught` calls these places *points*, and explains why fixed code must raise a bug's exception
 again. It must do so before it waits for anything or wakes another branch. Otherwise that branch
 would take a step that is not in the journal. It must also do so before it starts a timeout, whose
-fiber would let the other branches run first.
+fiber would let the other branches run first. That start is no point, but an *edge* of the timeout.
 """
 
 from __future__ import annotations
@@ -39,7 +39,6 @@ _OPERATIONS: Final[tuple[type[Any], ...]] = (
     SemaphoreAcquire,
     SemaphoreRelease,
     WaitFiber,
-    *TIMEOUTS,
 )
 
 
@@ -49,8 +48,17 @@ def _after_point(perform: Callable[[Any, Fiber], Any], operation: object, fiber:
     return perform(operation, fiber)
 
 
-WITH_POINTS: Final = {cls: partial(_after_point, ENGINE[cls]) for cls in _OPERATIONS}
-"""Maps each class in `_OPERATIONS` to the function that performs it in a durable run.
+def _after_edge(perform: Callable[[Any, Fiber], Any], operation: object, fiber: Fiber) -> Any:
+    assert fiber.branch is not None
+    fiber.branch.error_guard.pass_timeout_edge(fiber)
+    return perform(operation, fiber)
 
-Each function first calls `advance_error_point`, where a replay can raise a stored exception.
+
+WITH_POINTS: Final = {
+    **{cls: partial(_after_point, ENGINE[cls]) for cls in _OPERATIONS},
+    **{cls: partial(_after_edge, ENGINE[cls]) for cls in TIMEOUTS},
+}
+"""Maps each class in `_OPERATIONS` and `TIMEOUTS` to the function that performs it in a run.
+
+Each function first calls the run's error guard, which in a replay can raise a stored exception.
 """
