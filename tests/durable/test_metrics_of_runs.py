@@ -44,6 +44,7 @@ from effactor.programs import Again, free_run_child, step_cancelled
 from effactor_interpreters.durable import permits
 from effactor_interpreters.durable.sql import replica
 from effactor_interpreters.durable.temporal import step_activity, workflow
+from effactor_interpreters.durable.temporal.decider import Decider
 from effactor_interpreters.runtime.system import metrics
 from effactor_interpreters.storage.transactions import execute
 
@@ -379,6 +380,30 @@ async def test_an_exception_is_counted_once_and_so_is_the_permit_that_it_holds(
         await durable.cancel(engine.id)
         await meters.until("limit.stuck", {"s": 0})
         assert sum(meters.values("runs.stuck").values()) == 1
+
+
+@on_engines("temporal")
+async def test_a_collection_before_temporal_has_stored_the_decision_loses_no_stuck_run(
+    engine: Engine,
+) -> None:
+    meters = Meters()
+    main = as_main(Limit("mail", 4).with_permit(free_call(raises)))
+    decide = Decider.decide
+    collected = asyncio.Event()
+
+    async def decide_and_collect(self: Decider, *arguments: Any, **options: Any) -> Any:
+        decision = await decide(self, *arguments, **options)
+        if decision.held is not None:
+            await asyncio.to_thread(meters.values, "limit.stuck")
+            collected.set()
+        return decision
+
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(Decider, "decide", decide_and_collect)
+        async with measured(engine, meters.provider, main) as durable:
+            await durable.start(main(), id=engine.id)
+            await collected.wait()
+            await meters.until("limit.stuck", {"s": 1})
 
 
 @on_real_engines

@@ -15,7 +15,7 @@ from __future__ import annotations
 
 import asyncio
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Final, final
+from typing import TYPE_CHECKING, Final, NamedTuple, final
 
 from effactor._internal.quoting import quoted
 from effactor.programs._exits import Died
@@ -93,6 +93,18 @@ _LONGEST_HOLD: Final = 30.0
 _MAX_ERRORS: Final = 1000  # how many step exceptions we keep in memory for their tracebacks
 
 
+class HeldRun(NamedTuple):
+    """A run that is stuck at an exception.
+
+    Attributes:
+        permits: How many `Limit` permits it holds.
+        decided_at: The time of the decision that left it stuck.
+    """
+
+    permits: int
+    decided_at: float
+
+
 @final
 @dataclass(eq=False)
 class WorkerState:
@@ -107,7 +119,7 @@ class WorkerState:
         database: The database of the worker's `store=`, or None.
         refused: The keys of the steps that this code cannot perform.
         errors: Recent exceptions by step key. We keep them because tracebacks cannot be stored.
-        stuck: For each run known to be stuck at an exception, how many `Limit` permits it holds.
+        stuck: The runs that are known to be stuck at an exception, by id.
         replay_lock: A lock that lets only one replay advance in each iteration of the event loop.
     """
 
@@ -119,7 +131,7 @@ class WorkerState:
     database: Database | None = None
     refused: set[str] = field(default_factory=set[str])
     errors: dict[str, BaseException] = field(default_factory=dict[str, BaseException])
-    stuck: dict[str, int] = field(default_factory=dict[str, int])
+    stuck: dict[str, HeldRun] = field(default_factory=dict[str, HeldRun])
     replay_lock: asyncio.Lock = field(default_factory=asyncio.Lock)
 
     def remember_error(self, key: str, error: BaseException) -> None:
@@ -204,7 +216,7 @@ class Decider:
         if decision.held is None:
             self._worker.stuck.pop(self.run, None)
         else:
-            self._worker.stuck[self.run] = len(decision.held.limits)
+            self._worker.stuck[self.run] = HeldRun(len(decision.held.limits), now)
         self._decisions = state.decisions + 1
         self._decided_at = now
         return decision

@@ -53,7 +53,7 @@ from effactor_interpreters.durable.temporal.checkpoints import (
 )
 from effactor_interpreters.durable.temporal.children import exit_after
 from effactor_interpreters.durable.temporal.connection import CONNECT_TIMEOUT, TemporalConnection
-from effactor_interpreters.durable.temporal.decider import Decider, WorkerState
+from effactor_interpreters.durable.temporal.decider import Decider, HeldRun, WorkerState
 from effactor_interpreters.durable.temporal.history import WorkflowReader
 from effactor_interpreters.durable.temporal.limits import StoredLimits
 from effactor_interpreters.durable.temporal.payloads import label_of, payload_of, text_in
@@ -244,7 +244,7 @@ class TemporalEngine:
             if await _would_decide_otherwise(run, workflow_state, state):
                 await self._wake(run)
             elif workflow_state.held is not None:
-                state.stuck[run] = len(workflow_state.held.limits)
+                state.stuck[run] = HeldRun(len(workflow_state.held.limits), workflow_state.last.at)
 
     async def _wake(self, run: str) -> None:
         async with self._connection.workflow(run) as handle:
@@ -602,10 +602,11 @@ class TemporalEngine:
 
         This covers only the stuck runs that this worker has seen.
         """
-        return sum((await self._stuck_at_exceptions()).values())
+        held_runs = await self._stuck_at_exceptions()
+        return sum(held.permits for held in held_runs.values())
 
-    async def _stuck_at_exceptions(self) -> dict[str, int]:
-        """Return how many permits each run holds that this worker found stuck at an exception.
+    async def _stuck_at_exceptions(self) -> dict[str, HeldRun]:
+        """Return the runs that this worker found stuck at an exception, by id.
 
         The result is the cache `WorkerState.stuck`. Each call rechecks some of its runs, because
         other workers might have continued them.
@@ -613,19 +614,33 @@ class TemporalEngine:
         if self._state is None:
             return {}
         stuck = self._state.stuck
-        for run in list(islice(stuck, _MAX_RECHECKED_STUCK_RUNS)):
-            status = None
-            # These errors mean that the run was deleted, or that a newer release of effactor has
-            # continued it.
-            with suppress(LookupError, RunTooNew):
-                status = await self.status(run)
-            stuck.pop(run, None)
-            # A stuck run has a traceback only if it is stuck at an exception.
-            if status is not None and status.state == "stuck" and status.traceback:
+        for run, known in list(islice(stuck.items(), _MAX_RECHECKED_STUCK_RUNS)):
+            current = None
+            # These errors mean that the run was deleted or damaged, or that a newer release of
+            # effactor has continued it.
+            with suppress(LookupError, RunStuck, RunTooNew):
+                current = await self._recheck(run, known)
+            if stuck.get(run) is not known:  # this worker has made a newer decision meanwhile
+                continue
+            del stuck[run]
+            if current is not None:
                 # Reinsert the run at the end of the dict, so that the next call rechecks other runs
                 # first.
-                stuck[run] = len(status.limits)
+                stuck[run] = current
         return stuck
+
+    async def _recheck(self, run: str, known: HeldRun) -> HeldRun | None:
+        """Return what a run holds now, or None if it is no longer stuck at an exception."""
+        status = await self.status(run)
+        # A stuck run has a traceback only if it is stuck at an exception.
+        if status.state == "stuck" and status.traceback:
+            return HeldRun(len(status.limits), known.decided_at)
+        if status.state != "running":
+            return None
+        # We know of a decision before Temporal has stored it. Until then, the run looks running.
+        state = await _checked_state(await WorkflowReader.of(self._connection, run))
+        is_stored = state.last is not None and state.last.at >= known.decided_at
+        return None if is_stored and state.held is None else known
 
     async def due_ages(self) -> dict[str, float]:
         """Return the age in seconds of the oldest waiting task in the queue, under the key "".
