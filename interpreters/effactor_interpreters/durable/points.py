@@ -54,7 +54,7 @@ def _after_edge(perform: Callable[[Any, Fiber], Any], operation: object, fiber: 
     return perform(operation, fiber)
 
 
-WITH_POINTS: Final = {
+WITH_POINTS: Final[dict[type[Any], Callable[[Any, Fiber], Any]]] = {
     **{cls: partial(_after_point, ENGINE[cls]) for cls in _OPERATIONS},
     **{cls: partial(_after_edge, ENGINE[cls]) for cls in TIMEOUTS},
 }
