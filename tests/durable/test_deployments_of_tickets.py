@@ -144,7 +144,7 @@ async def test_no_seat_is_sold_twice_and_no_payment_is_doubled_or_lost(tmp_path:
                     claims = {seat: (await client.get(f"/seats/{seat}")).json() for seat in SEATS}
                 paid: dict[str, int] = (await client.get(f"{url(back)}/paid")).json()
             assert await site.ids("stuck") == set()
-            succeeded = await site.ids("succeeded")
+            succeeded = {run.removeprefix("order-") for run in await site.ids("succeeded")}
 
     assert [bool(stuck) for stuck in site.stuck] == [False, False, True, True]
     sold = {claim["order"]: seat for seat, claim in claims.items() if claim and not claim["until"]}
