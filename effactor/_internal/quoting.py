@@ -244,17 +244,18 @@ def prints_hidden_argument(error: BaseException, depth: int = _MAX_NESTED_ERRORS
     if depth == 0 or class_of(error.args) is not tuple:
         return False
     for argument in error.args:
-        if issubclass(class_of(argument), BaseException):
-            is_hiding = _prints_hidden_field(argument) or prints_hidden_argument(
-                argument, depth - 1
-            )
-        else:
-            is_hiding = _has_settings(argument)
-        if is_hiding:
+        if _prints_secret(argument, depth - 1):
             secret = _write_safely(str, argument)
             if secret and secret in _write_safely(str, error):
                 return True
     return False
+
+
+def _prints_secret(argument: Any, depth: int) -> bool:
+    """Return whether the text of an exception's *argument*, a value of any type, has a secret."""
+    if issubclass(class_of(argument), BaseException):
+        return _prints_hidden_field(argument) or prints_hidden_argument(argument, depth)
+    return _has_settings(argument)
 
 
 def _has_settings(value: object) -> bool:

@@ -173,6 +173,7 @@ def _order_check(subtask_id: SubtaskId, receiver: Cell) -> CheckpointId | None:
         scope.order_checks = {}
     extras = receiver.extras_if_made
     if extras is None or extras.factory is None:
+        # It needs no checkpoint. But note its id, so that `_check_factory` recognizes a `retry`.
         return scope.order_checks.setdefault(str(subtask_id), None)
     # Create only one checkpoint per subtask id, even if a `retry` sends that id again.
     if subtask_id not in scope.order_checks:
