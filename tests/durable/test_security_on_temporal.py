@@ -263,6 +263,23 @@ async def test_with_a_codec_no_argument_result_step_or_failure_is_plain(shop: En
     assert b"decline" not in stored
 
 
+async def test_a_run_that_was_terminated_for_an_undecodable_signal_has_a_status(
+    shop: Engine,
+) -> None:
+    without_codec = await connected(shop.where)
+    converter = DataConverter(payload_codec=Scrambling())
+    shop.options["queue"] = shop.where.rpartition("/")[2]
+    shop.where = await Client.connect(shop.where.split("/")[2], data_converter=converter)
+    async with shop.outsider(paying) as web:
+        await web.start(paying(), id=shop.id)
+        await without_codec.get_workflow_handle(shop.id).signal("go", 5)
+        assert await web.terminate(shop.id)
+
+        status = await web.status(shop.id)
+
+    assert (status.state, status.unread_signals) == ("cancelled", ())
+
+
 @program
 def secretive_child(text: str, is_first: bool) -> Do[Any]:
     if is_first:

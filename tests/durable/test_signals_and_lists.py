@@ -41,6 +41,23 @@ async def test_the_status_lists_the_signals_that_nobody_has_read(engine: Engine)
         assert (await web.status("r")).unread_signals == ("og",)
 
 
+@on_every_engine
+async def test_a_terminated_run_still_lists_its_unread_signals(engine: Engine) -> None:
+    async with engine.outsider(waiting) as web:
+        await web.start(waiting(), id="r")
+        await web.signal("r", "in the journal")
+
+        async def is_waiting() -> bool:
+            return bool((await web.status("r")).waits)
+
+        async with engine.process(waiting):
+            await until(is_waiting)
+        await web.signal("r", "in the inbox")
+        assert await web.terminate("r")
+
+        assert (await web.status("r")).unread_signals == ("in the journal", "in the inbox")
+
+
 def book() -> None:
     if BROKEN:
         raise BusyError

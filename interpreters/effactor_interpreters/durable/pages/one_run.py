@@ -30,7 +30,7 @@ from effactor_interpreters.durable.pages.value_trees import ValueTree, argument_
 from effactor_interpreters.durable.positions import PAUSE
 from effactor_interpreters.durable.run_steps import signal_text
 from effactor_interpreters.durable.sql import marks, statuses
-from effactor_interpreters.durable.sql.journal import UNREAD
+from effactor_interpreters.durable.sql.journal import UNREAD, unread_names_in
 from effactor_interpreters.durable.sql.progress_log import LATEST_VALUE
 from effactor_interpreters.durable.sql.routing import lacks_worker
 from effactor_interpreters.durable.sql.run_formats import (
@@ -314,7 +314,7 @@ async def read_run(
     waits = open_waits(record.waits) if last == record.last_number else []
 
     run_marks = await database.read(partial(marks.read, run, first, last))
-    unread = [wait.text for wait in waits_in(record.waits) if wait.kind == UNREAD]
+    unread = unread_names_in(record.waits)
     rows: list[TimelineRow] = []
     for depth in _SEARCH_DEPTHS:
         builder = timeline.TimelineBuilder(position, run_marks)

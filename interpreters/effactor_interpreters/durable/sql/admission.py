@@ -16,7 +16,7 @@ import json
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from effactor._internal.quoting import quoted
-from effactor_interpreters.durable.damage import damaged_fields, waits_in
+from effactor_interpreters.durable.damage import damaged_fields
 from effactor_interpreters.durable.events import JournalEvent
 from effactor_interpreters.durable.performer import LOG
 from effactor_interpreters.durable.programs import ProgramCall
@@ -249,7 +249,7 @@ def _list_as_unread(item: NewItem) -> Transaction[None]:
     rows = yield from execute(_READ_END, item.run)
     for number, at, kind, waits in rows:
         if kind == "end":
-            names = [wait.text for wait in waits_in(waits) if wait.kind == journal.UNREAD]
+            names = journal.unread_names_in(waits)
             new_waits = journal.encode_waits([], [*names, item.key])
             yield from execute(_MOVE_END, item.run, number, new_waits)
             what = signal_text(item.key)

@@ -15,7 +15,7 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING, Final, Literal, NamedTuple
 
-from effactor_interpreters.durable.damage import readable
+from effactor_interpreters.durable.damage import readable, waits_in
 from effactor_interpreters.durable.events import (
     LISTED_UNREAD,
     ONLY_CHILDREN,
@@ -190,6 +190,11 @@ def encode_waits(
     if are_only_children:
         entries.insert(0, _ONLY_CHILDREN_ENTRY)
     return to_json(entries)
+
+
+def unread_names_in(waits: str | None) -> list[str]:
+    """Return the names of the unread signals in the JSON of the column `waits`."""
+    return [entry.text for entry in waits_in(waits) if entry.kind == UNREAD]
 
 
 def start_event(call: ProgramCall, now: float) -> JournalEvent:

@@ -33,7 +33,7 @@ from effactor_interpreters.durable.engine import (
     decode_progress,
     with_exception,
 )
-from effactor_interpreters.durable.events import LISTED_UNREAD, JournalEvent
+from effactor_interpreters.durable.events import JournalEvent
 from effactor_interpreters.durable.formats import RunTooNew
 from effactor_interpreters.durable.held_exceptions import (
     CodeMismatch,
@@ -536,7 +536,14 @@ class TemporalEngine:
         if status.state == "running":
             status = await _with_latest_decision(status, reader, self._connection)
             return await self._with_own_permit_reason(status)
-        if status.state == "failed" or description.status == WorkflowExecutionStatus.TERMINATED:
+        is_terminated = description.status == WorkflowExecutionStatus.TERMINATED
+        if is_terminated:
+            # The workflow had no chance to write its memo, so only the history knows these signals.
+            # It may have been terminated because a codec fails on that history, with any error.
+            with suppress(Exception):
+                latest = await reader.latest_decision()
+                status = replace(status, unread_signals=latest.unread_signals)
+        if status.state == "failed" or is_terminated:
             return await self._with_reason_of_end(status, description.run_id)
         return status
 
@@ -829,15 +836,13 @@ async def _with_latest_decision(
             return status
     latest = await reader.latest_decision()
     decision = latest.decision
-    unread = latest.later_signals
     if latest.held is not None and not reason:
         status = with_exception(status, latest.held)
     if decision is not None:
-        unread = decision.unread_names + unread
         status = replace(status, changed=datetime.fromtimestamp(decision.at, UTC))
         if not reason:
             status = replace(status, waits=await _waits_of(decision, connection))
-    return replace(status, unread_signals=tuple(dict.fromkeys(unread))[:LISTED_UNREAD])
+    return replace(status, unread_signals=latest.unread_signals)
 
 
 async def _would_decide_otherwise(run: str, workflow: WorkflowState, worker: WorkerState) -> bool:

@@ -20,6 +20,7 @@ from temporalio.converter import (
 )
 
 from effactor.programs._errors import RunStuck
+from effactor_interpreters.durable.events import LISTED_UNREAD
 from effactor_interpreters.durable.formats import RunTooNew
 from effactor_interpreters.durable.held_exceptions import CodeMismatch
 from effactor_interpreters.durable.temporal import memo
@@ -123,6 +124,12 @@ class LatestDecision(NamedTuple):
     is_repaired: bool
     is_cancelled: bool
     has_ended_child: bool = False
+
+    @property
+    def unread_signals(self) -> tuple[str, ...]:
+        """The names of the unread signals, as a status lists them."""
+        earlier = [] if self.decision is None else self.decision.unread_names
+        return tuple(dict.fromkeys(earlier + self.later_signals))[:LISTED_UNREAD]
 
     @property
     def waits_only_for_children(self) -> bool:
