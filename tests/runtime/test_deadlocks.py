@@ -159,6 +159,47 @@ def test_an_ask_under_a_timeout_of_asyncio_is_no_deadlock(
     assert world.run(body) == "gave up"
 
 
+class Parent(Actor[str]):
+    """Has one `CrashingChild`, and fails on the message "crash"."""
+
+    def __init__(self, errors: list[type[BaseException]]) -> None:
+        self.errors = errors
+
+    async def on_receive(self, message: str) -> None:
+        if message == "crash":
+            raise RuntimeError(message)
+        if message == "begin":
+            child = await self.context.spawn(lambda: CrashingChild(self.errors))
+            await child.tell(self.context.self_ref)
+
+
+class CrashingChild(Actor[ActorRef[str]]):
+    """Makes its parent restart, which stops this child, and then asks the parent twice."""
+
+    def __init__(self, errors: list[type[BaseException]]) -> None:
+        self.errors = errors
+
+    async def on_receive(self, message: ActorRef[str]) -> None:
+        await message.tell("crash")
+        for _ in range(2):
+            try:
+                await message.ask("ping")
+            except (asyncio.CancelledError, Deadlock) as error:
+                self.errors.append(type(error))
+
+
+async def test_a_wait_that_a_stop_cancels_is_no_deadlock_but_the_next_wait_is(
+    system: ActorSystem,
+) -> None:
+    errors: list[type[BaseException]] = []
+    parent = await system.spawn(lambda: Parent(errors))
+
+    await parent.ask("begin")
+    await asyncio.sleep(1)  # far less than a cancelled handler may run on
+
+    assert errors == [asyncio.CancelledError, Deadlock]
+
+
 async def _in_a_task(actor: Any, me: ActorRef[Any], timeout: float | None) -> Any:
     return (await asyncio.gather(me.ask("ping", timeout=timeout)))[0]
 

@@ -103,6 +103,7 @@ _STREAM_OF_STREAMS: Final = ForEachItem((ForEachItem(is_async=True),), is_async=
 _SLEEPS_TWICE: Final = (Sleep(1), Sleep(0))
 _ASKS_IN_A_CIRCLE: Final = Ask("b", Work((Ask("a"),), "async"))
 _CRASHES: Final = Work((Raise(is_declared=False),))
+_CRASHES_AND_ASKS_A: Final = (Tell("a", _CRASHES), Ask("a"))
 ONCE_MISSED: Final = {
     "an ask first handles an earlier message, which stops the asker": Scenario(
         (
@@ -161,6 +162,12 @@ ONCE_MISSED: Final = {
     ),
     "a spawn is interrupted after its actor has started": Scenario(
         (Work((Both("race", (Sleep(0),), (TellChild(kind=Kind(has_hooks=True)),)),)),)
+    ),
+    "a child's ask first handles a message that restarts its parent": Scenario(
+        (Work((Ask("a", Work((TellChild(Work(_CRASHES_AND_ASKS_A, "async")),), "async")),)),)
+    ),
+    "the same child is a program": Scenario(
+        (Work((Ask("a", Work((TellChild(Work(_CRASHES_AND_ASKS_A, "program")),), "async")),)),)
     ),
 } | {
     f"{family} {seed}": scenario_of(family, str(seed))

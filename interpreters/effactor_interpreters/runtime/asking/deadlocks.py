@@ -180,8 +180,9 @@ def fail_with_deadlock(reply: Reply, deadlock: Deadlock) -> None:
 def recheck_deadlock_soon(asker: Party, cell: Cell, reply: Reply, message: object) -> None:
     """Check for a deadlock again in the next loop iteration, and fail the ask if so.
 
-    We use this when the cycle includes a handler that is waiting for its stream to be read. A newly
-    created task may be about to read the stream, which would break the cycle.
+    We use this when the cycle may be about to break. If it includes a handler that is waiting for
+    its stream to be read, a newly created task may read that stream. And if a stop has cancelled
+    the asker's handler while it was running, the cancellation ends the wait as soon as it begins.
     """
 
     def check_again() -> None:
