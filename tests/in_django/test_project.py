@@ -295,7 +295,7 @@ def test_the_command_knows_the_database_and_the_workflows(project: Project) -> N
     project.migrate()
     project.shell(
         "from django.core import mail, management;"
-        "mail.get_connection('django.core.mail.backends.locmem.EmailBackend');"  # as in tests
+        "mail.outbox = [];"  # as in tests, and wherever mails are kept in memory
         "management.call_command('flush', interactive=False)"
     )
     assert "fulfil(2)" in project.effactor("runs", "list")
