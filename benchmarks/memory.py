@@ -73,6 +73,7 @@ async def _bytes_per_actor(kind: str, count: int, used: Callable[[], int]) -> fl
     gc.collect()
     after = used()
     del first
+    await system.shutdown()
     return ((after - without) - (without - before)) / count
 
 

@@ -41,7 +41,7 @@ class Measurement(NamedTuple):
 
 def _pytest(effort: Effort, url: str, *arguments: str) -> Measurement:
     options = "-q", "-c", os.devnull, "--rootdir=.", "--noconftest", "--import-mode=importlib"
-    test = effort.size("test_requests", tiny="test_first_request")
+    test = effort.size("test_requests", tiny="test_one_request")
     before = resource.getrusage(resource.RUSAGE_CHILDREN)
     with TemporaryDirectory() as folder:
         result = subprocess.run(
@@ -53,7 +53,8 @@ def _pytest(effort: Effort, url: str, *arguments: str) -> Measurement:
             check=False,  # it fails if it finds a race
         )
     after = resource.getrusage(resource.RUSAGE_CHILDREN)
-    if "1 passed" not in result.stdout:
+    has_found_race = "\nrace (" in result.stdout  # such a report fails the test
+    if "1 passed" not in result.stdout and not has_found_race:
         raise AssertionError(f"the requests have failed:\n{result.stdout}")
     seconds = after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime
     return Measurement(result.stdout, seconds)

@@ -23,7 +23,7 @@ server = import_module("prefect.server.api.server")
 database = import_module("prefect.server.database")
 
 
-async def send_requests(*, only_first: bool) -> None:
+async def send_requests(*, only_one: bool) -> None:
     await database.provide_database_interface().create_db()
     transport = httpx.ASGITransport(server.create_api_app())
     async with httpx.AsyncClient(transport=transport, base_url="http://prefect") as client:
@@ -34,9 +34,11 @@ async def send_requests(*, only_first: bool) -> None:
 
         post = partial(call, "POST")
         pending = {"type": "PENDING"}
-        await post("/variables/", name="colour", value="red")
-        if only_first:
+        add_limit = partial(post, "/concurrency_limits/", tag="database", concurrency_limit=1)
+        if only_one:
+            await add_limit()  # it has a race, so pytest's output is like that of the full size
             return
+        await post("/variables/", name="colour", value="red")
         flow = (await post("/flows/", name="billing"))["id"]
         run = await post(
             "/flow_runs/", flow_id=flow, name="run", idempotency_key="once", state=pending
@@ -44,7 +46,7 @@ async def send_requests(*, only_first: bool) -> None:
         await post(f"/flow_runs/{run['id']}/set_state", state={"type": "RUNNING"})
         await call("PATCH", f"/flow_runs/{run['id']}/labels", team="a")
         await call("PATCH", f"/flow_runs/{run['id']}/labels", region="b")
-        await post("/concurrency_limits/", tag="database", concurrency_limit=1)
+        await add_limit()
         task = await post(
             "/task_runs/",
             flow_run_id=run["id"],
@@ -68,8 +70,8 @@ async def send_requests(*, only_first: bool) -> None:
 
 
 def test_requests() -> None:
-    asyncio.run(send_requests(only_first=False))
+    asyncio.run(send_requests(only_one=False))
 
 
-def test_first_request() -> None:
-    asyncio.run(send_requests(only_first=True))
+def test_one_request() -> None:
+    asyncio.run(send_requests(only_one=True))
