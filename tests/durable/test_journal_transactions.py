@@ -18,6 +18,7 @@ from effactor_interpreters.durable.sql.marks import Mark
 from effactor_interpreters.durable.sql.progress_log import Batch
 from effactor_interpreters.durable.sql.run_ownership import LostRun, Ownership
 from effactor_interpreters.durable.state_machine import Ending
+from effactor_interpreters.storage.transactions import execute
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -343,3 +344,18 @@ def test_an_end_lists_all_unread_signals_and_no_cancellation(tables: DirectTable
     names = tables.write(journal.end(UPDATE, FAILURE, 2, ["early"], NOW))
     assert names == ["early", "late"]
     assert tables.column("events", "waits")[-1] == journal.encode_waits([], names)
+
+
+@pytest.mark.parametrize(("keeps_inbox", "listed"), [(False, ["early"]), (True, [])])
+def test_a_termination_lists_the_unread_signals_unless_they_are_back_in_the_inbox(
+    tables: DirectTables, keeps_inbox: bool, listed: list[str]
+) -> None:
+    tables.update("events", waits=journal.encode_waits([], ["early"]))
+    assert tables.write(commands.terminate("r", FAILURE, NOW, keeps_inbox=keeps_inbox))
+    assert tables.column("events", "waits")[-1] == journal.encode_waits([], listed)
+
+
+def test_a_run_that_has_lost_its_events_can_be_terminated(tables: DirectTables) -> None:
+    tables.write(execute("DELETE FROM effactor_events"))
+    assert tables.write(commands.terminate("r", FAILURE, NOW))
+    assert tables.column("events", "n") == [0]

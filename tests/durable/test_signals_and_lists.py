@@ -53,6 +53,7 @@ async def test_a_terminated_run_still_lists_its_unread_signals(engine: Engine) -
         async with engine.process(waiting):
             await until(is_waiting)
         await web.signal("r", "in the inbox")
+        await web.signal("r", "in the inbox")  # a name is listed once
         assert await web.terminate("r")
 
         assert (await web.status("r")).unread_signals == ("in the journal", "in the inbox")
