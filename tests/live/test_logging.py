@@ -12,7 +12,16 @@ from typing import TYPE_CHECKING, Any
 import pytest
 from worlds import FakeClockLoop
 
-from effactor import Actor, ActorRef, ActorSystem, SendOptions, free_sleep, free_tell, handler
+from effactor import (
+    Actor,
+    ActorRef,
+    ActorSystem,
+    SendOptions,
+    free_call,
+    free_sleep,
+    free_tell,
+    handler,
+)
 from effactor.actors import CancellationToken
 from effactor.errors import AskTimeout
 from effactor_interpreters.runtime.system.actor_system import system_of
@@ -255,3 +264,20 @@ def test_so_are_programs_and_actors_for_one_message(caplog: pytest.LogCaptureFix
         f"/shop/report/Sums#{n} blocked the event loop for 3 s in {Sums.__qualname__}.{what}"
         for n, what in ((1, "measure while handling str"), (2, "add while handling int"))
     ]
+
+
+async def test_an_exception_that_a_cancellation_overtakes_is_logged(
+    caplog: pytest.LogCaptureFixture,
+) -> None:
+    async def fail_as_the_run_is_cancelled() -> None:
+        await asyncio.sleep(0)
+        run.cancel()
+        raise ConnectionError
+
+    async with ActorSystem() as live:
+        run = asyncio.create_task(live.run_free(free_call(fail_as_the_run_is_cancelled)))
+        await asyncio.wait([run])
+
+    assert run.cancelled()
+    assert "an exception was replaced by an interrupt" in caplog.text
+    assert "\nConnectionError\n" in caplog.text
