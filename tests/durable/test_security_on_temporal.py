@@ -9,7 +9,7 @@ from base64 import b64decode, b64encode
 from contextlib import suppress
 from dataclasses import dataclass, field
 from datetime import timedelta
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, NoReturn
 
 import pytest
 from lives import DAY, Engine, as_main, let_fail, slow, ticking, waits
@@ -20,13 +20,14 @@ from temporalio.client import Client
 from temporalio.common import RawValue
 from temporalio.converter import DataConverter, PayloadCodec, WithSerializationContext
 from temporalio.exceptions import ActivityError
+from temporalio.service import RPCError, RPCStatusCode, WorkflowService
 from temporalio.worker import Worker
 from typing_extensions import override
 from waiting import until
 
 from effactor import Do, Succeeded, free_call, free_run_child, free_wait_for_signal, gather, program
 from effactor.coordination import Limit
-from effactor.errors import RunStuck
+from effactor.errors import RunStuck, StoreFailed
 from effactor.programs import Again, free_progress, step_key
 from effactor_interpreters.durable.programs import Programs
 from effactor_interpreters.durable.run_steps import permit_body, permit_signal
@@ -278,6 +279,22 @@ async def test_a_run_that_was_terminated_for_an_undecodable_signal_has_a_status(
         status = await web.status(shop.id)
 
     assert (status.state, status.unread_signals) == ("cancelled", ())
+
+
+async def test_an_outage_does_not_make_a_terminated_run_seem_to_have_no_unread_signals(
+    shop: Engine, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def unavailable(*_arguments: object, **_options: object) -> NoReturn:
+        raise RPCError("the server restarts", RPCStatusCode.UNAVAILABLE, b"")
+
+    async with shop.outsider(paying) as web:
+        await web.start(paying(), id=shop.id)
+        await web.signal(shop.id, "unread")
+        assert await web.terminate(shop.id)
+        monkeypatch.setattr(WorkflowService, "get_workflow_execution_history_reverse", unavailable)
+
+        with pytest.raises(StoreFailed, match="the server restarts"):
+            await web.status(shop.id)
 
 
 @program

@@ -14,6 +14,7 @@ from waiting import until
 from effactor import Do, free_call, free_wait_for_signal, program
 from effactor.errors import RunCancelled, RunStuck
 from effactor.programs import Again, free_progress
+from effactor_interpreters.durable.events import LISTED_UNREAD
 
 BROKEN: list[bool] = []
 
@@ -57,6 +58,17 @@ async def test_a_terminated_run_still_lists_its_unread_signals(engine: Engine) -
         assert await web.terminate("r")
 
         assert (await web.status("r")).unread_signals == ("in the journal", "in the inbox")
+
+
+@on_every_engine
+async def test_a_status_lists_only_the_first_names_of_many_unread_signals(engine: Engine) -> None:
+    names = [f"signal {number}" for number in range(LISTED_UNREAD + 1)]
+    async with engine.outsider(waiting) as web:
+        await web.start(waiting(), id="r")
+        for name in names:
+            await web.signal("r", name)
+
+        assert (await web.status("r")).unread_signals == tuple(names[:-1])
 
 
 def book() -> None:

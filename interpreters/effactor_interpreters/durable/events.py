@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import json
 import re
+from collections.abc import Iterable
 from dataclasses import dataclass, field
 from typing import Final, Literal, NamedTuple, Self, final
 
@@ -343,3 +344,8 @@ class RunWait(NamedTuple):
             return self.text
         due = utc_datetime(min(self.due, LATEST_TIME))
         return f"{self.text}, due {due:%Y-%m-%d %H:%M:%S} UTC"
+
+
+def listed_unread(names: Iterable[str]) -> list[str]:
+    """Return the names of unread signals as a status lists them: each once, up to the limit."""
+    return list(dict.fromkeys(names))[:LISTED_UNREAD]

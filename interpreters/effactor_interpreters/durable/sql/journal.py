@@ -17,10 +17,10 @@ from typing import TYPE_CHECKING, Final, Literal, NamedTuple
 
 from effactor_interpreters.durable.damage import readable, waits_in
 from effactor_interpreters.durable.events import (
-    LISTED_UNREAD,
     ONLY_CHILDREN,
     JournalEvent,
     RunWait,
+    listed_unread,
     to_json,
 )
 from effactor_interpreters.durable.formats import (
@@ -185,7 +185,7 @@ def encode_waits(
     are_only_children: bool = False,
 ) -> str:
     """Return the JSON for the column `waits`."""
-    names = list(dict.fromkeys(unread_signals))[:LISTED_UNREAD]
+    names = listed_unread(unread_signals)
     entries = [*waits, *(RunWait("", UNREAD, name) for name in names)]
     if are_only_children:
         entries.insert(0, _ONLY_CHILDREN_ENTRY)

@@ -26,7 +26,7 @@ from effactor_interpreters.durable.engine import (
     replay_cooperatively,
     report_repetition,
 )
-from effactor_interpreters.durable.events import LISTED_UNREAD, JournalEvent, Reaction, is_success
+from effactor_interpreters.durable.events import JournalEvent, Reaction, is_success, listed_unread
 from effactor_interpreters.durable.formats import format_of
 from effactor_interpreters.durable.held_exceptions import CodeMismatch, RunRaised
 from effactor_interpreters.durable.performer import LOG, StepOutcome
@@ -628,7 +628,7 @@ def _outlasts_exception(state: WorkflowState, item: WorkflowItem) -> bool:
 def _unread_names(machine: Machine, left: Iterable[WorkflowItem]) -> list[str]:
     waiting = [item.name for item in left if isinstance(item, SignalItem)]
     names = machine.unread_names() + [name for name in waiting if not is_reserved(name)]
-    return list(dict.fromkeys(names))[:LISTED_UNREAD]
+    return listed_unread(names)
 
 
 def _item_of_open_step(state: WorkflowState, position: str) -> StepItem | None:

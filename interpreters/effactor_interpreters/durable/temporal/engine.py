@@ -538,11 +538,7 @@ class TemporalEngine:
             return await self._with_own_permit_reason(status)
         is_terminated = description.status == WorkflowExecutionStatus.TERMINATED
         if is_terminated:
-            # The workflow had no chance to write its memo, so only the history knows these signals.
-            # It may have been terminated because a codec fails on that history, with any error.
-            with suppress(Exception):
-                latest = await reader.latest_decision()
-                status = replace(status, unread_signals=latest.unread_signals)
+            status = replace(status, unread_signals=await _unread_when_terminated(reader))
         if status.state == "failed" or is_terminated:
             return await self._with_reason_of_end(status, description.run_id)
         return status
@@ -771,6 +767,18 @@ async def _status_of_unreadable(workflow: WorkflowExecution, run_format: int) ->
     if status.state == "running" and not is_too_new(run_format):
         return replace(status, state="stuck")
     return status
+
+
+async def _unread_when_terminated(reader: WorkflowReader) -> tuple[str, ...]:
+    """Read the unread signals from the history, because the workflow could not write its memo."""
+    try:
+        latest = await reader.latest_decision()
+    except StoreFailed:
+        raise
+    except Exception:
+        # The run may have been terminated because a codec fails on its history, with any error.
+        return ()
+    return latest.unread_signals
 
 
 def _state_without_history(reader: WorkflowReader) -> StoredState:

@@ -20,7 +20,7 @@ from temporalio.converter import (
 )
 
 from effactor.programs._errors import RunStuck
-from effactor_interpreters.durable.events import LISTED_UNREAD
+from effactor_interpreters.durable.events import listed_unread
 from effactor_interpreters.durable.formats import RunTooNew
 from effactor_interpreters.durable.held_exceptions import CodeMismatch
 from effactor_interpreters.durable.temporal import memo
@@ -129,7 +129,7 @@ class LatestDecision(NamedTuple):
     def unread_signals(self) -> tuple[str, ...]:
         """The names of the unread signals, as a status lists them."""
         earlier = [] if self.decision is None else self.decision.unread_names
-        return tuple(dict.fromkeys(earlier + self.later_signals))[:LISTED_UNREAD]
+        return tuple(listed_unread(earlier + self.later_signals))
 
     @property
     def waits_only_for_children(self) -> bool:

@@ -22,7 +22,7 @@ from temporalio.common import RawValue, RetryPolicy, WorkflowIDReusePolicy
 from effactor._internal.quoting import quoted
 from effactor.programs._errors import RunStuck
 from effactor_interpreters.durable.engine import report_unread
-from effactor_interpreters.durable.events import LISTED_UNREAD
+from effactor_interpreters.durable.events import listed_unread
 from effactor_interpreters.durable.performer import LOG
 from effactor_interpreters.durable.state_machine import Ending
 from effactor_interpreters.durable.temporal import memo
@@ -398,7 +398,7 @@ class RunWorkflow:
         names = [event.key for event in events if event.kind == "signal"]
         names += [signal.name for signal in self._state.user_signals()]
         if names:
-            workflow.upsert_memo({memo.UNREAD: list(dict.fromkeys(names))[:LISTED_UNREAD]})
+            workflow.upsert_memo({memo.UNREAD: listed_unread(names)})
         if not workflow.unsafe.is_replaying():
             report_unread(self._run, names)
             self.host.count_end(self._state.journal[0].key, ending.state)
