@@ -38,6 +38,7 @@ from effactor import (
     virtual,
     zip_,
 )
+from effactor.coordination import Deferred
 from effactor.errors import RunCancelled, RunStuck
 from effactor.interpreters import Durable, dry_run
 from effactor.programs import Again, free_patched, never, step_key
@@ -370,19 +371,51 @@ async def test_of_several_timeouts_at_one_position_the_one_that_has_fired_is_fou
     assert await life(after) == "fired"
 
 
-@simulated
-async def test_a_signal_does_not_move_to_another_wait() -> None:
-    def waits(first: Program[Any, Any]) -> Program[Any, Any]:
-        return gather([first, free_wait_for_signal("go")])
+GO = free_wait_for_signal("go")
 
-    main = as_main(waits(free_wait_for_signal("go")))
+
+async def signal_the_first_of_two_waits() -> None:
+    main = as_main(gather([GO, GO]))
     async with process(main) as durable:
         await durable.start(main(), id="r")
         await asyncio.sleep(1)
         await durable.signal("r", "go")
         await asyncio.sleep(1)
+
+
+@simulated
+async def test_a_signal_does_not_move_to_another_wait() -> None:
+    def let_the_second_wait_first(_: object) -> Program[Any, Any]:
+        turn: Deferred[None, Any] = Deferred()
+        return gather([turn.get().then(GO), turn.succeed(None).then(GO)])
+
+    await signal_the_first_of_two_waits()
     with pytest.raises(RunStuck, match="given the signal of event 1 to this wait"):
-        await life(waits(free_wait_for_signal("go").timeout(DAY)))
+        await life(pure(None).bind(let_the_second_wait_first))
+
+
+@simulated
+async def test_a_new_timeout_does_not_change_which_branch_gets_a_signal() -> None:
+    await signal_the_first_of_two_waits()
+    assert await life(gather([GO.timeout(DAY), GO]), 60) is SUSPENDED
+
+
+@pytest.mark.parametrize("is_added", [True, False], ids=["added", "removed"])
+@pytest.mark.parametrize("first", [pure("first"), fail("no")], ids=["a result", "a failure"])
+@simulated
+async def test_a_timeout_does_not_change_the_winner_of_a_race(
+    first: Program[Any, Any], is_added: bool
+) -> None:
+    winners: list[str] = []
+
+    def racing(*, has_timeout: bool) -> Program[Any, Any]:
+        limited = first.timeout(DAY) if has_timeout else first
+        winner = race(limited.attempt().map(lambda _: "first"), pure("second"))
+        return winner.map(winners.append).then(REST)
+
+    await life(racing(has_timeout=not is_added), 60)
+    await life(racing(has_timeout=is_added))
+    assert set(winners) == {"first"}
 
 
 @pytest.mark.search

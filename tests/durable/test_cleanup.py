@@ -948,6 +948,7 @@ async def test_a_cleanup_that_a_caught_bug_has_started_finishes_after_the_fix(
 
 
 BUG: Final = pure(1).map(bug)
+BUGGY_AT_ONCE: Final = BUG.then(step("skipped"))
 
 
 @program
@@ -1003,21 +1004,41 @@ async def test_fixed_code_finishes_the_cleanup_wherever_the_bug_was(engine: Engi
     assert "skipped" not in provider.calls
 
 
-@on("simulated")
-async def test_a_stored_bug_before_a_timeout_is_not_overtaken_by_another_branch(
-    engine: Engine,
-) -> None:
-    caught = BUG.then(step("skipped").timeout(5)).on_error(HANGING_REFUND).exit()
-    bodies: Bodies = {"r": gather([caught, BUG.then(step("skipped"))])}
+async def fix_two_branches(
+    engine: Engine, caught: Program[Any, Any], uncaught: Program[Any, Any]
+) -> str:
+    """Fix two branches' bugs during the first one's cleanup. Return the run's last reason."""
+    bodies: Bodies = {"r": gather([caught.on_error(HANGING_REFUND).exit(), uncaught])}
     async with started(engine, bodies) as durable:
         await stuck(durable, "r")
         await durable.fail("r")
         await until(lambda: "refund" in provider.calls)
     provider.is_fixed = True
     async with started(engine, bodies) as durable:
-        # The cleanup finishes. Then the run is stuck again, because nothing has caught that bug.
-        assert "its code has raised" in (await stuck(durable, "r")).reason
-    assert provider.calls == ["refund", "refund", "refund done"]
+        await end_of(durable, "r")
+        assert provider.calls == ["refund", "refund", "refund done"]
+        return (await durable.status("r")).reason
+
+
+@on("simulated")
+async def test_a_stored_bug_before_a_timeout_is_not_overtaken_by_another_branch(
+    engine: Engine,
+) -> None:
+    reason = await fix_two_branches(engine, BUG.then(step("skipped").timeout(5)), BUGGY_AT_ONCE)
+    # After the cleanup, the run is stuck again, because nothing has caught that bug.
+    assert "its code has raised" in reason
+
+
+@on("simulated")
+async def test_a_stored_bug_in_a_timeout_is_not_overtaken_by_another_branch(engine: Engine) -> None:
+    caught = BUG.timeout(5).then(step("skipped"))
+    assert "its code has raised" in await fix_two_branches(engine, caught, BUGGY_AT_ONCE.timeout(5))
+
+
+@on("simulated")
+async def test_a_stored_bug_before_a_failure_in_a_timeout_is_not_overtaken(engine: Engine) -> None:
+    reason = await fix_two_branches(engine, BUG.then(fail("no").timeout(5)), BUGGY_AT_ONCE)
+    assert reason == "KeyError: 'a typo'"
 
 
 @on("simulated")
@@ -1042,7 +1063,6 @@ async def test_a_bug_that_leaves_a_timeout_is_not_overtaken_by_the_bug_of_a_fork
     assert "skipped" not in provider.calls
 
 
-BUGGY_AT_ONCE: Final = BUG.then(step("skipped"))
 WAITING_REFUND: Final = REFUND.then(free_wait_for_signal("go")).then(step("refund done"))
 
 PLACES_OF_TIMEOUTS: Final[dict[str, Callable[[Wrapper], Program[Any, Any]]]] = {
@@ -1107,6 +1127,37 @@ async def test_the_cleanup_of_a_caught_bug_survives_a_fix_that_removes_a_timeout
     engine: Engine,
 ) -> None:
     await deploy_timeouts(engine, is_added=False, is_fixed=True)
+
+
+@program
+def noting_what_runs(place: str) -> Do[list[str], Any]:
+    """Catch a bug after a cleanup, with a timeout at *place*. Return the names of what has run."""
+    notes: list[str] = []
+
+    def part(name: str, body: Program[Any, Any]) -> Program[Any, Any]:
+        noted = body.map(lambda _: notes.append(name))
+        return noted.timeout(DAY) if name == place else noted
+
+    buggy = part("the bug", part("plain Python", pure(None)).then(BUG))
+    work = part("the step", CHARGE).then(part("after the step", pure(None))).then(buggy)
+    with suppress(KeyError):
+        yield from work.ensure(WAITING_REFUND)
+    return notes
+
+
+@on_each_engine
+async def test_a_new_timeout_skips_no_python_before_a_caught_bug(engine: Engine) -> None:
+    places = ["the step", "after the step", "plain Python", "the bug"]
+    old: Bodies = dict.fromkeys(places, noting_what_runs("nowhere"))
+    new: Bodies = {place: noting_what_runs(place) for place in places}
+    async with started(engine, old, noting_what_runs):
+        await until(lambda: provider.calls.count("refund") == len(places))
+
+    async with started(engine, new, noting_what_runs) as durable:
+        for run in places:
+            await durable.signal(run, "go")
+
+        assert await ends_of(durable, places) == dict.fromkeys(places, places[:-1])
 
 
 @on_each_engine

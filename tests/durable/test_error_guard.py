@@ -324,33 +324,6 @@ def test_fixed_code_fails_at_the_same_point_with_the_stored_exception() -> None:
     assert run.decide(raised.value.error) == "pass"
 
 
-def test_the_edges_of_timeouts_are_counted_from_the_last_point_on() -> None:
-    run = Run()
-    found = run.react(1, raises=1)
-    run.error_guard.pass_timeout_edge(run.fiber)
-    run.advance_error_point()
-    for _ in range(2):
-        run.error_guard.pass_timeout_edge(run.fiber)
-    run.decide(OSError("stored"))
-    assert found.unwindings == {"0": [Unwinding(2, "stored", timeout_edges=2)]}
-
-
-@pytest.mark.parametrize("earlier_edges", range(4))
-def test_fixed_code_fails_at_the_first_edge_that_the_bug_has_prevented(earlier_edges: int) -> None:
-    run = Run()
-    unwindings = {"0": [Unwinding(2, "first", timeout_edges=2), Unwinding(3, "second")]}
-    run.react(1, is_settled=True, raises=2, unwindings=unwindings)
-    for _ in range(earlier_edges):
-        run.error_guard.pass_timeout_edge(run.fiber)
-    run.advance_error_point()
-    for _ in range(2):
-        run.error_guard.pass_timeout_edge(run.fiber)
-    for text in "first", "second":
-        with pytest.raises(StoredError, match=text) as raised:
-            run.error_guard.pass_timeout_edge(run.fiber)
-        assert run.decide(raised.value.error) == "pass"
-
-
 @pytest.mark.parametrize("point", [1, 2])
 def test_code_that_raises_at_or_before_the_stored_point_unwinds_once(point: int) -> None:
     run = Run()

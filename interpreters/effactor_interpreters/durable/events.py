@@ -185,12 +185,10 @@ class Unwinding(NamedTuple):
         point: Where the exception was raised; see `_Point.number` in `uncaught`.
         error: The encoded exception, or the failure into which the workflow has turned it. It is
             empty if an operator has cancelled the run there instead.
-        timeout_edges: See `_Point.timeout_edges` in `uncaught`.
     """
 
     point: int
     error: str
-    timeout_edges: int = 0
 
 
 @final

@@ -2,8 +2,7 @@
 
 `uncaught` calls these places *points*, and explains why fixed code must raise a bug's exception
 again. It must do so before it waits for anything or wakes another branch. Otherwise that branch
-would take a step that is not in the journal. It must also do so before it starts a timeout, whose
-fiber would let the other branches run first. That start is no point, but an *edge* of the timeout.
+would take a step that is not in the journal.
 """
 
 from __future__ import annotations
@@ -18,7 +17,6 @@ from effactor.programs._fork_and_join import InterruptFiber, JoinFiber, WaitFibe
 from effactor.programs._resources import Finalize
 from effactor.streams._forks import AwaitFork
 from effactor_interpreters.fibers.synchronous import ENGINE
-from effactor_interpreters.fibers.timeouts import TIMEOUTS
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -48,17 +46,10 @@ def _after_point(perform: Callable[[Any, Fiber], Any], operation: object, fiber:
     return perform(operation, fiber)
 
 
-def _after_edge(perform: Callable[[Any, Fiber], Any], operation: object, fiber: Fiber) -> Any:
-    assert fiber.branch is not None
-    fiber.branch.error_guard.pass_timeout_edge(fiber)
-    return perform(operation, fiber)
-
-
 WITH_POINTS: Final[dict[type[Any], Callable[[Any, Fiber], Any]]] = {
-    **{cls: partial(_after_point, ENGINE[cls]) for cls in _OPERATIONS},
-    **{cls: partial(_after_edge, ENGINE[cls]) for cls in TIMEOUTS},
+    cls: partial(_after_point, ENGINE[cls]) for cls in _OPERATIONS
 }
-"""Maps each class in `_OPERATIONS` and `TIMEOUTS` to the function that performs it in a run.
+"""Maps each class in `_OPERATIONS` to the function that performs it in a durable run.
 
-Each function first calls the run's error guard, which in a replay can raise a stored exception.
+Each function first calls `advance_error_point`, where a replay can raise a stored exception.
 """
