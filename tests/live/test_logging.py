@@ -281,3 +281,27 @@ async def test_an_exception_that_a_cancellation_overtakes_is_logged(
     assert run.cancelled()
     assert "an exception was replaced by an interrupt" in caplog.text
     assert "\nConnectionError\n" in caplog.text
+
+
+@pytest.mark.parametrize("turns", range(5))
+async def test_a_cancellation_that_another_overtakes_is_not_logged(
+    caplog: pytest.LogCaptureFixture, turns: int
+) -> None:
+    may_stop = asyncio.Event()
+    is_waiting = asyncio.Event()
+
+    async def stop_itself() -> None:
+        is_waiting.set()
+        await may_stop.wait()
+        raise asyncio.CancelledError  # as a checkpoint does when its worker has lost the lease
+
+    async with ActorSystem() as live:
+        run = asyncio.create_task(live.run_free(free_call(stop_itself).exit()))
+        await is_waiting.wait()
+        may_stop.set()
+        for _ in range(turns):
+            await asyncio.sleep(0)
+        run.cancel()
+        await asyncio.wait([run])
+
+    assert not caplog.records
