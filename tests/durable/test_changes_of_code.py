@@ -418,6 +418,22 @@ async def test_a_timeout_does_not_change_the_winner_of_a_race(
     assert set(winners) == {"first"}
 
 
+@program
+def polling(flags: list[None]) -> Do[bool, Any]:
+    for _ in range(5000):
+        if flags:
+            return True
+        yield from pure(None).timeout(DAY)
+    return False
+
+
+@simulated
+async def test_a_loop_of_timeouts_that_never_waits_starves_no_other_branch() -> None:
+    flags: list[None] = []
+    has_seen_flag, _ = await life(gather([polling(flags), pure(None).map(flags.append)]))
+    assert has_seen_flag
+
+
 @pytest.mark.search
 @simulated
 async def test_the_object_of_a_method_counts_if_it_is_shared() -> None:

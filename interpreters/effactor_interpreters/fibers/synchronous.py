@@ -33,6 +33,7 @@ from effactor_interpreters.fibers.exception_notes import note_ask_location
 from effactor_interpreters.fibers.fiber import Fiber
 from effactor_interpreters.fibers.fork_and_join import FORKS
 from effactor_interpreters.fibers.in_place import IN_PLACE
+from effactor_interpreters.fibers.outcomes import FUEL
 from effactor_interpreters.fibers.parallel import PARALLEL
 from effactor_interpreters.fibers.timeouts import TIMEOUTS
 
@@ -73,6 +74,8 @@ class VirtualOwner:
         self.nanoseconds: int = 0  # virtual time since the start of the run
         self.coordination: Contents = Contents()
         self._ready: deque[Fiber] = deque()
+        # How often each ready fiber has been overtaken since the queue was last empty.
+        self._overtaken: dict[Fiber, int] = {}
         # A heap, ordered by due time and then by order of creation.
         self._timers: list[tuple[int, int, SynchronousTimer]] = []
         self._timers_made = 0
@@ -102,6 +105,7 @@ class VirtualOwner:
         """Run fibers until none is ready."""
         while self._ready:
             self.run_fiber(self._ready.popleft())
+        self._overtaken = {}
 
     def _fire_next_timer(self) -> bool:
         """Advance the clock to the next timer, and fire it. Return False if there is none."""
@@ -130,9 +134,14 @@ class VirtualOwner:
     def move_to_front(self, fiber: Fiber) -> None:
         """If *fiber* has just been woken, let it continue before the other ready fibers.
 
+        The first of those still gets a turn after `FUEL` such moves, so that it does not starve.
         Only the fibers of a durable run call this, so owners of other kinds need not have it.
         """
-        if self._ready and self._ready[-1] is fiber:
+        if not self._ready or self._ready[-1] is not fiber or self._ready[0] is fiber:
+            return
+        first = self._ready[0]
+        self._overtaken[first] = self._overtaken.get(first, 0) + 1
+        if self._overtaken[first] % FUEL:
             self._ready.rotate()
 
     def run_fiber(self, fiber: Fiber) -> None:
