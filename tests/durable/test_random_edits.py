@@ -59,8 +59,8 @@ class WatchedOutside(Outside):
         return [node for node in cleaning if node.parts[0] not in self._returned]
 
     def has_passed_point(self, node: Node) -> bool:
-        """Return whether *node* has started a step, a wait, a fork, a timeout or an `ensure`."""
-        if node.kind in {"sequence", "saga", "log", "raise"}:
+        """Return whether *node* has started a step, a wait, a fork or an `ensure`."""
+        if node.kind in {"sequence", "saga", "log", "raise", "timeout"}:
             return any(map(self.has_passed_point, node.parts))
         return node in self._begun
 
@@ -171,6 +171,13 @@ def test_a_stored_bug_is_not_raised_in_a_cleanup_that_has_become_the_body() -> N
     cleanup = Node("step", "cleanup")
     old = Node("ensure", "outer", parts=(body, cleanup))
     assert fate_of(old, replace(old, parts=(cleanup, body)), 0.25) == "right"
+
+
+def test_a_timeout_around_a_stored_bug_does_not_move_its_place() -> None:
+    body = Node("timeout", seconds=NEVER, parts=(BUG,))
+    cleanup = Node("step", "cleanup")
+    old = Node("ensure", "guarded", parts=(body, cleanup))
+    assert fate_of(old, replace(old, parts=(cleanup, cleanup)), 0.25) == "right"
 
 
 def test_a_run_continues_with_a_new_timeout_around_the_cleanup_of_a_caught_bug() -> None:
