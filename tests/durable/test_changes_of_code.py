@@ -43,6 +43,7 @@ from effactor.errors import RunCancelled, RunStuck
 from effactor.interpreters import Durable, dry_run
 from effactor.programs import Again, free_patched, never, step_key
 from effactor.schedules import exponential, recurs, spaced
+from effactor.streams import stream_of
 from effactor.topics import free_publish, topic
 
 if TYPE_CHECKING:
@@ -119,6 +120,7 @@ REFUSED = free_call(int, "x").refine(ValueError)
 SLOW = free_call(slow, "a", 1)
 IN_FLIGHT = free_call(slow, "a", DAY)
 PAIR = [call(1), call(2)]
+CALLS = stream_of([1, 2]).traverse(call)
 
 CONTINUES: dict[str, tuple[Any, Any]] = {
     "log and timeout": (ONE, free_log("info", "x").then(ONE.timeout(5).named("one"))),
@@ -189,6 +191,8 @@ STUCK: dict[str, tuple[Any, Any, str]] = {
     "items shifted": (traverse("ab", lambda _: ONE), traverse("xa", lambda _: ONE), "exchanged"),
     "branch added": (gather(PAIR), gather([*PAIR, ONE]), "after event 0 its journal has nothing"),
     "gather to race": (gather(PAIR), race(*PAIR), "begins `race`"),
+    "stream timeout added": (CALLS.to_list(), CALLS.timeout(DAY).to_list(), "begins `fork`"),
+    "stream timeout removed": (CALLS.timeout(DAY).to_list(), CALLS.to_list(), "has `fork`"),
 }
 
 
@@ -432,6 +436,31 @@ async def test_a_loop_of_timeouts_that_never_waits_starves_no_other_branch() -> 
     flags: list[None] = []
     has_seen_flag, _ = await life(gather([polling(flags), pure(None).map(flags.append)]))
     assert has_seen_flag
+
+
+@simulated
+async def test_a_thousand_timeouts_in_a_row_do_not_change_the_winner_of_a_race() -> None:
+    first: Program[Any, Any] = pure("first")
+    for _ in range(1000):
+        first = pure(None).timeout(DAY).then(first)
+    assert await life(race(first, pure("second"))) == "first"
+
+
+@simulated
+async def test_branches_that_wait_in_each_round_take_turns_despite_many_timeouts() -> None:
+    rounds = 3000
+    turns: list[str] = []
+
+    @program
+    def taking_turns(turn: Program[Any, Any]) -> Do[None, Any]:
+        for _ in range(rounds):
+            yield from gather([pure(None)])
+            yield from turn
+
+    limited = pure("limited").map(turns.append).timeout(DAY)
+    plain = pure("plain").map(turns.append)
+    await life(gather([taking_turns(limited), taking_turns(plain)]))
+    assert turns == ["limited", "plain"] * rounds
 
 
 @pytest.mark.search

@@ -74,7 +74,7 @@ class VirtualOwner:
         self.nanoseconds: int = 0  # virtual time since the start of the run
         self.coordination: Contents = Contents()
         self._ready: deque[Fiber] = deque()
-        # How often each ready fiber has been overtaken since the queue was last empty.
+        # How often each ready fiber has been overtaken while it has waited for its turn.
         self._overtaken: dict[Fiber, int] = {}
         # A heap, ordered by due time and then by order of creation.
         self._timers: list[tuple[int, int, SynchronousTimer]] = []
@@ -104,8 +104,9 @@ class VirtualOwner:
     def run_ready(self) -> None:
         """Run fibers until none is ready."""
         while self._ready:
-            self.run_fiber(self._ready.popleft())
-        self._overtaken = {}
+            fiber = self._ready.popleft()
+            self._overtaken.pop(fiber, None)
+            self.run_fiber(fiber)
 
     def _fire_next_timer(self) -> bool:
         """Advance the clock to the next timer, and fire it. Return False if there is none."""
@@ -141,7 +142,7 @@ class VirtualOwner:
             return
         first = self._ready[0]
         self._overtaken[first] = self._overtaken.get(first, 0) + 1
-        if self._overtaken[first] % FUEL:
+        if self._overtaken[first] < FUEL:
             self._ready.rotate()
 
     def run_fiber(self, fiber: Fiber) -> None:
