@@ -45,6 +45,7 @@ from effactor.programs import Again, free_patched, never, step_key
 from effactor.schedules import exponential, recurs, spaced
 from effactor.streams import stream_of
 from effactor.topics import free_publish, topic
+from effactor_interpreters.fibers.outcomes import FUEL
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -424,7 +425,7 @@ async def test_a_timeout_does_not_change_the_winner_of_a_race(
 
 @program
 def polling(flags: list[None]) -> Do[bool, Any]:
-    for _ in range(5000):
+    for _ in range(FUEL):
         if flags:
             return True
         yield from pure(None).timeout(DAY)
@@ -448,7 +449,7 @@ async def test_a_thousand_timeouts_in_a_row_do_not_change_the_winner_of_a_race()
 
 @simulated
 async def test_branches_that_wait_in_each_round_take_turns_despite_many_timeouts() -> None:
-    rounds = 3000
+    rounds = FUEL  # enough that one branch overtakes the other more than `FUEL` times in all
     turns: list[str] = []
 
     @program
