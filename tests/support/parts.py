@@ -43,6 +43,7 @@ PARTS: Final = {
             "tests/cli",
             "tests/databases",
             "tests/races",
+            "tests/replicas",
             "tests/storage",
         ),
         servers=("postgres", "pgbouncer", "redis-server", "bench-setup", "prefect"),
