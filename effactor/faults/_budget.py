@@ -69,11 +69,11 @@ class Faults:
         reset: A connection breaks while data is sent: none of it arrives, or half. Both ends get
             `ConnectionResetError`.
         refuse: An attempt to connect gets `ConnectionRefusedError`, although a server listens.
-        kill_replica: A system with an open `Durable` ends, as by `Simulation.kill_replica`. The
-            last replica of a database is not killed.
-        pause_replica: A system with an open `Durable` does nothing until *lasting* seconds after
-            its lease has ended. Both replica faults only hit a system that has actors or loaded
-            runs.
+        kill_replica: A system with a `store` or an open `Durable` ends, as by
+            `Simulation.kill_replica`. The last replica of a database is not killed.
+        pause_replica: A system with a `store` or an open `Durable` does nothing until *lasting*
+            seconds after its leases have ended. Both replica faults only hit a system that has
+            actors or loaded runs.
         recoverable: A function of the `Situation` after a fault. It returns whether the system must
             survive the fault; other faults do not happen.
         plan: Planned faults, such as `crash(...)`. They always happen.

@@ -462,9 +462,9 @@ async def test_leaving_ends_a_pause(sim: Simulation) -> None:
 
 @pytest.mark.search
 @scripted
-async def test_only_a_system_of_the_test_with_an_open_durable_is_a_replica(sim: Simulation) -> None:
+async def test_a_system_without_a_store_is_a_replica_only_with_a_durable(sim: Simulation) -> None:
     async with two_replicas(as_main(free_sleep(1))) as pair:
-        with pytest.raises(TypeError, match="system must be the ActorSystem of a Durable"):
+        with pytest.raises(TypeError, match="system must be the ActorSystem of a replica"):
             sim.kill_replica(pair.first)  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
         with pytest.raises(ValueError, match="give the replica its own ActorSystem"):
             sim.kill_replica(sim.system)

@@ -7,7 +7,7 @@
   partition; the faults that are currently in effect
 * `actions`: what a fault does to a message, a mailbox, an actor or the network
 * `crashes`: crashes and restarts an actor, and fails the asks that it was handling
-* `replicas`: kills and pauses the process of a `Durable`; what belongs to it; when its lease ends
+* `replicas`: kills and pauses the process of a system; what belongs to it; when its lease ends
 
 Does not belong here: `Faults` and other values that users write (they are in `effactor.faults`);
 the faults of a run as its token stores them (they are in `choices.script`); wrong clocks (they are
