@@ -22,7 +22,7 @@ def test_each_error_about_msgspec_advises_an_extra_that_installs_it() -> None:
     files = [*ROOT.glob("effactor/**/*.py"), *ROOT.glob("interpreters/**/*.py")]
     code = "".join(file.read_text(encoding="utf-8") for file in files)
     advised = set(re.findall(r'"msgspec", "msgspec", "(\w+)"', code))
-    assert advised == {"json", "kafka", "redis"}
+    assert advised == {"json", "kafka", "postgres", "redis"}
     for extra in advised:
         lines = PROJECT["optional-dependencies"][extra]
         assert "msgspec" in [Requirement(line).name for line in lines]

@@ -35,6 +35,7 @@ class _Connection:
     server: asyncio.StreamWriter
     request: bytes = b""  # the latest
     is_forgotten: bool = False
+    is_dropped: bool = False
 
     def reset_on_close(self) -> None:
         """Make the client get RST instead of FIN."""
@@ -95,6 +96,11 @@ class FaultyNetwork:
         for connection in self._connections:
             connection.is_forgotten = True
 
+    def drop_silently(self) -> None:
+        """Deliver nothing more on each present connection, not even its end, as a firewall does."""
+        for connection in self._connections:
+            connection.is_dropped = True
+
     def hold_answer(self, *markers: str) -> HeldAnswer:
         """Keep one future answer of the server from the process."""
         self._awaited = HeldAnswer(tuple(marker.encode() for marker in markers))
@@ -126,16 +132,18 @@ class FaultyNetwork:
                 exits.callback(direction.cancel)
             await asyncio.wait(directions, return_when=asyncio.FIRST_COMPLETED)
 
-    async def _receive(self, reader: asyncio.StreamReader) -> bytes:
+    async def _receive(self, reader: asyncio.StreamReader, connection: _Connection) -> bytes:
         """Return the next bytes when the network delivers them; none at the end."""
         data = b""
         with suppress(OSError):
             data = await reader.read(_CHUNK)
         await self._is_whole.wait()
+        if connection.is_dropped:
+            await asyncio.Event().wait()
         return data
 
     async def _pass_requests(self, requests: asyncio.StreamReader, connection: _Connection) -> None:
-        while request := await self._receive(requests):
+        while request := await self._receive(requests, connection):
             if connection.is_forgotten:
                 connection.reset_on_close()
                 return
@@ -143,7 +151,7 @@ class FaultyNetwork:
             connection.server.write(request)
 
     async def _pass_answers(self, answers: asyncio.StreamReader, connection: _Connection) -> None:
-        while answer := await self._receive(answers):
+        while answer := await self._receive(answers, connection):
             awaited = self._awaited
             if awaited and all(marker in connection.request + answer for marker in awaited.markers):
                 self._awaited = None

@@ -135,7 +135,7 @@ def declare(subscribed: Any) -> type[Actor[Any]]:
         (
             lambda: ActorSystem(broker=anything(MemoryBroker)),
             TypeError,
-            "broker must be a Broker, got <class 'effactor.interpreters.MemoryBroker'>; write Memo",
+            "or a Postgres URL, got <class 'effactor.interpreters.MemoryBroker'>; write MemoryBro",
         ),
     ],
 )

@@ -35,5 +35,7 @@ Postgres:
 * `postgres_migrations`: the scripts that create and migrate the tables; the wait for their locks
 * `postgres_pool`: hands out connections in order; aborts broken ones; copes with a full server
 * `postgres_hints`: LISTEN and NOTIFY, which wake other processes before their next poll
+* `broadcast`, `postgres_broadcast`: the notifications that carry topics for `broker=`; their pings,
+  and the refusal of poolers
 * `postgres_schema`: puts our tables into a schema of their own
 """

@@ -75,6 +75,10 @@ class AsyncpgConnection(Protocol):
     def add_termination_listener(self, callback: Callable[[object], None], /) -> None:
         """Call a function when the connection has ended."""
 
+    def get_server_pid(self) -> int:
+        """Return the pid that the server announced when we connected. A pooler makes one up."""
+        ...
+
     def is_closed(self) -> bool:
         """Return whether the event loop has seen the end of the connection."""
         ...

@@ -29,6 +29,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.state.replies import Reply
     from effactor_interpreters.runtime.state.system import System
     from effactor_interpreters.runtime.state.system_names import SystemNames
+    from effactor_interpreters.storage.broadcast import Broadcast, BroadcastOwner
     from effactor_interpreters.storage.database import Database
 
 
@@ -241,6 +242,10 @@ class World(Protocol):
 
     def database(self, path: str) -> Database:
         """Open the database at *path*."""
+        ...
+
+    def broadcast(self, url: str, owner: BroadcastOwner) -> Broadcast:
+        """Return a new connection, not yet open, to the notifications of a Postgres database."""
         ...
 
     def redis_clients(self, system: System) -> Part:

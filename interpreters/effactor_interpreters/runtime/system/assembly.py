@@ -55,7 +55,7 @@ def attach_standard_parts(
     system: System,
     *,
     dispatchers: Mapping[str, int | Executor | Hosts] | None = None,
-    broker: Broker | None = None,
+    broker: Broker | str | None = None,
     store: str | PathLike[str] | None = None,
     renames: Mapping[str, type[Any]] | None = None,
     codec: Codec | None = None,

@@ -4,12 +4,13 @@
   handles full subscribers (start reading here)
 * `subscription_index`: finds the subscriptions that may match a topic
 * `system_topics`: connects a system to its broker, and disconnects it at the shutdown
+* `postgres_broker`: the broker that a system makes for itself from a Postgres URL
 * `operations`: what `free_publish` and `free_subscribe` do
 * `group_consumer`: gives the messages of a consumer group to an actor; when it acknowledges them
 * `group_retries`: attempts, pauses and dead letters, for all consumers of groups
 * `lanes`: concurrency within a partition, with the messages of each key in order
 * `message_loops`: `system.messages`, which yields published messages for an `async for`
 
-Does not belong here: what carries messages (that is in `effactor_interpreters.brokers`), and the
-values and rules of topics (that is in `effactor.topics`).
+Does not belong here: the brokers that users create (they are in `effactor_interpreters.brokers`),
+and the values and rules of topics (they are in `effactor.topics`).
 """

@@ -10,6 +10,7 @@
 * `cancel_anywhere`: the choice of the `await` at which a task is cancelled
 * `outside`: the simulated outside world, including `free_call` and its answers, `buggify`, the
   store, hosts
+* `broadcast`: the notifications between systems whose `broker=` is a Postgres URL
 * `shared_transactions`: a `start` or `signal` with `connection=` waits for the user's real commit
 
 Does not belong here: which of the offered events happens (that is in `strategies`); virtual time,
