@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any, Final, Literal, NamedTuple
 
 from typing_extensions import override
@@ -94,6 +94,9 @@ class TraceRecord:
     # The concurrent branches that enclose this event, outermost first. Diagrams use them to
     # distinguish two consecutive `gather` calls, whose events have equal `within` fields.
     branches: tuple[Branch, ...] = field(default=(), repr=False, compare=False)  #: :meta private:
+    # In a simulation with several replicas, the replicas on which the source and the target run.
+    source_replica: str = field(default="", repr=False, compare=False)  #: :meta private:
+    target_replica: str = field(default="", repr=False, compare=False)  #: :meta private:
 
     @override
     def __repr__(self) -> str:
@@ -104,6 +107,24 @@ class TraceRecord:
             f"target={self.target!r}, subject={subject}, time={self.time!r}, "
             f"within={self.within!r})"
         )
+
+
+def on_replica(name: str, replica: str) -> str:
+    """Return a text such as "wallet on b", or just *name* if *replica* is empty."""
+    return f"{name} on {replica}" if replica else name
+
+
+def with_replicas_in_paths(record: TraceRecord) -> TraceRecord:
+    """Return a record for display, in which each copy of an actor has a path of its own."""
+    if not (record.source_replica or record.target_replica):
+        return record
+    return replace(
+        record,
+        source=on_replica(record.source, record.source_replica),
+        target=on_replica(record.target, record.target_replica),
+        source_replica="",
+        target_replica="",
+    )
 
 
 _SENTENCES: Final[dict[Kind, str]] = {

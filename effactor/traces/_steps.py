@@ -163,8 +163,8 @@ class StepList:
         """*name_of* converts an actor's path to its name in the diagram."""
         self.steps: list[DiagramStep] = []
         self._name_of = name_of
-        # The asks that have no reply yet, keyed by the sender's and the receiver's path.
-        self._unanswered: dict[tuple[str, str], list[DiagramStep]] = {}
+        # The asks that have no reply yet, keyed by the sender's and the receiver's path and lane.
+        self._unanswered: dict[tuple[str, ...], list[DiagramStep]] = {}
         # The asks that may still be merged with their reply into one row. A timer or a crash clears
         # this set, because it must be drawn between the ask and the reply.
         self._mergeable: set[DiagramStep] = set()
@@ -180,7 +180,8 @@ class StepList:
         if step.kind == "reply" and self._merge(record, step):
             return None
         if step.kind == "ask":
-            self._unanswered.setdefault((record.source, record.target), []).append(step)
+            parties = (record.source, record.target, step.source, step.target)
+            self._unanswered.setdefault(parties, []).append(step)
             self._mergeable.add(step)
         if step.kind in {"timer", "crash"}:
             self._mergeable.clear()
@@ -192,13 +193,14 @@ class StepList:
 
         We do so only if exactly one ask matches, and no time has passed since that ask.
         """
-        asks = self._unanswered.pop((record.target, record.source), [])
+        parties = (record.target, record.source, reply.target, reply.source)
+        asks = self._unanswered.pop(parties, [])
         asks = [ask for ask in asks if ask in self._mergeable and ask.time == reply.time]
         if len(asks) != 1:
             # If several asks are pending, we cannot know which of them this reply answers. The same
             # goes for the following replies. So we leave two asks in the list, which makes those
             # replies take this branch too.
-            self._unanswered[record.target, record.source] = asks[:2]
+            self._unanswered[parties] = asks[:2]
             return False
         asks[0].reply = reply.label
         asks[0].is_failure = reply.is_failure

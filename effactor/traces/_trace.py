@@ -11,7 +11,7 @@ from typing_extensions import override
 import effactor.traces._formats as formats
 from effactor._internal.output_encoding import encodable, html_escape, mermaid_escape
 from effactor.programs._exits import Exit, Succeeded
-from effactor.traces._record import TraceRecord
+from effactor.traces._record import TraceRecord, with_replicas_in_paths
 from effactor.traces._sequence import trace_html
 from effactor.traces._tree import to_text
 
@@ -46,6 +46,9 @@ class Trace:
         """Iterate over the records in order."""
         return iter(self.records)
 
+    def _shown_records(self) -> list[TraceRecord]:
+        return [with_replicas_in_paths(record) for record in self.records]
+
     def to_text(self) -> str:
         """Write the trace as a tree.
 
@@ -54,7 +57,7 @@ class Trace:
 
         :meta private:
         """
-        return encodable(to_text(self.records))
+        return encodable(to_text(self._shown_records()))
 
     def to_mermaid(self) -> str:
         """Draw the trace as a Mermaid sequence diagram.
@@ -67,7 +70,7 @@ class Trace:
             shortened, and a diagram that is too large for Mermaid is cut. `to_json` is always
             complete.
         """
-        return encodable(formats.to_mermaid(self.records), mermaid_escape)
+        return encodable(formats.to_mermaid(self._shown_records()), mermaid_escape)
 
     def to_json(self) -> str:
         """Write the trace as JSON.
@@ -85,7 +88,7 @@ class Trace:
             An element for any page. It needs no script and no network. Long values are
             shortened, and at most 200 records are drawn.
         """
-        return encodable(trace_html(self.records), html_escape)
+        return encodable(trace_html(self._shown_records()), html_escape)
 
     def _repr_mimebundle_(self, **_options: object) -> dict[str, str]:
         """Show the diagram in a notebook."""

@@ -8,9 +8,9 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from effactor import Actor, ActorSystem, Do, free_sleep, program, virtual
+from effactor import Actor, ActorSystem, Do, free_ask, free_sleep, program, recurs, virtual
 from effactor.errors import ActorStopped
-from effactor.interpreters import Durable, Faults, Simulation, explore, simulate
+from effactor.interpreters import Durable, Faults, Simulation, explore, replay, simulate
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
@@ -189,3 +189,122 @@ def test_the_system_of_the_simulation_can_take_over_but_is_never_killed() -> Non
 
     assert explore(scenario, 30, seed=1, faults=Faults(kill_replica=True)).failure is None
     assert killed == {"a"}
+
+
+# ---------------------------------------------------------------- reports name the replicas
+
+
+@program
+def pay_in(cents: int) -> Do[int]:
+    return (yield from free_ask(WALLET, cents))
+
+
+async def fails_after_two_replicas() -> None:
+    async with ActorSystem("a", store=URL) as a:
+        await a.run_free(pay_in(10))
+        async with ActorSystem("b", store=URL) as b:
+            assert await b.run_free(pay_in(5)) == 0
+
+
+def test_each_diagram_has_a_lane_for_each_copy_of_an_actor_and_of_a_program() -> None:
+    failure = explore(fails_after_two_replicas, 1).failure
+    assert failure is not None
+    trace = failure.trace
+    diagrams = [failure.explain(), failure.diagram(), failure.html()]
+    diagrams += [str(trace), trace.to_mermaid(), trace.to_html()]
+    for diagram in diagrams:
+        for lane in ("ada on a", "ada on b", "1 on a", "1 on b"):
+            assert lane in diagram
+
+
+def test_a_trace_shows_each_event_on_its_replica_and_keeps_plain_paths() -> None:
+    run = simulate(fails_after_two_replicas)
+    assert not run.ok
+    trace = run.trace
+    assert f"/pay_in#1 on a: ask {WALLET.path} on a 10" in str(trace)
+    assert f"{WALLET.path} on b: replies 15 to /pay_in#1 on b" in str(trace)
+    assert str(trace).count(WALLET.path) == str(trace).count(f"{WALLET.path} on ")
+    assert {record.target for record in trace if record.kind == "ask"} == {WALLET.path}
+    assert {type(path) for record in trace for path in (record.source, record.target)} == {str}
+
+
+def test_a_single_replica_is_not_named() -> None:
+    async def scenario() -> None:
+        async with ActorSystem("a", store=URL) as a:
+            await a.ask(WALLET, 1)
+
+    assert " on a" not in str(simulate(scenario).trace)
+
+
+@pytest.mark.search
+@pytest.mark.parametrize(
+    "faults",
+    [Faults(kill_replica=1), Faults(pause_replica=1), Faults(pause=1, lasting=9)],
+    ids=repr,
+)
+def test_a_failure_on_three_replicas_replays_with_the_same_trace(faults: Faults) -> None:
+    async def scenario() -> None:
+        async with (
+            ActorSystem("a", store=URL) as a,
+            ActorSystem("b", store=URL) as b,
+            ActorSystem("c", store=URL) as c,
+        ):
+            await asyncio.gather(*(system.ask(WALLET, 1, timeout=6) for system in (a, b, c)))
+
+    failure = explore(scenario, 100, seed=1, faults=faults, max_delay=0).failure
+    assert failure is not None
+    assert failure.faults
+    replayed = replay(scenario, failure.token)
+    assert not replayed.ok
+    assert str(replayed.trace) == str(failure.trace)
+
+
+# ---------------------------------------------------------------- unsaved memory
+
+
+class Coupon(Actor[str], persistent="replicated-coupon"):
+    """Belongs to its first customer, but does not save who that is."""
+
+    owner = ""
+
+    def on_receive(self, message: str) -> str:
+        self.owner = self.owner or message
+        return self.owner
+
+    def save_state(self) -> str:
+        return ""
+
+    def load_state(self, state: str) -> None:
+        self.owner = state or self.owner
+
+
+class SavedCoupon(Coupon, persistent="replicated-saved-coupon"):
+    def save_state(self) -> str:
+        return self.owner
+
+
+def one_customer_gets(coupon: type[Coupon]) -> Callable[[Simulation], None]:
+    def scenario(sim: Simulation) -> None:
+        for customer in ("ada", "bob"):
+            owner = sim.run(free_ask(virtual(coupon, "spring"), customer).retry(recurs(1)))
+            assert owner == "ada", f"{owner} has the coupon too"
+
+    return scenario
+
+
+@pytest.mark.parametrize("faults", [None, Faults(slow=1), Faults(restart=["/other"])], ids=repr)
+def test_a_verdict_names_unsaved_memory_and_can_still_be_exhaustive(faults: Faults | None) -> None:
+    verdict = explore(one_customer_gets(Coupon), faults=faults)
+    assert verdict.exhausted
+    assert "not tried: that a persistent actor's unsaved attributes are lost" in str(verdict)
+    assert "Faults(restart=1)" in str(verdict)
+
+
+@pytest.mark.search
+def test_one_restart_finds_unsaved_memory_and_accepts_the_fix() -> None:
+    failure = explore(one_customer_gets(Coupon), faults=Faults(restart=1)).failure
+    assert failure is not None
+    assert "bob has the coupon too" in str(failure.error)
+    verdict = explore(one_customer_gets(SavedCoupon), faults=Faults(restart=1))
+    assert verdict.ok, str(verdict)
+    assert "unsaved" not in str(verdict)

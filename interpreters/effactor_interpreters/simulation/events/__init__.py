@@ -1,6 +1,7 @@
 """What may happen next in a simulated run: messages, replies, timers, beginnings of programs.
 
 * `events`: the kinds of events, and their default order
+* `replica_paths`: on which replica the source or the target of an event runs
 * `in_flight`: which messages and replies may overtake each other, also with `delivery="network"`
 * `timers`: which timers may fire out of order, within `jitter` and `max_delay`
 * `wake_ups`: which ready task or handler may resume, also with `order="asyncio"`; code that spins

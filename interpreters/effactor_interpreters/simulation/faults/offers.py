@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final, cast
 
+from effactor._internal.annotated_text import plain_text
 from effactor.actors._ref import binding_of
 from effactor.faults._budget import Faults
 from effactor.faults._fault import BOTH_WAYS, ONE_WAY, Kind
@@ -199,7 +200,9 @@ class FaultOffers:
         lasting = -1 if faults is None or kind not in _LASTING else round(faults.lasting * SECOND)
         steps = self._counters.steps
         events = self._history.events.get(path, 0)
-        taken = RecordedFault(kind, path, "step", steps, events, message, detail, lasting)
+        taken = RecordedFault(
+            kind, plain_text(path), "step", steps, events, message, detail, lasting
+        )
         return FaultEvent(taken, about)
 
 

@@ -19,14 +19,15 @@ from typing import TYPE_CHECKING, Final
 from effactor.actors._errors import Deadlock
 from effactor.actors._ref import VIRTUAL_ROOT
 from effactor.programs._names import brief
-from effactor.traces._record import TraceRecord
+from effactor.traces._record import TraceRecord, with_replicas_in_paths
 from effactor.traces._sequence import choose_lanes
 from effactor.traces._snapshot import snapshot_of
 from effactor.traces._trace import Trace
-from effactor_interpreters.fibers.endless_waits import phrases_of
+from effactor_interpreters.fibers.endless_waits import EndlessWait, phrases_of
 from effactor_interpreters.fibers.phrases import PathMention
 from effactor_interpreters.simulation.choices.conditions import plural
 from effactor_interpreters.simulation.events.events import short
+from effactor_interpreters.simulation.events.replica_paths import ReplicaPath, with_plain_paths
 from effactor_interpreters.simulation.events.timers import describe_firing
 from effactor_interpreters.simulation.reports.facts import with_annotations
 from effactor_interpreters.simulation.reports.readable_names import render
@@ -231,10 +232,17 @@ def _wait_cycle(failure: FailureFacts, at: float, added: int) -> tuple[TraceReco
     return renamed(records, failure.clients)
 
 
-def path_of(name: str) -> str:
-    """Convert the name that a `Deadlock` error uses for an actor or task to its trace path."""
+def path_of(name: str, trace: Iterable[TraceRecord] = ()) -> str:
+    """Convert the name that a `Deadlock` error uses for an actor or task to its trace path.
+
+    If *trace* shows that the actor runs on a replica, the result is a `ReplicaPath`.
+    """
     if isinstance(name, PathMention):
         return name.path
+    for record in reversed(list(trace)):
+        for path in (record.source, record.target):
+            if isinstance(path, ReplicaPath) and path.full_path == name:
+                return path
     if name.startswith("/"):
         return re.sub("^/[^/]+", "", name)  # strip the system's name
     return f"/{name}"
@@ -247,7 +255,7 @@ def with_readable_names(failure: FailureFacts) -> FailureFacts:
     """
     failure = with_annotations(failure)
     names = failure.clients
-    if not names:
+    if not names and not any(isinstance(each.target, ReplicaPath) for each in failure.trace):
         return failure
 
     def named(texts: Iterable[str]) -> tuple[str, ...]:
@@ -257,6 +265,14 @@ def with_readable_names(failure: FailureFacts) -> FailureFacts:
         if r.kind != "io" or isinstance(r.subject, DatabaseRequest):
             return r
         return replace(r, subject=named([str(r.subject)])[0])
+
+    def located(wait: EndlessWait) -> EndlessWait:
+        """Look up the replicas of a wait for a reply, while the trace still has their paths."""
+        if wait.reply is None:
+            return wait
+        who = PathMention.of(path_of(wait.who, failure.trace), wait.who)
+        actor = PathMention.of(path_of(wait.reply.actor, failure.trace), wait.reply.actor)
+        return wait._replace(who=who, reply=wait.reply._replace(actor=actor))
 
     error = failure.error
     if isinstance(error, Deadlock):
@@ -272,15 +288,17 @@ def with_readable_names(failure: FailureFacts) -> FailureFacts:
         trace=Trace(renamed(map(reworded, failure.trace), names)),
         dead_letters=renamed(failure.dead_letters, names),
         late=renamed(failure.late, names),
+        details=replace(failure.details, waits=tuple(map(located, failure.details.waits))),
     )
 
 
 def renamed(records: Iterable[TraceRecord], names: Mapping[str, str]) -> tuple[TraceRecord, ...]:
-    """Replace each record's source and target path with its readable name, if it has one."""
-    return tuple(
+    """Replace each record's source and target path with its readable name and its replica."""
+    named = (
         replace(r, source=names.get(r.source, r.source), target=names.get(r.target, r.target))
-        for r in records
+        for r in map(with_plain_paths, records)
     )
+    return tuple(map(with_replicas_in_paths, named))
 
 
 _ROWS: Final = 24  # how many records a diagram shows

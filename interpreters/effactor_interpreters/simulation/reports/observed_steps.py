@@ -8,7 +8,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
+from effactor._internal.annotated_text import plain_text
 from effactor.actors._errors import Deadlock
+from effactor.traces._record import on_replica
 from effactor.traces._snapshot import changes_between, snapshot_of, snapshot_of_text
 from effactor.traces._steps import (
     DiagramStep,
@@ -23,6 +25,7 @@ from effactor_interpreters.fibers.endless_waits import waits_of
 from effactor_interpreters.fibers.timer_labels import RunTimerLabel
 from effactor_interpreters.simulation.choices.script import unnumbered
 from effactor_interpreters.simulation.events.events import SCENARIO
+from effactor_interpreters.simulation.events.replica_paths import shown_replica
 from effactor_interpreters.simulation.events.timers import describe_firing, is_timeout
 from effactor_interpreters.simulation.reports.diagram import path_of
 from effactor_interpreters.simulation.reports.observer import (
@@ -216,7 +219,7 @@ class _StepMaker:
         entries = self._observed.observer.entries
         focus = self._observed.observer.focus
         noise = noise_in(run)
-        late = {record.step: record for record in run.late}
+        late = {record.step: record for record in run.recorded.late}
         self._add_uses(entries[0])
         for record in run.recorded.trace:
             if isinstance(record.subject, Deadlock) and record.subject is self._observed.error:
@@ -243,7 +246,7 @@ class _StepMaker:
         name = self._names.get(path, path)
         if isinstance(name, DurableRunName) and name.run == self._observed.swept_run:
             return "the run"
-        return lane_of(name)
+        return on_replica(lane_of(name), shown_replica(path))
 
     def _add_record(self, record: TraceRecord, entry: ObservedEntry, point: Hashable) -> None:
         is_own = self._observed.is_swept and record.source == _SWEPT_RUN
@@ -256,6 +259,9 @@ class _StepMaker:
         step = self._list.add(record, entry.value)
         if step is None:
             return
+        if step.resource:
+            # The copies of an actor have separate lanes, but messages to them can race.
+            step.resource = self._lane(plain_text(record.target))
         step.point = point
         step.line = entry.line
         step.branch = entry.branch
@@ -341,7 +347,7 @@ class _StepMaker:
         self._list.steps.append(step)
 
     def _add_dead_letters(self, record: TraceRecord) -> None:
-        for dead_letter in self._observed.run.dead_letters:
+        for dead_letter in self._observed.run.recorded.dead_letters:
             if dead_letter.step != record.step:
                 continue
             has_arrived = (
@@ -395,8 +401,9 @@ class _StepMaker:
     def _add_waits(self, error: Deadlock) -> None:
         """Add a step for each wait in a deadlock."""
         observer = self._observed.observer
+        trace = self._observed.run.recorded.trace
         for wait in waits_of(error):
-            path = path_of(wait.name)
+            path = path_of(wait.name, trace)
             what = render(wait.what, self._names)
             if wait.reply is not None:
                 what = f"the reply to {wait.reply.message}"
@@ -409,10 +416,10 @@ class _StepMaker:
             step.line = observer.last_line(path)
             if wait.reply is not None:
                 step.detail = "reply"
-                step.target = self._lane(path_of(wait.reply.actor))
+                step.target = self._lane(path_of(wait.reply.actor, trace))
             elif wait.holders:
                 step.detail = "held"
-                step.target = self._lane(path_of(wait.holders[0]))
+                step.target = self._lane(path_of(wait.holders[0], trace))
                 step.remark = f"held by {step.target}"
             elif any(other.source == what for other in self._list.steps):
                 step.target = what  # the wait is for another task, so point the arrow at that task

@@ -39,6 +39,7 @@ from effactor.traces._snapshot import (
 from effactor_interpreters.fibers.parallel import branch_in
 from effactor_interpreters.fibers.source_lines import frames_of, is_user_file, line_of
 from effactor_interpreters.simulation.events.events import Firing, MessageArrival, TakingFromInbox
+from effactor_interpreters.simulation.events.replica_paths import unique_path
 from effactor_interpreters.simulation.reports.accesses import MemoryPlace, instructions, places
 from effactor_interpreters.simulation.reports.statement_lines import (
     is_written_by_user,
@@ -248,7 +249,7 @@ class StepObserver:
 
     def _last_site(self, path: str, events: int) -> _CallSite | None:
         """Return the last library call of the task at *path* before event number *events*."""
-        sites = reversed(self._sites.get(path, ()))
+        sites = reversed(self._sites.get(unique_path(path), ()))
         return next((site for site in sites if site.events < events), None)
 
     # ------------------------------------------------------------ tracing function calls
@@ -317,7 +318,7 @@ class StepObserver:
 
     def _note_site(self, world: SimulatedWorld, frame: FrameType, line: SourceLine) -> None:
         self._work += 1
-        self._sites.setdefault(world.participants.sender(), []).append(
+        self._sites.setdefault(unique_path(world.participants.sender()), []).append(
             _CallSite(world.counters.events, line, self._client(world))
         )
         if frame.f_code in _BUILDERS:
@@ -355,7 +356,7 @@ class StepObserver:
         self.entries[len(world.record.entries) + 1] = self._latest
         if given["kind"] in _CAUSES_CHANGES:
             self._end_turn()
-            self._handled[given["target"]] = self._latest
+            self._handled[unique_path(given["target"])] = self._latest
 
     def _copy(self, value: object) -> ValueSnapshot:
         with _without_thread_switches():
@@ -387,12 +388,13 @@ class StepObserver:
 
     def _enter(self, world: SimulatedWorld, frame: FrameType) -> None:
         """Snapshot the current actor's state when its user code starts or resumes."""
-        path = world.participants.sender()
+        sender = world.participants.sender()
+        path = unique_path(sender)
         is_loading = frame.f_code.co_name == "load_state"
         if self._active is not None and self._active.path == path and not is_loading:
             return
         self._end_turn()
-        cell = world.participants.cell_at(path)
+        cell = world.participants.copy_at(sender)
         actor = getattr(cell, "actor", None)
         if actor is not None and not _is_setting_up(frame):
             self._active = _ActiveActor(path, actor, self._state_of(actor))
@@ -428,7 +430,7 @@ class StepObserver:
         if world is None or world.record.has_ended or self._is_out_of_focus():
             return
         path = world.participants.sender()
-        if self._active is not None and self._active.path != path:
+        if self._active is not None and self._active.path != unique_path(path):
             self._end_turn()
         self._work += 1
         if self._stop_if_too_expensive() or _is_setting_up(frame):
@@ -592,7 +594,7 @@ def _belongs_to_sender(frame: FrameType, world: SimulatedWorld) -> bool:
     if frame.f_code.co_flags & (CO_COROUTINE | CO_GENERATOR | CO_ASYNC_GENERATOR):
         return True
     owner: object = frame.f_locals.get("self")
-    sender = getattr(world.participants.cell_at(world.participants.sender()), "actor", None)
+    sender = getattr(world.participants.copy_at(world.participants.sender()), "actor", None)
     return owner is sender or not issubclass(class_of(owner), Actor)
 
 

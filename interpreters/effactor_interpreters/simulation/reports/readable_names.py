@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from effactor._internal.quoting import one_line
+from effactor.traces._record import on_replica
 from effactor_interpreters.fibers.phrases import (
     OrderPhrase,
     PathMention,
@@ -13,6 +14,7 @@ from effactor_interpreters.fibers.phrases import (
     phrase,
 )
 from effactor_interpreters.simulation.events.events import SCENARIO, short
+from effactor_interpreters.simulation.events.replica_paths import shown_replica
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
@@ -32,7 +34,9 @@ def render(text: str, names: Mapping[str, str], *, adds_paths: bool = False) -> 
         return text
     has_slash = text == text.path
     name = names[text.path] if has_slash else short(names[text.path])
-    return f"{name} ({short(text.path).removeprefix(f'{name}/')})" if adds_paths else name
+    if adds_paths:
+        name = f"{name} ({short(text.path).removeprefix(f'{name}/')})"
+    return on_replica(name, shown_replica(text.path))
 
 
 def _is_ambiguous(order: OrderPhrase, names: Mapping[str, str]) -> bool:

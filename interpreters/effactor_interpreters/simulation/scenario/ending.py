@@ -45,7 +45,12 @@ UNFINISHED_HOOK: Final = (
     "the rest of on_stopped, which could not finish after the test had ended; stop the actors in "
     "the test to see why"
 )
-"""The only line `not tried` that leaves out no order, because the final stop has just one."""
+UNSAVED_MEMORY: Final = (
+    "that a persistent actor's unsaved attributes are lost, or differ between replicas; "
+    "pass faults=Faults(restart=1)"
+)
+NOT_ABOUT_ORDERS: Final = frozenset((UNFINISHED_HOOK, UNSAVED_MEMORY))
+"""The lines `not tried` that leave out no order, so that a search can still be exhaustive."""
 
 _LET_IT_FINISH: Final = "wait for it, or let time pass with sim.advance"
 
@@ -73,6 +78,14 @@ def _busy_actors(world: SimulatedWorld) -> Iterator[Cell]:
         for cell in system.cells.values():
             if cell.driver is not None or (cell.own_router is not None and any(cell.drivers())):
                 yield cell
+
+
+def name_unsaved_memory(world: SimulatedWorld) -> None:
+    """Add a line `not tried` if the run has a persistent actor that the search may not restart."""
+    faults = world.conditions.faults
+    for path in world.record.persistent_paths:
+        if faults is None or faults.budget == 0 or not faults.permits("restart", path):
+            world.record.left_out[UNSAVED_MEMORY] = None
 
 
 def name_unfinished_work(world: SimulatedWorld) -> None:

@@ -35,10 +35,11 @@ from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, TypeAlias
 
 from effactor._internal.canonical import canonical
 from effactor.programs._names import brief
-from effactor.traces._record import TraceRecord
+from effactor.traces._record import TraceRecord, on_replica
 from effactor_interpreters.fibers.parallel import branch_in
 from effactor_interpreters.fibers.phrases import phrase
-from effactor_interpreters.simulation.events.events import SCENARIO, short
+from effactor_interpreters.simulation.events.events import SCENARIO, mention, short
+from effactor_interpreters.simulation.events.replica_paths import shown_replica
 from effactor_interpreters.simulation.reports.explain import describe_order
 from effactor_interpreters.simulation.reports.facts import RacingPoints, RacingWorkflows
 from effactor_interpreters.simulation.sandbox.call_sites import place
@@ -603,12 +604,12 @@ def _name_of(workflow: Workflow, tracked: _TrackedRun) -> str:
     steps = [step for step in tracked.tracker.steps if step.point.workflow == workflow]
     records = [r for p, group in tracked.records().items() if p.workflow == workflow for r in group]
     if records and workflow in tracked.tracker.lineages.timers:
-        return f"a timer of {short(records[0].source)}"
+        return f"a timer of {mention(records[0].source)}"
     if records and records[0].kind == "tell" and records[0].source == steps[0].source == SCENARIO:
         return f"{brief(records[0].subject)} from {short(SCENARIO)}"
     clients = tracked.run.clients
     paths = [*(step.source for step in steps[:1]), *(record.source for record in records)]
-    names = (clients.get(path, path) for path in paths)
+    names = (on_replica(clients.get(path, path), shown_replica(path)) for path in paths)
     name = short(next((each for each in names if each != SCENARIO), workflow[-1]))
     branch = branch_in(steps[0].key) if steps else ""
     if not branch and tracked.tracker.lineages.is_fiber(workflow):

@@ -35,6 +35,7 @@ from effactor_interpreters.simulation.events.events import (
     Return,
     TakingFromInbox,
 )
+from effactor_interpreters.simulation.events.replica_paths import unique_path
 from effactor_interpreters.simulation.events.turns import Turn
 from effactor_interpreters.simulation.events.wake_ups import WakeUp
 from effactor_interpreters.simulation.sandbox.sockets import Packet
@@ -93,7 +94,7 @@ class Lineages:
 
     Attributes:
         engine_tasks: The paths of the tasks of the durable engine.
-        owners: The lineage of each program, task and thread, by its path.
+        owners: The lineage of each program, task and thread, by its `unique_path`.
         timers: The lineages of the actors' timers.
     """
 
@@ -138,7 +139,7 @@ class Lineages:
             return self._of_message(event, cause)
         if type(event) is Return:
             ask = self._asks.pop(id(event.reply), None)
-            return ask.origin if ask else Origin(self.owners.get(event.target, cause.lineage))
+            return ask.origin if ask else Origin(self._owner_of(event.target, cause.lineage))
         if type(event) is WakeUp:
             return self._of_wake_up(event, cause)
         if type(event) is Turn:
@@ -146,9 +147,14 @@ class Lineages:
         if type(event) is Arrival:
             return self._of_arrival(event, cause)
         if type(event) is Beginning:
-            self.owners[event.source] = self._new_child(TEST, event.source)
-            return Origin(self.owners[event.source])
-        if type(event) is Firing and event.source not in self.owners and event.timer.is_of_actor:
+            lineage = self._new_child(TEST, event.source)
+            self.owners[unique_path(event.source)] = lineage
+            return Origin(lineage)
+        if (
+            type(event) is Firing
+            and unique_path(event.source) not in self.owners
+            and event.timer.is_of_actor
+        ):
             return Origin(self._of_actors_timer(event, cause.lineage))
         return Origin(TEST) if event.source == SCENARIO and not cause.is_in_server else cause
 
@@ -207,8 +213,11 @@ class Lineages:
         `run_free` starts a program without an event, so we only discover the program afterwards.
         """
         for path in paths:
-            if path not in self.owners and self._is_program(path):
-                self.owners[path] = lineage
+            if unique_path(path) not in self.owners and self._is_program(path):
+                self.owners[unique_path(path)] = lineage
+
+    def _owner_of(self, path: str, default: Lineage) -> Lineage:
+        return self.owners.get(unique_path(path), default)
 
     def _is_program(self, path: str) -> bool:
         return self.world.participants.cell_at(path) is None and path not in self._servers
@@ -285,7 +294,7 @@ class Lineages:
         if fiber is None:
             return cause
         if fiber not in self._fibers:
-            program = self.owners.get(event.source, cause)
+            program = self._owner_of(event.source, cause)
             if fiber.parent is None:
                 return program
             parent = self._fibers.setdefault(fiber.parent, program)
@@ -301,5 +310,5 @@ class Lineages:
             call = next(calls, None)
             if call is None or call.caller == path:
                 return cause
-            self.owners[path] = self._new_child(self.owners.get(call.caller, cause.lineage), path)
+            self.owners[path] = self._new_child(self._owner_of(call.caller, cause.lineage), path)
         return Origin(self.owners[path])

@@ -11,6 +11,7 @@ from effactor_interpreters.runtime.state.cell import Cell
 from effactor_interpreters.runtime.state.runs import ProgramRun
 from effactor_interpreters.runtime.turns.current_task import current_tasks
 from effactor_interpreters.simulation.events.events import SCENARIO
+from effactor_interpreters.simulation.events.replica_paths import ReplicaLabel, ReplicaPath, path_in
 from effactor_interpreters.simulation.internals.current import Current
 
 if TYPE_CHECKING:
@@ -126,15 +127,15 @@ class Participants:
             return self.thread_caller
         task = current_tasks.get(self._loop)
         if isinstance(task, Cell):
-            return task.ref.path
+            return path_in(task.system, task.ref.path)
         sender = self._action_lock()
         if isinstance(sender, Cell):
-            return sender.ref.path
+            return path_in(sender.system, sender.ref.path)
         if isinstance(sender, ProgramRun):
             scope = current_scope.get()
             if scope is not None and scope.is_stored:
                 self.clients.name_step(sender.path, scope.work.key)
-            return sender.path
+            return path_in(sender.system, sender.path)
         if isinstance(sender, Task):
             return self._path_of(sender)  # pyright: ignore[reportUnknownArgumentType]
         return SCENARIO
@@ -180,7 +181,9 @@ class Participants:
 
     def path_of(self, task: object) -> str:
         """Return the path of a task or actor, as returned by `current_task`."""
-        return task.ref.path if isinstance(task, Cell) else self._path_of(task)
+        if isinstance(task, Cell):
+            return path_in(task.system, task.ref.path)
+        return self._path_of(task)
 
     def current_system(self) -> System | None:
         """Return the actor system whose process is running the caller, or None for client code."""
@@ -215,6 +218,14 @@ class Participants:
         """Return whether the process that contains *system* has been killed."""
         replica = self.replica_of(system)
         return replica is not None and self.replicas[replica]
+
+    def copy_at(self, path: str) -> Cell | None:
+        """Like `cell_at`, but return only the copy on the replica that *path* belongs to."""
+        replica = path.replica if isinstance(path, ReplicaPath) else None
+        for system in self.systems:
+            if path in system.cells and system.parts.find(ReplicaLabel) is replica:
+                return system.cells[path]
+        return None
 
     def cell_at(self, path: str) -> Cell | None:
         """Return the running actor at *path* from any actor system, or None."""

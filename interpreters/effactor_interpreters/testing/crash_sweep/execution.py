@@ -230,6 +230,7 @@ class Execution:
         stores_of(process).default_path = FILE
         # Called for its side effect: it registers the process, so that we can kill it.
         world.replicas.process_of(process)
+        world.replicas.is_swept = True
         if not self.crashes:
             await subject.set_up(system)
         task = asyncio.current_task()

@@ -25,6 +25,7 @@ from effactor_interpreters.simulation.exploration.explore import (
 from effactor_interpreters.simulation.exploration.replay import replay_checked
 from effactor_interpreters.simulation.sandbox.guard import guarded
 from effactor_interpreters.simulation.scenario.arguments import check_count, check_seed
+from effactor_interpreters.simulation.scenario.ending import UNSAVED_MEMORY
 from effactor_interpreters.simulation.scenario.run import MAX_STEPS
 from effactor_interpreters.simulation.servers.interleaving import NEVER_INTERLEAVED, Interleaving
 from effactor_interpreters.testing.races.scenario import Databases, RaceScenario
@@ -147,7 +148,8 @@ def _with_command(failure: SimulationFailure) -> SimulationFailure:
 
 
 def _with_remarks(verdict: Verdict, race_search: RaceSearch) -> Verdict:
-    left_out = list(verdict.left_out)
+    # `explore_races` has no `faults=`, and its verdict is only about races.
+    left_out = [text for text in verdict.left_out if text != UNSAVED_MEMORY]
     if not race_search.serial.has_changes:
         left_out.append(_NO_STATE)
     places = race_search.serial.generated.places
