@@ -15,8 +15,10 @@ from benchmarks.actors import (
     classic_direct,
     classic_plain_direct,
 )
+from benchmarks.call_counts import CallCounter, Calls
 from benchmarks.classic import Dispatching, stop_all
 from benchmarks.crowds import Crowd, classic_crowd, our_crowd
+from benchmarks.durable import in_a_loop, in_a_process
 from benchmarks.measuring import Case, Effort, Row, compare, speedup
 from effactor import ActorSystem
 
@@ -38,7 +40,21 @@ async def gathered(ask: _Ask, message: object, rounds: int) -> None:
 
 async def rows(effort: Effort) -> list[Row]:
     async with ActorSystem("asks") as system:
-        return [*await sequential(effort, system), *await concurrent(effort, system)]
+        timed = [*await sequential(effort, system), *await concurrent(effort, system)]
+    return [*timed, calls_row()]
+
+
+def calls_row() -> Row:
+    calls: Calls = in_a_process(in_a_loop, _calls_of_ask)
+    return calls.row(TOPIC, "one by one, async def", 8)
+
+
+async def _calls_of_ask() -> Calls:
+    """Count the cheapest of several asks, because now and then an ask lets other tasks run."""
+    counter = CallCounter()
+    async with ActorSystem() as system:
+        ref = await system.spawn(Awaited)
+        return min([await counter.count(one_by_one(ref.ask, Get(1), 1), 1) for _ in range(100)])
 
 
 async def sequential(effort: Effort, system: ActorSystem) -> list[Row]:

@@ -31,6 +31,7 @@ MODULES: Final = {
     "busy-runs": "busy_runs",
     "checkpoints": "checkpoints",
     "on_postgres": "on_postgres",
+    "replicas": "replicas",
     "transactions": "transactions",
     "jobs": "jobs",
     "temporal": "on_temporal",

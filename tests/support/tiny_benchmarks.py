@@ -34,7 +34,7 @@ COMMANDS: Final = {
         "benchmarks.large_tests programs tasks threads 'durable runs' timed --tiny",
         "benchmarks.published_bugs --only one_writer --seeds 1 --limit 100",
     ],
-    "durable": _topics("durable busy-runs checkpoints on_postgres jobs progress temporal"),
+    "durable": _topics("durable busy-runs checkpoints on_postgres replicas jobs progress temporal"),
     "own_database": _topics("transactions django run_pages"),
     "databases": [
         *_topics("databases stacks"),
