@@ -97,7 +97,7 @@ from effactor.actors._supervision import (
     SupervisorStrategy,
     When,
 )
-from effactor.actors._timers import Timer, schedule_once
+from effactor.actors._timers import Timer, cancel_timer, schedule_once
 from effactor.actors._virtual import MemoryRegistryStore, RegistryStore, VirtualId, virtual
 
 __all__ = [
@@ -156,6 +156,7 @@ __all__ = [
     "Watch",
     "When",
     "become",
+    "cancel_timer",
     "free_ask",
     "free_ask_stream",
     "free_join",

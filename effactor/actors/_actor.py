@@ -199,6 +199,10 @@ class Actor(Generic[M_contra]):
     and delivered afterwards, at least once. `on_started` sees the stored state. The state is stored
     under `"card"` and the name of the actor, so the class may be moved or renamed. Subclasses
     inherit the option.
+
+    Each process that shares the store has its own copy of a persistent actor, and the copies take
+    turns, so one handler runs at a time. Its timers are stored too. It cannot use `become` or
+    `stash`, because only one copy would know of them.
     """
 
     # The runtime sets `_cell` after construction, so subclasses need not call `super().__init__()`.

@@ -28,19 +28,24 @@ class AskTimeout(AskFailed, TimeoutError):
         target: Path of the actor that was asked.
         message: The message.
         timeout: The timeout, in seconds.
+        reason: Why effactor has limited an ask that had no timeout. Otherwise it is empty.
     """
 
-    def __init__(self, target: str, message: object, timeout: float) -> None:
+    def __init__(self, target: str, message: object, timeout: float, reason: str = "") -> None:
         # Set `args` directly. `OSError.__init__` would interpret three arguments as an errno, a
         # message and a file name.
         self.args: tuple[Any, ...] = (target, message, timeout)
         self.target = target
         self.message = message
         self.timeout = timeout
+        self.reason = reason
+        if reason:
+            self.args += (reason,)
 
     @override
     def __str__(self) -> str:
-        return f"{self.target} did not reply to {quoted(self.message)} within {self.timeout:g} s"
+        text = f"{self.target} did not reply to {quoted(self.message)} within {self.timeout:g} s"
+        return f"{text}: {self.reason}" if self.reason else text
 
 
 class ActorStopped(AskFailed):

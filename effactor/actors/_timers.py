@@ -1,4 +1,4 @@
-"""`schedule_once` and `Timer`: send a message after a delay."""
+"""`schedule_once`, `cancel_timer` and `Timer`: send a message after a delay."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from typing import Any, Never, final
 from typing_extensions import override
 
 import effactor.programs._structure as structure
-from effactor._internal.arguments import Duration, checked_delay
+from effactor._internal.arguments import Duration, check_type, checked_delay
 from effactor._internal.quoting import quoted
 from effactor._internal.typevars import A_co, M
 from effactor.actors._checks import require_ref
@@ -47,7 +47,8 @@ class Timer(_WeaklyReferenced):
     def cancel(self) -> Program[bool]:
         """Cancel the timer, so that the message is not handled.
 
-        This also cancels a message that is already in a mailbox or a stash of this process.
+        This also cancels a message that is already in a mailbox or a stash of this process. A
+        persistent actor must use `cancel_timer` instead.
 
         Returns:
             A program that returns True if it was in time, and False if the receiver has already
@@ -73,10 +74,12 @@ class ScheduleOnce(Operation[A_co]):
     delay: float
     ref: ActorRef[Any]
     message: Any
+    name: str | None
 
     @override
     def describe(self) -> str:
-        return f"schedule {quoted(self.message)} to {self.ref.path} after {self.delay:g} s"
+        text = f"schedule {quoted(self.message)} to {self.ref.path} after {self.delay:g} s"
+        return text if self.name is None else f"{text} as {quoted(self.name)}"
 
 
 @structure.slotted
@@ -90,27 +93,66 @@ class CancelTimer(Operation[A_co]):
         return f"cancel {quoted(self.timer.message)} to {self.timer.ref.path}"
 
 
-def schedule_once(delay: Duration, message: M, to: ActorRef[M]) -> Program[Timer]:
+@structure.slotted
+class CancelNamedTimer(Operation[A_co]):
+    """Cancel the timer that has a name, if there is one."""
+
+    name: str
+
+    @override
+    def describe(self) -> str:
+        return f"cancel the timer {quoted(self.name)}"
+
+
+def schedule_once(
+    delay: Duration, message: M, to: ActorRef[M], *, name: str | None = None
+) -> Program[Timer]:
     """Send a message to an actor after a delay. The program continues immediately.
 
     The timer belongs to the actor that runs the program. It continues after the end of the handler,
     and is cancelled when the actor restarts, stops or crashes. Outside of an actor, the timer
-    belongs to the system and is cancelled at shutdown.
+    belongs to the system and is cancelled at shutdown. The timer of a persistent actor is stored
+    instead, and must go to that actor: see `ActorContext.schedule_once`.
 
     Args:
         delay: Seconds, or a `timedelta`. A negative one counts as 0.
         message: The message. Its sender is the actor or run that called `schedule_once`.
         to: The receiver. If it has stopped by then, the message is a dead letter.
+        name: A name for `cancel_timer`. The timer replaces its owner's timer with the same name.
 
     Returns:
         A program that returns the timer.
 
     Raises:
-        ValueError: If *delay* is not finite.
+        ValueError: If *delay* is not finite, or *name* is empty.
     """
     delay = checked_delay("schedule_once", "delay", delay)
     require_receiver("schedule_once", message, to)
-    return ScheduleOnce(delay, to, message)
+    if name is not None:
+        check_timer_name("schedule_once", name)
+    return ScheduleOnce(delay, to, message, name)
+
+
+def cancel_timer(name: str) -> Program[None]:
+    """Cancel a timer by its name, so that its message is not handled even if it is already due.
+
+    The timer is one of the actor that runs the program, or outside of an actor one of the system.
+    Nothing happens if no timer has the name.
+
+    Args:
+        name: The name that `schedule_once` or `ActorContext.every` was given.
+
+    Raises:
+        ValueError: If *name* is empty.
+    """
+    check_timer_name("cancel_timer", name)
+    return CancelNamedTimer(name)
+
+
+def check_timer_name(where: str, name: str) -> None:
+    check_type(where, "name", name, str, 'a string such as "timeout"')
+    if not name:
+        raise ValueError(f'{where}: name must not be empty; write one such as "timeout"')
 
 
 def require_receiver(where: str, message: object, to: object) -> None:

@@ -1,4 +1,4 @@
-"""Forwards a persistent actor's outgoing messages from its host process to its outbox.
+"""Forwards a persistent actor's messages and timers from its host process to its outbox.
 
 The outbox is in the home process, so the host sends nothing itself. It reports each send to the
 actor's proxy, as an item of the handler's call. The proxy performs all the sends after the handler
@@ -8,6 +8,7 @@ has returned, and before the state is committed.
 from __future__ import annotations
 
 from functools import partial
+from operator import methodcaller
 from typing import TYPE_CHECKING, Any, TypeAlias, cast, final
 
 from typing_extensions import override
@@ -16,7 +17,11 @@ from effactor.actors._envelope import Middleware
 from effactor.actors._sending import free_tell
 from effactor.programs._runs import free_start
 from effactor.topics._operations import free_publish
-from effactor_interpreters.runtime.state.held_sends import holding_sends, refuse_in_checkpoint
+from effactor_interpreters.runtime.state.held_sends import (
+    HELD_SENDS,
+    holding_sends,
+    refuse_in_checkpoint,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -27,10 +32,11 @@ if TYPE_CHECKING:
     from effactor_interpreters.hosts.calls import CallLink
     from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.runtime.state.envelope import MessageEnvelope
+    from effactor_interpreters.runtime.state.held_sends import SendCollector, TimerRequest
     from effactor_interpreters.runtime.state.system import System
 
-Send: TypeAlias = "Callable[[], AnyProgram]"
-"""A deferred send: it returns the program that performs one tell, publish or workflow start."""
+Send: TypeAlias = "Callable[[], AnyProgram | None]"
+"""A deferred send: it changes a timer, or returns the program that tells, publishes or starts."""
 
 
 @final
@@ -84,5 +90,17 @@ class _SendsOfCall:
         refuse_in_checkpoint("free_start")
         self._pass_home(partial(free_start, call, id=run))
 
+    def set_timer(self, timer: TimerRequest) -> None:
+        self._pass_home(partial(_collect_at_home, methodcaller("set_timer", timer)))
+
+    def cancel_timer(self, name: str) -> None:
+        self._pass_home(partial(_collect_at_home, methodcaller("cancel_timer", name)))
+
     def _pass_home(self, send: Send) -> None:
         self._link.put_item(self._call, "sends", send)
+
+
+def _collect_at_home(change: Callable[[SendCollector], None]) -> None:
+    collector = HELD_SENDS.get()
+    assert collector is not None  # the proxy's handler calls this
+    change(collector)

@@ -18,8 +18,10 @@ Persistent actors (in the runtime) and durable workflows both use it.
 
 The SQL, whose tables are in the folder migrations. The SQL for durable runs is in durable/sql.
 
-* `store`: the states and replies of persistent actors; version conflicts; pruning old replies
+* `store`: the states and replies of persistent actors; the version check; deleting and pruning
+* `actor_leases`: the lease by which the processes take turns at an actor's handlers
 * `outbox`: the messages that persistent actors have sent, and the leases for delivering them
+* `timers`: the timers of persistent actors, which are outbox entries that are due later
 * `checkpoints`: the outcomes of calls inside steps
 
 SQLite:

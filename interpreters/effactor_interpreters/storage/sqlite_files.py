@@ -63,7 +63,15 @@ class FileConnection(sqlite3.Connection):
     path: str = IN_MEMORY
     _is_open: bool = True
     _is_inherited: bool = False
+    _flushes: bool | None = None
     _inodes: dict[str, int | None] | None = None
+
+    def set_flushing(self, *, flushes: bool) -> None:
+        """Choose whether the following commits wait for the disk."""
+        if flushes != self._flushes:
+            self.commit()  # SQLite refuses the change in a transaction that was left open
+            self.execute(f"PRAGMA synchronous = {'FULL' if flushes else 'NORMAL'}")
+            self._flushes = flushes
 
     def use_write_ahead_log(self) -> None:
         """Switch to the write-ahead log, and remember the files for `check_files`."""

@@ -177,7 +177,8 @@ def restart_with_siblings(cell: Cell, request: Restart) -> Steps[None]:
     """Restart because a sibling failed."""
     if request.is_over(cell):
         return
-    cell.system.log.warning("%s restarts after %s", cell.full_path, quoted(request.error))
+    if request.is_failure:
+        cell.system.log.warning("%s restarts after %s", cell.full_path, quoted(request.error))
     unread = _consumed_by(cell)
     failure = yield from _restart(
         cell, request.error, None, request.delay, request.if_it_fails, unread

@@ -1,11 +1,12 @@
-"""The outbox: the tells, publishes and run starts that a persistent actor's handler makes.
+"""The outbox: the tells, publishes, run starts and timers that a persistent actor's handler makes.
 
 They are stored in the handler's commit, and delivered afterwards, at least once.
 
 * `holding`: collects them while the handler runs; what is stored, sent from memory, or refused
 * `receivers`: encodes and sends each kind of entry, and knows which receivers this process has
 * `channel_delivery`: sends the entries from one sender to one receiver, in order; the pauses
-  between attempts, and after how many failures or crashes an entry is set aside
+  between attempts, and after how many failures or crashes an entry is set aside; the next tick of
+  a periodic timer
 * `relay`: the leases of one store's channels; takes over from a process that has died; how long a
   shutdown keeps delivering
 * `relays`: gives each store of a system its relay

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import json
 import math
+import re
 import sys
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, Protocol, final
@@ -33,6 +34,7 @@ from effactor_interpreters.runtime.topics.system_topics import topics_of
 from effactor_interpreters.storage.errors import StoreFailed
 from effactor_interpreters.storage.outbox import NewEntry
 from effactor_interpreters.storage.records import record_from
+from effactor_interpreters.storage.timers import NewTimer, TimerId
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Sequence
@@ -40,8 +42,10 @@ if TYPE_CHECKING:
     from effactor.programs._program import Program
     from effactor.topics._topic import Key
     from effactor_interpreters.runtime.state.cell import Cell
+    from effactor_interpreters.runtime.state.held_sends import TimerRequest
     from effactor_interpreters.runtime.state.system import System
     from effactor_interpreters.runtime.state.world import World
+    from effactor_interpreters.storage.outbox import OutboxEntry
 
 _REMEMBERED_TOPICS: Final = 10_000
 _STORED_OPTIONS: Final = ("id", "correlation_id", "priority", "cancellation")
@@ -84,11 +88,13 @@ class Need(NamedTuple):
             actors, a topic, or a program.
         class_name: An optional hint for a process that does not know `name` yet. It is the virtual
             actor's class, or a class whose module defines the topic.
+        timer: For a timer, whether it rings once or periodically. Otherwise it is empty.
     """
 
     kind: Literal["actor", "address", "virtual", "topic", "program"]
     name: str
     class_name: str = ""
+    timer: Literal["", "once", "periodic"] = ""
 
     @classmethod
     def of(cls, text: str) -> Need:
@@ -97,10 +103,14 @@ class Need(NamedTuple):
 
     def way_out(self) -> str:
         """Return advice that tells the user how to provide the missing actor, topic or program."""
+        cls = re.split("[.:]", self.class_name)[-1] or "TheClass"
         return {
             "actor": f"spawn the actor {self.name}",
             "address": f"let the system reach the server of {self.name}",
-            "virtual": f"name the class of the virtual actors {self.name} in actors=",
+            "virtual": (
+                f"name the class of the virtual actors {self.name} in actors=, as in "
+                f"VirtualActorRegistry(system, actors=[{cls}])"
+            ),
             "topic": f"subscribe or publish to the topic {self.name}",
             "program": f"enter a Durable with the program {self.name}",
         }.get(self.kind, "start a process with the later release of effactor that has stored them")
@@ -113,6 +123,15 @@ class _StoredTell(NamedTuple):
     message: object
     options: dict[str, Any]
     expires: float | None
+
+
+class _StoredTimer(NamedTuple):
+    """The body of a timer's entry. *interval* is in seconds, or None if the timer rings once."""
+
+    path: str
+    message: object
+    options: dict[str, Any]
+    interval: float | None
 
 
 class _StoredPublish(NamedTuple):
@@ -186,6 +205,28 @@ class Receivers:
         if options.time_to_live is not None:  # time spent in the outbox counts towards the limit
             expires = self._system.world.now().timestamp() + to_seconds(options.time_to_live)
         return self._entry(need, path, message_id, _StoredTell(path, message, fields, expires))
+
+    def new_timer(self, actor: Cell, timer: TimerRequest, correlation_id: str | None) -> NewTimer:
+        """Encode a timer of a persistent *actor*, or raise `Unencodable`."""
+        system = self._system
+        values = encoding_of(system).values_of_actors
+        path = actor.ref.path
+        # A spawned actor that is stopping has no need, but its timer is for its next start.
+        need = self.need_of(actor) or Need("actor", path)
+        if timer.recurs:
+            need = need._replace(timer="periodic")
+            # The ticks do not belong to the trace of the request that has started them.
+            stored = _StoredTimer(path, timer.message, {"headers": {}}, float(timer.seconds))
+            digest = values.loose_digest([stored.interval, timer.message])
+        else:
+            need = need._replace(timer="once")
+            options = {"headers": system.carrier.headers(), "correlation_id": correlation_id}
+            stored = _StoredTimer(path, timer.message, options, None)
+            digest = ""
+        timer_id = TimerId.new(path, digest, system.world.identity())
+        due = system.world.now().timestamp() + timer.seconds
+        name = timer.name or timer_id.tick
+        return NewTimer(name, due, timer_id, json.dumps(need), values.dumps(list(stored)))
 
     def publish_entry(
         self, sender: Cell, topic: Topic[Any], message: object, key: Key | None, skipped: list[str]
@@ -298,6 +339,13 @@ class Receivers:
             await self._publish(need, *record_from(_StoredPublish, parts))
         else:
             await self._tell(*record_from(_StoredTell, parts))
+
+    async def send_timer(self, entry: OutboxEntry) -> float | None:
+        """Like `send`, for a timer. Return its interval in seconds, or None if it rings once."""
+        parts = encoding_of(self._system).values_of_actors.loads(entry.body)
+        timer = record_from(_StoredTimer, parts)
+        await self._tell(timer.path, timer.message, timer.options | {"id": entry.id}, None)
+        return timer.interval
 
     async def _publish(
         self, need: Need, message: object, key: Key | None, skipped: list[str]

@@ -1,7 +1,9 @@
 """Persistent actors, the stores that a system has open, and how it encodes values.
 
 * `persistent_actors`: loads and stores the state around each message; answers a repeated id with
-  its stored reply; handles write conflicts and store failures
+  its stored reply; repeats a handler that has lost its lease; handles store failures
+* `leases`: waits for an actor's turn among the replicas; renews and releases the leases
+* `nested_asks`: ends the cycles of asks that span several replicas
 * `persistent_classes`: which actors are persistent; refuses one without a stable path; lists ids
 * `actor_record`: loads and saves one actor; releases its sends, also after an unknown commit
 * `object_state`: notices whether a handler has changed the state, and resets the object

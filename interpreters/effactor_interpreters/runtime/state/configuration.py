@@ -24,6 +24,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.runtime.state.replies import Link
     from effactor_interpreters.runtime.turns.current_task import Steps
     from effactor_interpreters.runtime.turns.turn import Driver
+    from effactor_interpreters.storage.store import StoredName
 
 
 class Routing(Protocol):
@@ -183,8 +184,16 @@ class ThreadRunner(Protocol):
 class StoredState(Protocol):
     """The state of a persistent actor in its store. See `Persistence`."""
 
+    name: StoredName
+
     async def restore(self) -> object:
         """Give the actor its stored state, if there is one."""
+
+    def abandon_lease(self) -> None:
+        """Give up the actor's lease, if it has one, without waiting for the store."""
+
+    def on_ask_without_timeout(self, envelope: MessageEnvelope) -> None:
+        """Make sure that an ask to the actor cannot hang in a cycle across replicas."""
 
 
 @final

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from contextlib import contextmanager
 from contextvars import ContextVar
-from typing import TYPE_CHECKING, Any, Final, Protocol
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol
 
 from effactor.programs._step_keys import current_scope
 
@@ -20,6 +20,15 @@ if TYPE_CHECKING:
     from effactor.topics._topic import Key, Topic
     from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.runtime.state.system import System
+
+
+class TimerRequest(NamedTuple):
+    """A timer that a persistent actor sets. *seconds* is its delay or its interval."""
+
+    name: str | None
+    seconds: float
+    message: object
+    recurs: bool
 
 
 class SendCollector(Protocol):
@@ -44,6 +53,12 @@ class SendCollector(Protocol):
 
         If the system has no `Durable`, we call *as_task* after the commit to start the run.
         """
+
+    def set_timer(self, timer: TimerRequest) -> None:
+        """Store a timer with the commit, in place of one with the same name."""
+
+    def cancel_timer(self, name: str) -> None:
+        """Delete a stored timer with the commit, if it exists."""
 
 
 HELD_SENDS: Final[ContextVar[SendCollector | None]] = ContextVar("effactor_held", default=None)

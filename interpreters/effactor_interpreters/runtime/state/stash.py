@@ -46,6 +46,12 @@ def _stash(_operation: object, fiber: Fiber) -> None:
         )
     cell = cast("Cell", owner)  # the owner is handling a message, so it must be an actor
     front = cell.front
+    if cell.actor.__effactor_persistent__:
+        raise RuntimeError(
+            f"stash: {owner.full_path} is persistent, but no other replica or later process could "
+            "unstash the message; write self.waiting.append(message), and return that list as a "
+            "part of save_state"
+        )
     # Refuse to stash if the mailbox is on a server. The server delivers no more messages until this
     # one is finished, so no handler could ever unstash it. Stashing is allowed while the runtime
     # retries a failed restart (`instance_over`), because the runtime then unstashes the message

@@ -129,10 +129,11 @@ arrives ("wait"), or stop the actor ("stop").
 
 @dataclass(eq=False, repr=False, slots=True)
 class Restart(FailureNotice):
-    """Restarts an actor because a sibling failed and the strategy restarts them together."""
+    """Restarts an actor without asking its supervisor, for example together with a sibling."""
 
     delay: float  # seconds to wait before creating the new instance
     if_it_fails: IfRestartFails
+    is_failure: bool = True  # false if the actor only restarts because its state was deleted
 
     @override
     def __repr__(self) -> str:

@@ -9,14 +9,24 @@ another process, so a message that has left this process counts as taken.
 from __future__ import annotations
 
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, NamedTuple, final
-from weakref import WeakKeyDictionary
+from typing import TYPE_CHECKING, Any, NamedTuple, Protocol, final
+from weakref import WeakKeyDictionary, WeakValueDictionary
 
 from effactor_interpreters.runtime.state.cell_extras import instance_of
 
 if TYPE_CHECKING:
+    from effactor.actors._ref import ActorRef
     from effactor_interpreters.fibers.timer_handle import TimerHandle
     from effactor_interpreters.runtime.state.cell import Cell
+
+
+class MessageTimer(Protocol):
+    """The user's object for a timer."""
+
+    @property
+    def ref(self) -> ActorRef[Any]:
+        """The receiver of the timer's message."""
+        ...
 
 
 class _SetTimer(NamedTuple):
@@ -36,10 +46,11 @@ class _FiredTimer:
 class TimerMessage:
     """Says whether one message of a timer may still be handled."""
 
-    __slots__ = ("_instance", "_is_taken", "_own_actor", "_timer")
+    __slots__ = ("_instance", "_is_taken", "_own_actor", "_source", "_timer")
 
-    def __init__(self, timer: _FiredTimer, own_actor: Cell | None) -> None:
+    def __init__(self, source: object, timer: _FiredTimer, own_actor: Cell | None) -> None:
         """*own_actor* is the receiver if it has set the timer itself, and otherwise None."""
+        self._source = source  # keeps the timer's name in use while this message waits
         self._timer = timer
         self._own_actor = own_actor
         self._instance = 0 if own_actor is None else instance_of(own_actor)
@@ -59,7 +70,7 @@ class TimerMessage:
     def take(self) -> None:
         """Make it too late to cancel, because the handler begins or the message is gone.
 
-        So a handler that cancels its own timer can still be repeated, as after a write conflict.
+        So a handler that cancels its own timer can still be repeated, as by a middleware.
         """
         if not self._is_taken:
             self._is_taken = True
@@ -83,9 +94,21 @@ class Timers:
         self.owned: dict[Cell | None, dict[object, None]] = {}  # each owner's timers
         # The keys are weak, because nobody can cancel a timer whose object is gone.
         self._fired: WeakKeyDictionary[object, _FiredTimer] = WeakKeyDictionary()
+        # The values are weak, so that a name is forgotten with the last message of its timer.
+        self._named: dict[Cell | None, WeakValueDictionary[str, MessageTimer]] = {}
 
     def __len__(self) -> int:
         return len(self._handles)
+
+    def __contains__(self, timer: object) -> bool:
+        return timer in self._handles
+
+    def named(self, owner: Cell | None, name: str) -> MessageTimer | None:
+        """Return the timer of *owner* that has this name. It may have fired or been cancelled."""
+        return self._named[owner].get(name) if owner in self._named else None
+
+    def set_name(self, owner: Cell | None, name: str, timer: MessageTimer) -> None:
+        self._named.setdefault(owner, WeakValueDictionary())[name] = timer
 
     def add(self, timer: object, owner: Cell | None, handle: TimerHandle) -> None:
         """Register a timer. *timer* is the user's object, and *handle* cancels the real timer."""
@@ -106,7 +129,7 @@ class Timers:
 
     def new_message(self, timer: object, own_actor: Cell | None) -> TimerMessage:
         """Return the flag for a message that *timer* is about to send."""
-        return TimerMessage(self._fired.setdefault(timer, _FiredTimer()), own_actor)
+        return TimerMessage(timer, self._fired.setdefault(timer, _FiredTimer()), own_actor)
 
     def cancel_messages(self, timer: object) -> bool:
         """Cancel the messages of *timer* that have not been taken. Return whether there are any."""
@@ -120,3 +143,5 @@ class Timers:
         """Keep all timers of *owner* from firing; None means the system."""
         for timer in tuple(self.owned.get(owner, ())):
             self.remove(timer)
+        if owner in self._named:
+            del self._named[owner]

@@ -7,6 +7,7 @@ Systems:
 * `current_system`: finds the system for code that does not name one, such as a virtual ref
 * `private_system`: the system behind `actor.start()`, which ends with its actor
 * `snapshots`: `save_state` and `load_state` of all actors
+* `deleting`: `delete_state`, which removes a persistent actor from its store
 * `event_stream`: `system.events`, with its listeners, and iterators that miss events when they are
   full
 * `dump`: `system.dump`, which shows who waits for whom at which line, and the longest mailboxes
@@ -17,7 +18,8 @@ In a handler:
 * `context`: `self.context`, and what it refuses outside of the actor's own handlers
 * `orchestration`: its `ask`, `sequence`, `traverse`, `race`, `zip` and `stream`
 * `child_stream`: the child that lives for one `context.stream`
-* `scheduled_messages`: `schedule_once` and `every`, whose messages do not pile up
+* `scheduled_messages`: `schedule_once` and `every`, whose messages do not pile up; their names
+* `stored_timers`: the same calls in a persistent actor, and which of them it refuses
 * `become`: `become` and `unbecome`
 
 In a program:

@@ -294,7 +294,7 @@ class SweptDatabase(SimulatedPostgres):
     def undelivered_needs(self) -> list[Need]:
         """Return a `Need` for each receiver that has undelivered messages in the outbox."""
         needs = self._column("SELECT DISTINCT needs FROM channels ORDER BY needs")
-        return [Need.of(each) for each in needs]
+        return [need for need in map(Need.of, needs) if not need.timer]
 
     def _column(self, sql: str, *values: object) -> list[str]:
         return self.apply(lambda db: [value for [value] in db.execute(sql, values)])

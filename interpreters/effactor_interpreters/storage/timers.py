@@ -1,0 +1,144 @@
+"""SQL for the timers of persistent actors.
+
+A timer is an outbox channel with one entry. The channel has no holder, and its `expires` is the
+time at which the timer is due. So the poll that finds abandoned channels also finds due timers,
+and timers that are not due cost it nothing.
+
+Invariants:
+
+* Only an actor's commit sets or cancels its timers. So whoever holds the actor's lease, and finds
+  the entry of a message, knows that the timer was neither replaced nor cancelled.
+* Each tick has a new id, which is the id of its message. So the actor's stored reply keeps a tick
+  from being applied twice.
+* As in outbox.py, a transaction locks a channel's row before it changes the entry.
+"""
+
+from __future__ import annotations
+
+import re
+from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias
+from zlib import crc32
+
+from effactor_interpreters.storage import outbox
+from effactor_interpreters.storage.transactions import as_key, execute
+
+if TYPE_CHECKING:
+    from effactor_interpreters.storage.outbox import HeldChannel
+    from effactor_interpreters.storage.transactions import Transaction
+
+_ID: Final = re.compile(r"timer-(\w{8})-(\w{0,16})-(\w{32})")
+
+_SET_CHANNEL: Final = """
+    INSERT INTO effactor_channels (sender, receiver, needs, holder, expires, length)
+    VALUES ($1, $2, $3, '', $4, 1)
+    ON CONFLICT (sender, receiver) DO UPDATE SET needs = $3, holder = '', expires = $4, crashes = 0
+"""
+_DELETE_ENTRY: Final = "DELETE FROM effactor_outbox WHERE sender = $1 AND receiver = $2"
+_REFRESH_CHANNEL: Final = """
+    UPDATE effactor_channels SET needs = $3 WHERE sender = $1 AND receiver = $2
+"""
+_REFRESH_EQUAL_ENTRY: Final = """
+    UPDATE effactor_outbox SET needs = $4, body = $5
+    WHERE sender = $1 AND receiver = $2 AND state = 'waiting' AND {POSITION}(id, $3) = 1 RETURNING 1
+"""
+_MOVE_TO_NEXT_TICK: Final = """
+    UPDATE effactor_outbox SET id = $4, at = $5, attempts = 0, error = ''
+    WHERE sender = $1 AND receiver = $2 AND id = $3 AND state = 'waiting' RETURNING needs
+"""
+_FIND_ENTRY: Final = "SELECT 1 FROM effactor_outbox WHERE id = $1 AND sender = $2"
+
+
+class TimerId(NamedTuple):
+    """The parts of the id of a timer's message.
+
+    The id is the only mark of such a message, because it survives every kind of mailbox.
+
+    Attributes:
+        owner: A checksum of the actor's path. A handler may pass its id on to another actor, for
+            which that is an ordinary message.
+        schedule: A digest of the interval and the message. It is empty unless the timer recurs.
+        tick: A unique id of 32 digits.
+    """
+
+    owner: str
+    schedule: str
+    tick: str
+
+    @classmethod
+    def new(cls, path: str, digest: str, tick: str) -> TimerId:
+        return cls(_checksum(path), digest[:16], tick)
+
+    @classmethod
+    def parse(cls, message_id: str) -> TimerId | None:
+        match = _ID.fullmatch(message_id)
+        return None if match is None else cls(*match.groups())
+
+    @property
+    def text(self) -> str:
+        return f"timer-{self.owner}-{self.schedule}-{self.tick}"
+
+    def belongs_to(self, path: str) -> bool:
+        return self.owner == _checksum(path)
+
+
+def _checksum(path: str) -> str:
+    return f"{crc32(as_key(path).encode()):08x}"
+
+
+class NewTimer(NamedTuple):
+    """A timer to store. *due* is a Unix time; *needs* and *body* are as in a `NewEntry`."""
+
+    name: str
+    due: float
+    id: TimerId
+    needs: str
+    body: str
+
+
+class CancelledTimer(NamedTuple):
+    """The name of a timer to delete, if it exists."""
+
+    name: str
+
+
+TimerChange: TypeAlias = NewTimer | CancelledTimer
+
+
+def apply(actor: str, version: int, change: TimerChange) -> Transaction[None]:
+    """Set or cancel a timer, in the commit that gives the *actor* this *version*."""
+    channel = (actor, outbox.TIMER_PREFIX + as_key(change.name))
+    if isinstance(change, CancelledTimer):
+        yield from execute(outbox.DELETE_CHANNEL, *channel)
+        yield from execute(_DELETE_ENTRY, *channel)
+        return
+    if change.id.schedule:
+        # An equal periodic timer keeps its schedule, or daily deploys would put off a weekly job.
+        # We still store it again, because it may outlive the old names of its classes.
+        any_tick = change.id._replace(tick="").text
+        yield from execute(_REFRESH_CHANNEL, *channel, change.needs)
+        if (
+            yield from execute(_REFRESH_EQUAL_ENTRY, *channel, any_tick, change.needs, change.body)
+        ):
+            return
+    yield from execute(_SET_CHANNEL, *channel, change.needs, change.due)
+    yield from execute(_DELETE_ENTRY, *channel)
+    entry = (version, 0, change.id.text, change.due, change.needs, change.body)
+    yield from execute(outbox.ADD_ENTRY, *channel, *entry)
+
+
+def is_set(actor: str, message_id: str) -> Transaction[bool]:
+    """Return whether the timer that has sent a message was neither replaced nor cancelled."""
+    return bool((yield from execute(_FIND_ENTRY, message_id, actor)))
+
+
+def schedule_next_tick(
+    channel: HeldChannel, delivered: str, tick: str, due: float
+) -> Transaction[None]:
+    """Replace the tick with the id *delivered* by the next one, unless the timer has changed."""
+    last_id = TimerId.parse(delivered)
+    assert last_id is not None
+    next_id = last_id._replace(tick=tick).text
+    key = (channel.sender, channel.receiver)
+    yield from execute(outbox.LOCK_CHANNEL, *key)
+    for [needs] in (yield from execute(_MOVE_TO_NEXT_TICK, *key, delivered, next_id, due)):
+        yield from execute(_SET_CHANNEL, *key, needs, due)
