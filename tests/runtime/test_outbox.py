@@ -158,7 +158,7 @@ def store_of(system: ActorSystem) -> Store:
 
 
 async def entries(system: ActorSystem) -> list[outbox.ListedEntry]:
-    return await store_of(system).database.read(partial(outbox.list_entries, 100))
+    return await store_of(system).database.read(partial(outbox.list_entries, 100, 0))
 
 
 async def delivered(system: ActorSystem) -> None:
