@@ -12,6 +12,7 @@ from unittest.mock import ANY
 
 import pytest
 from kafka_servers import new_name
+from lives import simulated
 from opentelemetry import trace
 from opentelemetry.trace import SpanKind
 from temporal_servers import replay
@@ -124,6 +125,26 @@ def messaging(span: ReadableSpan) -> dict[str, object]:
     attributes = (span.attributes or {}).items()
     prefix = "messaging."
     return {key.removeprefix(prefix): it for key, it in attributes if key.startswith(prefix)}
+
+
+@simulated
+async def test_a_trace_continues_in_each_system_of_a_broker_on_postgres() -> None:
+    traced = Traced()
+    news = topic("news", str)
+    url = "postgresql://db/shop"
+
+    class Reader(Actor[str]):
+        @handler(topic=news)
+        def read(self, message: str) -> None:
+            traced.mark(message)
+
+    async with ActorSystem(broker=url) as first, ActorSystem(broker=url) as second:
+        for system in first, second:
+            trace_messages(system, traced.provider)
+            await system.spawn(Reader)
+        await first.publish(news, "a")
+        await until(lambda: [span.name for span in traced.spans].count("a") == 2)
+    assert traced.paths() == ["publish news > process news > a"] * 2
 
 
 async def test_a_subscriber_without_a_group_processes_what_a_program_or_a_system_publishes() -> (
