@@ -20,10 +20,10 @@ from kafka_servers import new_name
 from table_workers import Replica, Site, TableWorker
 from waiting import until
 
-from effactor import ActorSystem
+from effactor import Actor, ActorSystem
 from effactor.errors import Unencodable
 from effactor.interpreters import KafkaBroker
-from effactor.topics import Subscription, topic
+from effactor.topics import Subscription, free_subscribe, topic
 from effactor_interpreters.brokers.kafka import transactions
 from effactor_interpreters.brokers.kafka.admin import KafkaAdmin
 from effactor_interpreters.brokers.kafka.reader import TopicReader
@@ -33,6 +33,7 @@ from effactor_interpreters.brokers.kafka.writer import RecordWriter
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Iterator
+    from pathlib import Path
 
     from kafka_node import KafkaAddress
 
@@ -567,3 +568,35 @@ async def test_groups_are_listed_and_removed_without_the_call_that_can_end_the_p
     assert group.behind == (2, 0)
     with pytest.raises(ValueError, match=f"also reads {other}"):
         await broker.remove_group(site.name, site.group)
+
+
+class Total(Actor[int], persistent="kafka-total"):
+    total = 0
+
+    def save_state(self) -> int:
+        return self.total
+
+    def load_state(self, state: int) -> None:
+        self.total = state
+
+    def on_receive(self, message: int) -> int:
+        self.total += message
+        return self.total
+
+
+def test_a_persistent_actor_subscribes_only_in_a_group(
+    kafka_server: KafkaAddress, tmp_path: Path
+) -> None:
+    sales = topic(new_name(), int)
+
+    async def main() -> None:
+        broker = KafkaBroker(kafka_server.address)
+        async with ActorSystem(store=tmp_path / "shop.db", broker=broker) as system:
+            total = await system.spawn(Total, "total")
+            with pytest.raises(TypeError, match=r'Subscription\(topic, group="kafka-total"\)'):
+                await system.run_free(free_subscribe(sales, total))
+            await system.run_free(free_subscribe(Subscription(sales, group=new_name()), total))
+            await system.publish(sales, 5)
+            await until(lambda: total.ask(0))
+
+    asyncio.run(main())

@@ -104,9 +104,8 @@ class Counter(Actor[int], persistent="broadcast-counter"):
 
 
 class Total(Counter, persistent="broadcast-total"):
-    @handler(topic=numbers)
-    async def add(self, amount: int) -> None:
-        self.count += amount
+    def subscriptions(self) -> list[Subscription[int]]:
+        return [Subscription(numbers)]
 
 
 # ------------------------------------------------------------ delivery
@@ -291,7 +290,13 @@ async def test_a_store_on_postgres_without_a_broker_warns_once(url: str) -> None
 
 @simulated
 async def test_no_other_store_or_broker_warns() -> None:
-    for store, broker in [(URL, MemoryBroker()), (URL, URL), ("shop.db", None), (None, None)]:
+    cases: list[tuple[str | None, MemoryBroker | str | None]] = [
+        (URL, MemoryBroker()),
+        (URL, URL),
+        ("shop.db", None),
+        (None, None),
+    ]
+    for store, broker in cases:
         with logged_warnings() as records:
             async with ActorSystem(store=store, broker=broker) as system:
                 await system.spawn(lambda: Display([]))

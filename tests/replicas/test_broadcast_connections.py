@@ -117,6 +117,8 @@ async def test_a_ping_finds_a_silent_connection_whose_session_is_then_ended(
     network = FaultyNetwork(postgres_url)
     async with network.open() as url, ActorSystem(broker=url) as system:
         [session] = postgres_server.sql(SESSIONS, postgres_url)
+        for number in range(2):  # get past the first ping, which follows the start immediately
+            await system.publish(numbers, number)
         network.drop_silently()
         with pytest.raises(StoreFailed, match="subscribe again"):
             await read(system.messages(numbers), [])

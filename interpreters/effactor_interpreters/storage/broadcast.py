@@ -5,7 +5,6 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, Protocol
 
 if TYPE_CHECKING:
-    from asyncio import Task
     from collections.abc import Coroutine
 
 
@@ -21,9 +20,8 @@ class BroadcastOwner(Protocol):
     def on_gap(self) -> None:
         """Report that we listen again, and may have missed texts. No later text has arrived yet."""
 
-    def spawn(self, work: Coroutine[Any, Any, None]) -> Task[None]:
+    def spawn(self, work: Coroutine[Any, Any, None]) -> object:
         """Run *work* in a background task, which the owner cancels before it calls `close`."""
-        ...
 
 
 class Broadcast(Protocol):
