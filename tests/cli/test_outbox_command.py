@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 from accounts import Account, Statement, Transfer
+from replicas.copies import ADA, every, once
 from waiting import until
 
 from effactor import ActorSystem, virtual
@@ -75,3 +76,19 @@ def test_a_store_that_is_none_is_refused(shell: Shell, where: str, text: str) ->
     said = shell.effactor("outbox", "list", where)
     assert said.status == 2
     assert text in said.err
+
+
+def test_stored_timers_are_listed_with_their_due_times_and_can_be_discarded(
+    shell: Shell, store: str
+) -> None:
+    async def set_timers() -> None:
+        async with ActorSystem(store=store) as system:
+            await system.ask(ADA, once(1e15, "ring", "never"))
+            await system.ask(ADA, every(3600))
+
+    asyncio.run(set_timers())
+    job, never = shell.effactor("outbox", "list", store).out.splitlines()
+    assert re.fullmatch(r"20\S+ \S+  scheduled  \S+  diary/ada -> timer job", job)
+    assert never.startswith("9999-12-31")
+    assert shell.effactor("outbox", "discard", store, job.split()[3]).status == 0
+    assert shell.effactor("outbox", "list", store).out == f"{never}\n"

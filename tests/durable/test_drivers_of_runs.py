@@ -7,6 +7,7 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 import pytest
+from lease_rows import take
 from lives import DAY, as_main, engine_of, process, simulated
 
 from effactor import (
@@ -68,7 +69,8 @@ async def test_a_replica_whose_row_is_gone_saves_no_actor_although_its_clock_all
     charge = ActorCommit("5", [StoredReply("charge", 0.0, "Charge 00", "5")])
     async with process(path=postgres_server.new_schema(), lease=600) as durable:
         store = engine_of(durable).default_store
-        loaded = await store.load(card, [])
+        loaded = await take(store, card)
+        charge = charge._replace(fences=tuple(store.fences))
         await store.database.write(partial(execute, "DELETE FROM effactor_replicas"))
         assert await store.save(card, loaded, charge) is None
 

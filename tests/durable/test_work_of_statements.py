@@ -50,7 +50,7 @@ from effactor_interpreters.durable.sql import (
 from effactor_interpreters.durable.sql.replica import Replica
 from effactor_interpreters.durable.sql.run_ownership import Ownership
 from effactor_interpreters.durable.state_machine import Ending
-from effactor_interpreters.storage import checkpoints, outbox, store
+from effactor_interpreters.storage import actor_leases, checkpoints, outbox, store, timers
 from effactor_interpreters.storage.transactions import Transaction, execute
 from effactor_interpreters.storage.values import Values
 
@@ -121,7 +121,10 @@ _OTHER_ROWS: Final = (
     ("effactor_checkpoints", "'long', '0', 'call ' || i, '', '', '', i, i, ''"),
     (_REQUESTS, "'import ' || i, i, 'start', NULL, NULL, NULL, '', 'sync', '', '', ''"),
     (_REQUESTS, "'bulk', i, 'signal', 'job', '1', '', '', 'sync', '', '', ''"),
-    ("effactor_actors", "'actor ' || i, 1, '', 'Account', 'id ' || i, NULL"),
+    (
+        "effactor_actors (name, version, state, kind, id)",
+        "'actor ' || i, 1, '', 'Account', 'id ' || i",
+    ),
     ("effactor_replies", "'actor 1', 'message ' || i, i, '', ''"),
     ("effactor_replies", "'actor ' || i, 'first ' || i, i, '', ''"),
     (_OUTBOX, "'actor 1', 'busy', i, 0, 'many ' || i, i, 'mail', ''"),
@@ -209,13 +212,23 @@ def of_workers(values: Values) -> dict[str, Transaction[Any]]:
 
 def of_actors() -> dict[str, Transaction[Any]]:
     """Return the frequent transactions of persistent actors, virtual or not, and of the outbox."""
+    lease = actor_leases.LeaseTerms("actor 1", "ada", 5, lambda: NOW)
+    tick = timers.TimerId.new("/actor", "digest", "0" * 32)
+    timer = timers.NewTimer("poll", NOW, tick, "mail", "")
     channel = outbox.HeldChannel("actor 1", "busy", "mail", "ada", crashes=1)
     failure = outbox.FailedAttempt(outbox.OutboxEntry(2, 0, "", ""), 1, "", is_last=False)
     progress = outbox.ChannelProgress([outbox.OutboxEntry(1, 0, "", "")], failure)
     return {
-        "load actor": store._load("actor 1", ["message 5", "new"]),
-        "save actor": execute(store._SAVE_STATE, "actor 1", 1, ""),
-        "save version": execute(store._RAISE_VERSION, "actor 1", 1),
+        "take lease": actor_leases.take(lease, None, NOW, "id 1", None),
+        "want lease": actor_leases.want(lease, NOW),
+        "renew leases": actor_leases.renew([lease], 5, None),
+        "release lease": actor_leases.release(lease),
+        "read replies": store._read_replies("actor 1", ["message 5", "new"]),
+        "save actor": execute(store._SAVE_STATE, "actor 1", 1, "", "", "Account", "", NOW, 1),
+        "prune empty rows": execute(store._PRUNE_EMPTY_ROWS, NOW, 5),
+        "set timer": timers.apply("actor 1", 1, timer),
+        "find timer": timers.is_set("actor 1", tick.text),
+        "cancel timer": timers.apply("actor 1", 1, timers.CancelledTimer("poll")),
         "ids of actors": execute(store._IDS, "Account", "id 2", 5),
         "prune replies": execute(store._PRUNE, NOW, 5),
         "add entry": outbox.add("actor 1", 10**9, [ENTRY], LEASE, NOW),

@@ -115,8 +115,7 @@ def test_a_search_tries_both_orders_of_transactions() -> None:
         seen.add(tuple((cart.total, len(cart.handled)) for cart in carts))
 
     assert explore(scenario, 40, strategy="deviations", jitter=0).ok
-    # The second to commit has run its handler twice, if it loaded before the first commit.
-    assert seen == {((1, 1), (3, 1)), ((1, 1), (3, 2)), ((3, 1), (2, 1)), ((3, 2), (2, 1))}
+    assert seen == {((1, 1), (3, 1)), ((3, 1), (2, 1))}
 
 
 def test_stores_are_made_when_needed_stay_in_memory_and_are_closed(tmp_path: Path) -> None:

@@ -14,6 +14,7 @@ from typing import Any
 
 import pytest
 from host_engines import engine, killer, link_of, on_hosts
+from lease_rows import query
 from placed_actors import (
     NEWS,
     PID,
@@ -33,7 +34,7 @@ from placed_actors import (
     TwoArguments,
     Urgent,
 )
-from waiting import until
+from waiting import eventually, until
 
 from effactor import (
     Actor,
@@ -588,6 +589,25 @@ async def test_options_of_a_class_that_a_lambda_hides_are_an_error(system: Actor
     with pytest.raises(TypeError, match=r"options of the class Account .* spawn\(Account\)"):
         await system.spawn(lambda: Account(), "a", dispatcher="far")  # noqa: PLW0108 - the same
     assert not system.actors()
+
+
+@on_hosts
+async def test_a_placed_persistent_actor_stores_its_timers_and_can_be_deleted(
+    system: ActorSystem,
+) -> None:
+    def set_timers(actor: Account) -> None:
+        actor.context.schedule_once(0, Add(100), name="cancelled")
+        actor.context.cancel_timer("cancelled")
+        actor.context.schedule_once(0, Add(5))
+        actor.context.every(86_400, Add(1), name="daily")
+
+    account = await system.spawn(Account, "timers")
+    await account.ask(Do(set_timers))
+    stored_timers = partial(query, system, "SELECT receiver FROM effactor_outbox")
+    await eventually(stored_timers, [("timer daily",)])
+    assert await account.ask(Add(0)) == 5
+    await system.delete_state(account)
+    assert await account.ask(Add(1)) == 1
 
 
 # ------------------------------------------------------------ a lost host

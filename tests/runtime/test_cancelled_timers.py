@@ -8,7 +8,6 @@ import weakref
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from functools import partial
-from pathlib import Path
 from typing import Any
 
 import pytest
@@ -32,8 +31,6 @@ from effactor.actors import (
 from effactor.interpreters import Simulation, explore
 from effactor.middleware import RetryMiddleware
 from effactor.schedules import recurs
-from effactor_interpreters.runtime.persistence.stores import stores_of
-from effactor_interpreters.runtime.system.actor_system import system_of
 
 heard: list[str] = []
 timers: list[Cancellable] = []
@@ -340,44 +337,6 @@ async def test_the_runtime_forgets_a_timer_that_nobody_holds(system: ActorSystem
     await asyncio.sleep(15)
     gc.collect()
     assert held[0]() is None
-
-
-class Diary(Actor[str], persistent="diary"):
-    """Stores each message, and is still busy when its timers fire."""
-
-    def __init__(self) -> None:
-        self.entries: list[str] = []
-
-    async def on_receive(self, message: str) -> list[str]:
-        self.entries.append(message)
-        if message == "set":
-            timers.append(self.context.schedule_once(10, "ring"))
-            timers.append(self.context.every(10, "tick"))
-            await asyncio.sleep(25)
-        elif message == "cancel":
-            while timers:
-                assert timers.pop().cancel()
-        return self.entries
-
-    def save_state(self) -> list[str]:
-        return self.entries
-
-    def load_state(self, state: list[str]) -> None:
-        self.entries = state
-
-
-async def test_a_persistent_actor_stores_nothing_of_a_cancelled_message(
-    system: ActorSystem, tmp_path: Path
-) -> None:
-    stores = stores_of(system_of(system))
-    stores.own = stores.at("test", tmp_path / "diary.db")
-    diary = await system.spawn(Diary, "diary")
-    await diary.tell("set")
-    await diary.tell("cancel")
-    await diary.tell("before")
-    await diary.ask("settled")
-    assert await diary.ask("after") == ["set", "cancel", "before", "settled", "after"]
-    assert not system.dead_letters
 
 
 @pytest.mark.search

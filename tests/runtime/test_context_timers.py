@@ -11,10 +11,10 @@ from common import Tick, log
 from effort import SEED, scaled
 from worlds import World, in_one_world
 
-from effactor import Actor, ActorRef, ActorSystem, handler
+from effactor import Actor, ActorRef, ActorSystem, actors, handler
 from effactor.actors import Cancellable
 from effactor.errors import ActorStopped
-from effactor.interpreters import Simulation, explore, simulate
+from effactor.interpreters import Simulation, dry_run, explore, simulate
 from effactor_interpreters.runtime.system.actor_system import system_of
 
 START = [0.0]
@@ -44,9 +44,9 @@ class Clock(Actor[Any]):
         return message(self)
 
 
-def every(*args: Any) -> Any:
+def every(*args: Any, **kwargs: Any) -> Any:
     def do(self: Clock) -> Cancellable:
-        return self.context.every(*args)
+        return self.context.every(*args, **kwargs)
 
     return do
 
@@ -320,3 +320,94 @@ def test_one_tick_at_most_waits_whatever_the_order() -> None:
 
     verdict = explore(scenario, scaled(300), seed=SEED, max_delay=math.inf)
     assert verdict.ok, verdict
+
+
+# ---------------------------------------------------------------- names
+
+
+def cancel_timer(name: Any) -> Any:
+    def do(self: Clock) -> None:
+        self.context.cancel_timer(name)
+
+    return do
+
+
+def test_a_name_replaces_and_cancels_only_the_actors_own_timer(world: World) -> None:
+    async def body(system: ActorSystem, clock: Any, other: Any) -> None:
+        await clock.tell(every(5, Tick(1), name="a"))
+        await other.tell(schedule_once(10, Tick(2), name="a"))
+        await clock.tell(schedule_once(20, Tick(3), name="a"))
+        await clock.tell(schedule_once(30, Tick(4), name="b"))
+        await clock.tell(cancel_timer("b"))
+        await clock.tell(cancel_timer("unknown"))
+        await asyncio.sleep(50)
+
+    run(world, body)
+    assert log == [(2, 10), (3, 20)]
+
+
+def test_a_name_reaches_a_message_that_is_already_due(world: World) -> None:
+    async def changes_its_mind(self: Clock) -> None:
+        self.context.schedule_once(1, Tick(1), name="a")
+        self.context.schedule_once(1, Tick(2), name="b")
+        await asyncio.sleep(5)
+        await self.context.run_free(actors.cancel_timer("a"))
+        self.context.schedule_once(1, Tick(3), name="b")
+
+    async def body(system: ActorSystem, clock: Any, other: Any) -> None:
+        await clock.ask(changes_its_mind)
+        await asyncio.sleep(50)
+
+    run(world, body)
+    assert log == [(3, 6)]
+
+
+def test_only_an_equal_every_that_still_runs_keeps_its_schedule(world: World) -> None:
+    async def body(system: ActorSystem, clock: Any, other: Any) -> None:
+        for number in 1, 1, 2:
+            await clock.tell(every(10, Tick(number), name="a"))
+            await asyncio.sleep(12)
+        await clock.tell(cancel_timer("a"))
+        await clock.tell(every(10, Tick(2), name="a"))
+        await asyncio.sleep(12)
+        await clock.ask(cancel_timer("a"))
+
+    run(world, body)
+    assert log == [(1, 10), (1, 20), (2, 34), (2, 46)]
+
+
+def test_the_names_of_programs_outside_of_actors_belong_to_the_system(world: World) -> None:
+    async def body(system: ActorSystem, clock: Any, other: Any) -> None:
+        for number, name in enumerate("aab"):
+            await system.run_free(actors.schedule_once(10, Tick(number), clock, name=name))
+        await system.run_free(actors.cancel_timer("b"))
+        await asyncio.sleep(50)
+
+    run(world, body)
+    assert log == [(1, 10)]
+
+
+def test_a_dry_run_shows_the_names_of_timers() -> None:
+    setting = actors.schedule_once(10, "ring", ActorRef[str].at("/clock"), name="end")
+    text = str(dry_run(setting.then(actors.cancel_timer("end"))))
+    assert "after 10 s as 'end'" in text
+    assert "cancel the timer 'end'" in text
+
+
+@in_one_world
+@pytest.mark.parametrize(("name", "error"), [("", ValueError), (7, TypeError)])
+async def test_a_name_must_be_a_text(
+    system: ActorSystem, name: Any, error: type[Exception]
+) -> None:
+    clock = await system.spawn(Clock)
+    for call in (
+        schedule_once(1, Tick(), name=name),
+        every(1, Tick(), name=name),
+        cancel_timer(name),
+    ):
+        with pytest.raises(error, match="name must"):
+            await clock.ask(call)
+    with pytest.raises(error, match="schedule_once: name must"):
+        actors.schedule_once(1, Tick(), clock, name=name)
+    with pytest.raises(error, match="cancel_timer: name must"):
+        actors.cancel_timer(name)

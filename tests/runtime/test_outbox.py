@@ -11,6 +11,7 @@ from unittest import mock
 
 import pytest
 from accounts import Account, Credit, Statement, Transfer
+from lease_rows import end_leases, store_of
 from lives import DAY
 from waiting import until
 from worlds import in_one_of_each
@@ -54,7 +55,6 @@ if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
     from pathlib import Path
 
-    from effactor_interpreters.storage.store import Store
 
 P = ParamSpec("P")
 
@@ -151,12 +151,6 @@ def never(_message: object) -> Awaitable[object]:
     return asyncio.Event().wait()
 
 
-def store_of(system: ActorSystem) -> Store:
-    store = stores_of(system_of(system)).current
-    assert store is not None
-    return store
-
-
 async def entries(system: ActorSystem) -> list[outbox.ListedEntry]:
     return await store_of(system).database.read(partial(outbox.list_entries, 100, 0))
 
@@ -229,6 +223,7 @@ async def test_a_handler_that_runs_again_or_a_repeated_id_sends_once() -> None:
         await inbox.tell(f"run {len(runs)}")
         await nameless.tell(f"run {len(runs)}")
         if len(runs) == 1:
+            await end_leases(system)
             await other.ask(SENDER, Act(int))
 
     async with ActorSystem(store=BANK) as system, ActorSystem(store=BANK) as other:
@@ -263,18 +258,6 @@ async def test_a_commit_whose_answer_is_lost_still_sends_everything_once() -> No
         await system.ask(SENDER, Act(send), options=SendOptions(id="one"))
         await delivered(system)
     assert sorted(got) == ["from memory", "stored"]
-
-
-@simulated
-async def test_a_handler_that_stashes_sends_nothing_and_is_told_so(
-    caplog: pytest.LogCaptureFixture,
-) -> None:
-    async with ActorSystem(store=BANK) as system:
-        got = await receiver(system)
-        await system.tell(SENDER, Act(lambda: free_tell(INBOX, "load").then(stash())))
-        await asyncio.sleep(1)
-    assert got == []
-    assert "Sender sends something, and then stashes its message" in caplog.text
 
 
 @simulated

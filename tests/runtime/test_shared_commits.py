@@ -8,13 +8,12 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
 
 import pytest
+from lease_rows import end_leases, query
 from worlds import WORLDS, marks_of
 
 from effactor import Actor, ActorRef, ActorSystem, Message, SendOptions, handler, virtual
-from effactor.actors import stash
 from effactor.errors import ActorStopped, StoreFailed
 from effactor_interpreters.runtime.handling import shared_commits
-from effactor_interpreters.runtime.persistence.shared_commit import HeldReply
 from effactor_interpreters.runtime.persistence.stores import stores_of
 from effactor_interpreters.runtime.system.actor_system import system_of
 from effactor_interpreters.storage import sqlite
@@ -26,8 +25,7 @@ if TYPE_CHECKING:
 
     from worlds import World
 
-    from effactor_interpreters.runtime.state.replies import Reply
-    from effactor_interpreters.storage.store import ActorCommit, StoredActor, StoredName
+    from effactor_interpreters.storage.store import ActorCommit, LeasedActor, StoredName
 
 LIVE_WORLDS = [pytest.param(one, id=one.name, marks=marks_of(one)) for one in WORLDS[0:3:2]]
 
@@ -80,7 +78,7 @@ class Desk:
     """An actor whose commits a test sees, holds back, and lets fail.
 
     Attributes:
-        commits: The number of messages in each commit that was begun.
+        commits: The number of replies in each commit that was begun.
         errors: What the next commits raise instead of storing.
     """
 
@@ -91,6 +89,7 @@ class Desk:
         stores.own = stores.at("test", folder / "notes.db")
         self.commits: list[int] = []
         self.errors: list[Exception] = []
+        self.loses_confirmations = False
         self.has_begun = asyncio.Event()
         self.may_commit = asyncio.Event()
         self.may_commit.set()
@@ -98,13 +97,14 @@ class Desk:
         self._save = store.save
         store.save = self._saved
 
-    async def _saved(self, name: StoredName, loaded: StoredActor, commit: ActorCommit) -> Any:
+    async def _saved(self, name: StoredName, loaded: LeasedActor, commit: ActorCommit) -> Any:
         self.commits.append(len(commit.replies))
         self.has_begun.set()
         await self.may_commit.wait()
         if self.errors:
             raise self.errors.pop()
-        return await self._save(name, loaded, commit)
+        saved = await self._save(name, loaded, commit)
+        return None if self.loses_confirmations else saved
 
     def ask(self, *messages: Add | str) -> list[asyncio.Future[Any]]:
         """Let all the messages wait at the same time."""
@@ -147,7 +147,7 @@ async def test_waiting_messages_share_one_commit_and_no_reply_leaves_before_it(
     desk.may_commit.set()
     assert is_done == [False] * 4
     assert await outcomes(replies) == ["a", DeclinedError, "ab", "abc"]
-    assert desk.commits == [4]
+    assert desk.commits == [3]  # the declined message has no id, and has changed nothing
     assert await system.ask(virtual(Notes, "n"), Add("")) == "abc"
 
 
@@ -217,28 +217,6 @@ async def test_a_handler_that_raises_loses_only_its_own_change(
     assert await outcomes(replies) == ["a", "ab", OSError, "abc", "abcd"]
 
 
-async def test_a_message_that_is_stashed_again_and_again_is_stored_once(
-    system: ActorSystem, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    wrapped: list[type[object]] = []
-    initialize = HeldReply.__init__
-
-    def record(self: HeldReply, reply: Reply) -> None:
-        wrapped.append(type(reply))
-        initialize(self, reply)
-
-    def after_three(notes: Notes) -> Any:
-        return "".join(notes.notes) if len(notes.notes) > 3 else stash()
-
-    monkeypatch.setattr(HeldReply, "__init__", record)
-    desk = await desk_in(system, tmp_path)
-    stashed = desk.ask(Add("x", after_three), Add("y", after_three))
-    for text in "abc":
-        await outcomes(desk.ask(Add(text, lambda notes: notes.context.unstash_all()), ""))
-    assert await outcomes(stashed) == ["abcx", "abcxy"]
-    assert HeldReply not in wrapped  # or the replies would nest without limit
-
-
 async def stop_during_the_commit(desk: Desk) -> list[asyncio.Future[Any]]:
     desk.may_commit.clear()
     replies = desk.ask("a", "b", Add("x", lambda _: asyncio.Event().wait()), "y")
@@ -293,13 +271,53 @@ async def test_nothing_is_stored_on_top_of_a_commit_that_has_failed(
 
 
 async def test_messages_that_lose_against_another_writer_begin_again(
-    system: ActorSystem, tmp_path: Path
+    system: ActorSystem, tmp_path: Path, caplog: pytest.LogCaptureFixture
 ) -> None:
     async def write_first(_notes: Notes) -> None:
-        await system.ask(virtual(Notes, "n"), Add("!"), options=SendOptions(id="other"))
+        if not desk.commits:
+            await end_leases(system)
+            await system.ask(virtual(Notes, "n"), Add("!"))
 
     desk = await desk_in(system, tmp_path)
     assert await outcomes(desk.ask(Add("a", write_first), "b")) == [None, "!ab"]
+    assert caplog.text.count("runs its handler again for a message of type Add, because its") == 2
+
+
+async def test_after_a_lost_confirmation_a_read_does_not_see_the_writes_behind_it(
+    system: ActorSystem, tmp_path: Path, caplog: pytest.LogCaptureFixture
+) -> None:
+    desk = await desk_in(system, tmp_path)
+    desk.loses_confirmations = True
+    assert await outcomes(desk.ask("", "a", "", "b")) == ["", "a", "a", "ab"]
+    assert desk.commits == [2]
+    assert not caplog.text
+
+
+async def test_the_lease_is_kept_between_the_commits_of_a_batch_and_released_after_them(
+    system: ActorSystem, tmp_path: Path
+) -> None:
+    async def count_leases(_notes: object = None) -> int:
+        await asyncio.shield(replies[0])
+        return len(await query(system, "SELECT 1 FROM effactor_actors WHERE holder <> ''"))
+
+    desk = await desk_in(system, tmp_path)
+    replies = desk.ask("a", Add("", count_leases))
+    assert await outcomes(replies) == ["a", 1]
+    await system.save_state()
+    assert await count_leases() == 0
+
+
+async def test_no_lease_is_held_while_a_failure_in_a_batch_restarts_the_actor(
+    system: ActorSystem, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async def on_restart(_notes: Notes, _error: BaseException) -> None:
+        holders.extend(await query(system, "SELECT holder FROM effactor_actors"))
+
+    holders: list[object] = []
+    monkeypatch.setattr(Notes, "on_restart", on_restart)
+    desk = await desk_in(system, tmp_path)
+    assert await outcomes(desk.ask(Add("x", raising(OSError())), "a")) == [OSError, "a"]
+    assert holders == [("",)]
 
 
 async def test_an_error_that_is_due_to_a_state_that_is_never_stored_does_not_count(

@@ -204,8 +204,10 @@ def test_a_timer_is_equal_to_itself_alone_and_is_not_pickled() -> None:
     assert one != two
     assert one.cancel() == one.cancel() == CancelTimer(one)
     assert one.cancel() != two.cancel()
-    assert schedule_once(5, Tick(), ref) == ScheduleOnce(5, ref, Tick())
-    assert pickle.loads(pickle.dumps(schedule_once(5, Tick(), ref))) == ScheduleOnce(5, ref, Tick())
+    assert schedule_once(5, Tick(), ref) == ScheduleOnce(5, ref, Tick(), None)
+    assert pickle.loads(pickle.dumps(schedule_once(5, Tick(), ref))) == ScheduleOnce(
+        5, ref, Tick(), None
+    )
     with pytest.raises(TypeError, match="cannot be pickled"):
         pickle.dumps(one)
 
@@ -239,7 +241,7 @@ def test_a_receiver_before_the_message_is_refused_with_the_right_order() -> None
 def test_the_message_may_be_a_ref() -> None:
     clock = ActorRef.at("/clock")
     other = ActorRef.at("/other")
-    assert schedule_once(5, other, to=clock) == ScheduleOnce(5, clock, other)
+    assert schedule_once(5, other, to=clock) == ScheduleOnce(5, clock, other, None)
 
 
 # ---------------------------------------------------------------- in the simulator

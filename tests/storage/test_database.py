@@ -10,9 +10,11 @@ import stat
 import threading
 import time
 from contextlib import closing
+from functools import partial
 from typing import TYPE_CHECKING
 
 import pytest
+from lease_rows import take
 
 from effactor.errors import StoreFailed
 from effactor_interpreters.storage import sqlite as database_module
@@ -21,17 +23,16 @@ from effactor_interpreters.storage.sqlite_files import FileConnection
 from effactor_interpreters.storage.store import (
     ActorCommit,
     Store,
-    StoredActor,
     StoredName,
     StoredReply,
 )
+from effactor_interpreters.storage.transactions import execute
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable, Iterator
     from pathlib import Path
 
 REPLY = StoredReply("first", 100.0, "Deposit 00", "5")
-NEW = StoredActor(0, None, {})
 ADA = StoredName("card", "ada", "card/ada")
 
 
@@ -183,9 +184,11 @@ async def test_a_save_with_an_outdated_version_stores_neither_state_nor_reply(
     database: SqliteDatabase,
 ) -> None:
     store = Store(database)
-    assert await store.save(ADA, NEW, ActorCommit("5", [REPLY])) is not None
-    assert await store.save(ADA, NEW, ActorCommit("7", [REPLY._replace(id="second")])) is None
-    assert await store.load(ADA, ["first", "second"]) == StoredActor(1, "5", {"first": REPLY})
+    loaded = await take(store, ADA)
+    assert await store.save(ADA, loaded, ActorCommit("5", [REPLY], keeps_lease=True)) is not None
+    assert await store.save(ADA, loaded, ActorCommit("7", [REPLY._replace(id="second")])) is None
+    assert await store.state(ADA) == "5"
+    assert await store.replies(ADA, ["first", "second"]) == {"first": REPLY}
 
 
 async def test_only_one_database_owns_the_runs_of_a_file(
@@ -226,12 +229,12 @@ def delete_the_log(file: Path) -> None:
 async def test_nothing_is_confirmed_after_a_file_was_deleted_or_replaced(
     database: SqliteDatabase, file: Path, damage: Callable[[Path], None]
 ) -> None:
-    await database.transact(insert("a"))
+    loaded = await take(Store(database), ADA)
     damage(file)
     with pytest.raises(StoreFailed, match="was deleted or replaced while it was open; stop all"):
-        await Store(database).save(ADA, NEW, ActorCommit("5", [REPLY]))
+        await Store(database).save(ADA, loaded, ActorCommit("5", [REPLY]))
     with pytest.raises(StoreFailed, match="was deleted or replaced"):
-        await Store(database).load(ADA, [REPLY.id])  # a retry must not find its reply
+        await take(Store(database), ADA)  # a retry must not find its reply
 
 
 async def test_a_new_file_may_be_locked_by_another_process_that_makes_it(
@@ -272,3 +275,16 @@ async def test_an_existing_file_keeps_its_mode_and_passes_it_on(file: Path) -> N
     database.disown()
     await database.close()
     assert modes == {f"shop.db{end}": 0o660 for end in ("", "-wal", "-shm", "-owner")}
+
+
+async def test_a_commit_waits_for_the_disk_unless_all_its_transactions_are_unflushed(
+    database: SqliteDatabase,
+) -> None:
+    level = partial(execute, "PRAGMA synchronous")
+    normal = [(1,)]
+    full = [(2,)]
+    for _ in range(2):
+        assert await database.write_unflushed(level) == normal
+        assert await database.write(level) == full
+    together = await asyncio.gather(database.write_unflushed(level), database.write(level))
+    assert list(together) == [full, full]

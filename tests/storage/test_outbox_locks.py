@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 import pytest
+from lease_rows import take
 from overlaps import Tables, new_tables
 
 from effactor.errors import StoreFailed
@@ -19,7 +20,6 @@ from effactor_interpreters.storage.outbox import (
 from effactor_interpreters.storage.store import (
     ActorCommit,
     Store,
-    StoredActor,
     StoredName,
     StoredReply,
 )
@@ -36,7 +36,6 @@ NOW = 100.0
 NEEDS = "card"
 LEASE = ChannelLease("ada", expires=NOW)
 CARD = StoredName("card", "ada", "card/ada")
-UNSAVED = StoredActor(version=0, state=None, replies={})
 REPLY = StoredReply("deposit", NOW, "Deposit 00", "5")
 
 
@@ -105,9 +104,9 @@ async def test_a_repeated_save_of_an_unchanged_state_loses_against_the_first(
     tables: Tables,
 ) -> None:
     store = Store(tables.database)
-    await store.save(CARD, UNSAVED, ActorCommit("5", [REPLY]))
-    loaded = await store.load(CARD, [])
-    unchanged = ActorCommit("5", [REPLY._replace(id="balance")])
+    await store.save(CARD, await take(store, CARD), ActorCommit("5", [REPLY]))
+    loaded = await take(store, CARD)
+    unchanged = ActorCommit("5", [REPLY._replace(id="balance")], keeps_lease=True)
     assert await store.save(CARD, loaded, unchanged) is not None
     assert await store.save(CARD, loaded, unchanged) is None
 
@@ -115,6 +114,8 @@ async def test_a_repeated_save_of_an_unchanged_state_loses_against_the_first(
 async def test_no_reply_is_stored_if_what_its_handler_has_sent_cannot_be(tables: Tables) -> None:
     await tables.write(execute("ALTER TABLE effactor_outbox ADD CONSTRAINT no_rows CHECK (false)"))
     store = Store(tables.database)
+    loaded = await take(store, CARD)
     with pytest.raises(StoreFailed, match="no_rows"):
-        await store.save(CARD, UNSAVED, ActorCommit("5", [REPLY], [entry("receipt")], LEASE))
-    assert await store.load(CARD, [REPLY.id]) == UNSAVED
+        await store.save(CARD, loaded, ActorCommit("5", [REPLY], [entry("receipt")], LEASE))
+    assert await store.state(CARD) is None
+    assert await store.replies(CARD, [REPLY.id]) == {}

@@ -11,6 +11,8 @@ import subprocess
 import sys
 from typing import TYPE_CHECKING, Any
 
+from lease_rows import take
+
 from effactor.errors import StoreFailed
 from effactor_interpreters.storage.postgres import PostgresDatabase
 from effactor_interpreters.storage.sqlite import SqliteDatabase
@@ -26,7 +28,7 @@ if TYPE_CHECKING:
 async def deposit(database: Database) -> None:
     store = Store(database)
     name = StoredName("card", "ada", "ada")
-    loaded = await store.load(name, [])
+    loaded = await take(store, name)
     reply = StoredReply(str(loaded.version), 0.0, "", "")
     await store.save(name, loaded, ActorCommit("", [reply]))
 

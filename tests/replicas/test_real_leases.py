@@ -1,0 +1,197 @@
+"""The leases of actors on real stores: renewals, expiry, lost connections and lost answers."""
+
+from __future__ import annotations
+
+import asyncio
+import math
+import time
+from functools import partial
+from typing import TYPE_CHECKING
+
+import pytest
+from faulty_network import FaultyNetwork
+from lease_rows import end_leases, query, store_of, take
+from meters import Meters
+from replicas.copies import (
+    ADA,
+    BOB,
+    Diary,
+    SlowHandler,
+    read,
+    replicas,
+    until_wanted,
+)
+from waiting import eventually, until
+
+from effactor import (
+    ActorSystem,
+)
+from effactor.errors import AskTimeout
+from effactor.interpreters import trace_messages
+from effactor_interpreters.runtime.persistence import leases
+from effactor_interpreters.storage import actor_leases
+from effactor_interpreters.storage.store import ActorCommit, StoredName
+
+if TYPE_CHECKING:
+    from pathlib import Path
+
+
+pytestmark = pytest.mark.process
+
+NAME = StoredName("diary", "ada", "diary/ada")
+SECONDS_LEFT = "SELECT expires - {CLOCK $1} FROM effactor_actors"
+
+
+@pytest.fixture(params=["file", "postgres_url", "pgbouncer_url"])
+def store(request: pytest.FixtureRequest, tmp_path: Path) -> str:
+    if request.param == "file":
+        return str(tmp_path / "shop.db")
+    return str(request.getfixturevalue(request.param))
+
+
+async def until_renewed(system: ActorSystem) -> None:
+    [[latest]] = await query(system, "SELECT max(expires) FROM effactor_actors")
+    not_renewed = "SELECT name FROM effactor_actors WHERE expires <= $1"
+    await eventually(partial(query, system, not_renewed, latest), [])
+
+
+async def test_all_leases_are_renewed_again_and_again(store: str) -> None:
+    async with replicas(1, store) as [system]:
+        await system.ask(ADA, read)
+        await until(lambda: all(task.get_name() != "actor leases" for task in asyncio.all_tasks()))
+        ada = SlowHandler()
+        bob = SlowHandler()
+        await ada.begin(system, ADA)
+        await bob.begin(system, BOB)
+        await until_renewed(system)
+        await until_renewed(system)
+        await asyncio.gather(ada.end(), bob.end())
+    assert len(asyncio.all_tasks()) == 1
+
+
+async def test_a_renewal_needs_no_connection_of_the_pool(postgres_url: str) -> None:
+    async with (
+        replicas(1, f"{postgres_url}?pool_size=1") as [system],
+        replicas(1, postgres_url) as [observer],
+    ):
+        slow = SlowHandler()
+        await slow.begin(system)
+        pool = vars(store_of(system).database)["_pool"]
+        connection = await pool.acquire(100)
+        await until_renewed(observer)
+        pool.release(connection)
+        await slow.end()
+
+
+async def test_each_repeat_is_logged_and_counted_and_doubles_the_lease(
+    tmp_path: Path, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async def lose_twice(diary: Diary) -> None:
+        diary.lines.append("once")
+        await until_renewed(system)
+        [[seconds]] = await query(system, SECONDS_LEFT, time.time())
+        lengths.append(round(seconds / 1000))
+        if len(lengths) < 3:
+            await end_leases(system)
+
+    monkeypatch.setattr(leases, "LEASE", 1000)
+    lengths: list[int] = []
+    meters = Meters()
+    async with replicas(1, str(tmp_path / "shop.db")) as [system]:
+        trace_messages(system, meter_provider=meters.provider)
+        await system.ask(ADA, lose_twice)
+        assert await system.ask(ADA, read) == ["once"]
+        await meters.until("handler.repeats", {"shop Diary function": 2})
+    assert lengths == [1, 2, 4]
+    assert caplog.text.count("again for a message of type function, because its lease ended") == 2
+
+
+async def test_only_an_expired_lease_is_taken_over_and_its_holder_cannot_commit(store: str) -> None:
+    async with replicas(1, store) as [system]:
+        dead = await take(store_of(system), NAME)
+        await query(system, "UPDATE effactor_actors SET expires = expires + 1000")
+        with pytest.raises(AskTimeout):
+            await system.ask(ADA, read, timeout=0.2)
+        await system.save_state()  # the actor has stopped waiting too
+        await query(system, "UPDATE effactor_actors SET expires = 1")
+        assert await system.ask(ADA, read) == []
+        await query(system, "UPDATE effactor_actors SET version = $1", dead.version)
+        assert await store_of(system).save(NAME, dead, ActorCommit("[]", [])) is None
+
+
+async def test_a_lease_ends_early_only_if_it_is_silent_and_its_connection_is_gone(
+    postgres_url: str,
+) -> None:
+    async with replicas(1, postgres_url) as [system]:
+        database = store_of(system).database
+        await until(lambda: database.hints.backend)
+        lease = (await take(store_of(system), NAME)).lease
+        await query(system, "UPDATE effactor_actors SET expires = expires + 1000")
+        seen = await database.write_unflushed(partial(actor_leases.want, lease, 0))
+        assert seen is not None
+        assert seen.backend == database.hints.backend
+        assert not seen._replace(now=seen.expires - 4.1).may_be_dead
+        assert seen._replace(now=seen.expires - 3.9).may_be_dead
+        assert not seen._replace(now=seen.expires - 0.1, backend=None).may_be_dead
+        revoke = partial(actor_leases.revoke_if_dead, lease)
+        assert not await database.write(partial(revoke, seen))
+        await query(system, "UPDATE effactor_actors SET backend = -1")
+        before_a_renewal = seen._replace(expires=seen.expires - 1)
+        assert not await database.write(partial(revoke, before_a_renewal))
+        assert await database.write(partial(revoke, seen))
+
+
+@pytest.mark.parametrize("url", ["postgres_url", "pgbouncer_url"])
+async def test_a_renewal_names_the_listening_connection_unless_a_pooler_is_between(
+    url: str, request: pytest.FixtureRequest
+) -> None:
+    async with replicas(1, request.getfixturevalue(url)) as [system]:
+        slow = SlowHandler()
+        await slow.begin(system)
+        await query(system, "UPDATE effactor_actors SET backend = -1")
+        await until_renewed(system)
+        is_known = partial(query, system, "SELECT backend > 0 FROM effactor_actors")
+        await eventually(is_known, [(True if url == "postgres_url" else None,)])
+        await slow.end()
+
+
+async def test_a_process_does_not_wait_for_a_lease_that_it_has_failed_to_release(
+    tmp_path: Path, caplog: pytest.LogCaptureFixture
+) -> None:
+    async with replicas(1, str(tmp_path / "shop.db")) as [system]:
+        [[holder]] = await system.ask(
+            ADA, lambda _: query(system, "SELECT holder FROM effactor_actors")
+        )
+        await query(system, "UPDATE effactor_actors SET holder = $1, expires = 1e12", holder)
+        assert await system.ask(ADA, "next", timeout=60) == ["next"]
+    assert not caplog.text
+
+
+async def test_a_release_wakes_a_waiter_without_a_poll(
+    postgres_url: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(leases, "_poll_pause", lambda *_: math.inf)
+    async with replicas(2, postgres_url) as (first, second):
+        await until(lambda: store_of(second).database.hints.backend)
+        await first.ask(ADA, read)
+        # The first handler takes its change back, and so releases without a commit.
+        for slow in SlowHandler(lambda diary: diary.lines.clear()), SlowHandler():
+            await slow.begin(first)
+            reading = asyncio.ensure_future(second.ask(ADA, read, timeout=60))
+            await until_wanted(first)
+            await slow.end()
+            await reading
+
+
+@pytest.mark.parametrize("markers", [("diary/ada", "INSERT 0 1"), ("second line", "SELECT 1")])
+async def test_a_lost_answer_to_the_take_or_the_commit_repeats_no_handler(
+    postgres_url: str, markers: tuple[str, ...], caplog: pytest.LogCaptureFixture
+) -> None:
+    network = FaultyNetwork(postgres_url)
+    async with network.open() as url, replicas(1, url) as [system]:
+        await system.ask(ADA, "first")
+        answer = network.hold_answer(*markers)
+        answer.lose()
+        assert await system.ask(ADA, "second line") == ["first", "second line"]
+        assert answer.is_held.is_set()
+    assert not caplog.text

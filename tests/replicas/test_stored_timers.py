@@ -1,0 +1,358 @@
+"""The timers of a persistent actor are stored with its commit, and ring once for all replicas."""
+
+from __future__ import annotations
+
+import asyncio
+from dataclasses import dataclass
+from functools import partial
+from typing import TYPE_CHECKING, Any
+
+import pytest
+from lease_rows import query, store_of
+from lives import DAY, simulated
+from replicas.copies import (
+    ADA,
+    BOB,
+    SERVER,
+    Diary,
+    SlowHandler,
+    cancel,
+    clock,
+    every,
+    on_each_store,
+    once,
+    read,
+    replicas,
+    until_delivered,
+    with_simulation,
+)
+from waiting import eventually, until
+
+from effactor import (
+    ActorSystem,
+    Message,
+    SendOptions,
+    VirtualActorRegistry,
+)
+from effactor.actors import Middleware, cancel_timer, schedule_once
+from effactor.interpreters import Simulation, simulate
+from effactor_interpreters.runtime.outbox import relay
+from effactor_interpreters.runtime.outbox.relays import outbox_of
+from effactor_interpreters.runtime.system.actor_system import system_of
+from effactor_interpreters.storage import outbox, timers
+from effactor_interpreters.storage.transactions import execute
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+    from pathlib import Path
+
+
+class Bell:
+    """Notes when a `Diary` handles a line, in seconds from now. It fails while `is_broken`."""
+
+    def __init__(self, monkeypatch: pytest.MonkeyPatch) -> None:
+        self.times: list[float] = []
+        self.is_broken = False
+        self._began = clock()
+        monkeypatch.setattr(Diary, "on_line", self._ring)
+
+    def _ring(self, _line: str) -> None:
+        self.times.append(round(clock() - self._began, 4))
+        if self.is_broken:
+            raise ValueError("the feed is down")
+
+
+async def listed(system: ActorSystem) -> list[tuple[str, str]]:
+    now = system_of(system).world.now().timestamp()
+    entries = await store_of(system).database.read(partial(outbox.list_entries, 100, now))
+    return [(entry.receiver, entry.state) for entry in entries]
+
+
+@on_each_store
+async def test_a_timer_is_replaced_or_cancelled_from_another_replica(
+    first: ActorSystem, second: ActorSystem
+) -> None:
+    long_name = "\0" * 2000
+    await first.ask(ADA, once(DAY, "replaced", "a"))
+    await first.ask(ADA, once(DAY, "cancelled", long_name))
+    await first.ask(BOB, once(DAY, "of another actor", "a"))
+    await second.ask(ADA, lambda _: schedule_once(0.01, "new", ADA, name="a").map(bool))
+    await second.ask(ADA, lambda _: cancel_timer(long_name))
+    await second.ask(ADA, cancel("unknown"))
+    await eventually(partial(listed, first), [("timer a", "scheduled")])
+    assert await first.ask(ADA, read) == ["new"]
+    gauge = await outbox_of(system_of(first)).gauge("effactor.outbox.entries")
+    assert [reading.value for reading in gauge] == [0, 0]
+
+
+@on_each_store
+async def test_equal_timers_without_a_name_each_ring(
+    first: ActorSystem, second: ActorSystem
+) -> None:
+    await first.ask(ADA, lambda diary: [once(0, "ring")(diary) for _ in range(2)])
+    await until_delivered(first)
+    assert await second.ask(ADA, read) == ["ring", "ring"]
+
+
+@on_each_store
+async def test_a_timer_whose_message_waits_can_still_be_cancelled_or_replaced(
+    first: ActorSystem, second: ActorSystem
+) -> None:
+    await second.shutdown()
+    await first.ask(ADA, once(DAY, "cancelled", "a"))
+    await first.ask(ADA, once(DAY, "replaced", "b"))
+    slow = SlowHandler()
+    await slow.begin(first)
+    await first.tell(ADA, cancel("a"))
+    await first.tell(ADA, once(0, "new", "b"))
+    await query(first, "UPDATE effactor_channels SET expires = 0")
+    store_of(first).database.hints.wake_all()
+    queue: Any = system_of(first).cells[ADA.path].queue
+    await until(lambda: len(queue) == 4)
+    await slow.end()
+    await until_delivered(first)
+    assert await first.ask(ADA, read) == ["slow", "new"]
+
+
+@on_each_store
+async def test_a_periodic_timer_ticks_until_it_is_cancelled(
+    first: ActorSystem, second: ActorSystem
+) -> None:
+    await first.ask(ADA, every(0.05))
+    await second.ask(ADA, every(0.05))
+    await until(partial(second.ask, ADA, lambda diary: len(diary.lines) >= 3))
+    await second.ask(ADA, cancel("job"))
+    lines = await second.ask(ADA, read)
+    await until_delivered(first)
+    assert await first.ask(ADA, read) == lines
+
+
+class DeclinedError(Exception):
+    pass
+
+
+@dataclass(frozen=True)
+class Decline(Message[None, DeclinedError]):
+    error: type[Exception]
+
+    def __call__(self, diary: Diary) -> None:
+        diary.context.schedule_once(1, "lost")
+        diary.context.cancel_timer("kept")
+        raise self.error
+
+
+@pytest.mark.parametrize("error", [DeclinedError, OSError])
+@simulated
+async def test_a_handler_that_fails_changes_no_timer(error: type[Exception]) -> None:
+    async with replicas(1) as [system]:
+        await system.ask(ADA, once(5, "kept", "kept"))
+        with pytest.raises(error):
+            await system.ask(ADA, Decline(error), options=SendOptions(id="one"))
+        await asyncio.sleep(6)
+        assert await system.ask(ADA, read) == ["kept"]
+
+
+@pytest.mark.parametrize("store", [SERVER, "shop.db"])
+@simulated
+async def test_a_timer_wakes_its_actor_in_a_new_process_on_time(
+    monkeypatch: pytest.MonkeyPatch, store: str
+) -> None:
+    bell = Bell(monkeypatch)
+    async with replicas(1, store) as [system]:
+        await system.ask(ADA, once(3, "soon"))
+        await system.ask(ADA, once(14 * DAY, "late"))
+    async with replicas(3, store):
+        await asyncio.sleep(15 * DAY)
+    assert bell.times == [3, 14 * DAY]
+
+
+@with_simulation
+async def test_a_process_that_lacks_the_class_says_what_to_write(
+    sim: Simulation, log: pytest.LogCaptureFixture
+) -> None:
+    async with replicas(1) as [system]:
+        await system.ask(ADA, once(100, "ring"))
+        await query(system, "UPDATE effactor_channels SET needs = replace(needs, 'copies', 'gone')")
+    async with replicas(1) as [system]:
+        await asyncio.sleep(99)
+        assert not log.text
+        await asyncio.sleep(12)
+    assert "has due timers for diary" in log.text
+    assert "VirtualActorRegistry(system, actors=[Diary])" in log.text
+    async with replicas(1) as [system]:
+        VirtualActorRegistry(system, actors=[Diary])
+        await until_delivered(system)
+
+
+@simulated
+async def test_the_timer_of_a_spawned_actor_waits_for_its_next_start() -> None:
+    async with replicas(1) as [system]:
+        diary = await system.spawn(Diary, "one")
+        await diary.ask(once(1, "ring"))
+        await diary.stop()
+        await asyncio.sleep(3)
+        diary = await system.spawn(Diary, "one")
+        await until_delivered(system)
+        assert await diary.ask(read) == ["ring"]
+
+
+@pytest.mark.parametrize(
+    ("again", "times"),
+    [(every(10), [10, 20]), (every(9), [13, 22]), (every(10, "other"), [14, 24])],
+)
+@simulated
+async def test_only_an_equal_every_keeps_its_schedule(
+    monkeypatch: pytest.MonkeyPatch, again: object, times: list[int]
+) -> None:
+    bell = Bell(monkeypatch)
+    async with replicas() as (first, second):
+        await first.ask(ADA, every(10.0))
+        await asyncio.sleep(4)
+        await second.ask(ADA, again)
+        await asyncio.sleep(21)
+    assert bell.times == times
+
+
+@simulated
+async def test_missed_ticks_become_one(monkeypatch: pytest.MonkeyPatch) -> None:
+    bell = Bell(monkeypatch)
+    async with replicas(1) as [system]:
+        await system.ask(ADA, every(10))
+    await asyncio.sleep(47)
+    async with replicas(3):
+        await asyncio.sleep(15)
+    assert bell.times == [47, 50, 60]
+
+
+@pytest.mark.parametrize(("downtime", "times"), [(0, [100, 200]), (349, [100, 450, 500])])
+@simulated
+async def test_a_process_that_dies_just_after_a_tick_costs_no_tick_and_repeats_none(
+    monkeypatch: pytest.MonkeyPatch, downtime: int, times: list[int]
+) -> None:
+    bell = Bell(monkeypatch)
+    with monkeypatch.context() as patch:
+        patch.setattr(timers, "schedule_next_tick", lambda *_: execute("SELECT 1"))
+        async with replicas(1) as [system]:
+            await system.ask(ADA, every(100))
+            await asyncio.sleep(101)
+    await asyncio.sleep(downtime)
+    async with replicas(1):
+        await asyncio.sleep(120)
+    assert bell.times == times
+
+
+@simulated
+async def test_a_tick_can_replace_its_own_timer(monkeypatch: pytest.MonkeyPatch) -> None:
+    def on_line(diary: Diary, line: str) -> None:
+        if line == "tick":
+            diary.context.schedule_once(50, "last", name="job")
+
+    monkeypatch.setattr(Diary, "on_line", on_line)
+    async with replicas() as (first, second):
+        await first.ask(ADA, every(10))
+        await asyncio.sleep(59)
+        assert await second.ask(ADA, read) == ["tick"]
+        await until_delivered(first)
+        assert await second.ask(ADA, read) == ["tick", "last"]
+
+
+ATTEMPT_TIMES = [0, 1, 3, 7, 15, 31, 63, 123, 183, 243]
+
+
+def despite_failures(scenario: Callable[[], Any]) -> None:
+    async def allowing(sim: Simulation) -> object:
+        sim.allow(ValueError)
+        return await scenario()
+
+    run = simulate(allowing, jitter=0)
+    assert run.value, run.error
+
+
+def test_a_failing_tick_is_retried_each_minute_for_ever(monkeypatch: pytest.MonkeyPatch) -> None:
+    async def scenario() -> bool:
+        bell = Bell(monkeypatch)
+        bell.is_broken = True
+        async with replicas(3) as [system, *_]:
+            await system.ask(ADA, every(1000))
+            await asyncio.sleep(1400)
+            bell.is_broken = False
+            await asyncio.sleep(700)
+            assert await system.ask(ADA, read) == ["tick", "tick"]
+        assert [time - 1000 for time in bell.times] == [*ATTEMPT_TIMES, 303, 363, 423, 1000]
+        return True
+
+    despite_failures(scenario)
+
+
+def test_a_failing_single_timer_is_set_aside_until_an_operator_retries_it(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    async def scenario() -> bool:
+        bell = Bell(monkeypatch)
+        bell.is_broken = True
+        async with replicas(3) as [system, *_]:
+            await system.ask(ADA, once(0, "ring", "end"))
+            await asyncio.sleep(1000)
+            assert bell.times == ATTEMPT_TIMES
+            assert await listed(system) == [("timer end", "set_aside")]
+            bell.is_broken = False
+            await store_of(system).database.write(partial(outbox.retry, [], 0))
+        async with replicas(1) as [system]:
+            await until_delivered(system)
+            assert await system.ask(ADA, read) == ["ring"]
+        return True
+
+    despite_failures(scenario)
+
+
+@simulated
+async def test_a_middleware_that_skips_a_tick_does_not_end_the_timer() -> None:
+    class Holiday(Middleware):
+        async def on_receive(self, ctx: Any, message: Any, next_fn: Any) -> Any:
+            return None if 5 < clock() - began < 15 else await next_fn(ctx, message)
+
+    began = clock()
+    async with replicas(1) as [system]:
+        diary = await system.spawn(Diary, "one", middlewares=[Holiday()])
+        await diary.ask(every(10))
+        await asyncio.sleep(35)
+        assert await diary.ask(read) == ["tick", "tick"]
+
+
+@simulated
+async def test_the_id_of_a_timer_can_be_passed_on(monkeypatch: pytest.MonkeyPatch) -> None:
+    async def on_line(diary: Diary, line: str) -> None:
+        message = diary.context.message
+        if line == "ring":
+            await BOB.tell(message.correlation_id, options=SendOptions(id=message.id))
+
+    monkeypatch.setattr(Diary, "on_line", on_line)
+    async with replicas(1) as [system]:
+        await system.ask(ADA, once(1, "ring"), options=SendOptions(correlation_id="order 7"))
+        await until_delivered(system)
+        assert await system.ask(BOB, read) == ["order 7"]
+
+
+@simulated
+async def test_more_due_timers_than_a_relay_takes_at_once_ring_without_a_pause(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr(relay, "_MAX_CHANNELS", 2)
+    monkeypatch.setattr(relay, "_CLAIMED_AT_ONCE", 2)
+    bell = Bell(monkeypatch)
+    async with replicas(1) as [system]:
+        await system.ask(ADA, lambda diary: [once(5, "ring")(diary) for _ in range(9)])
+        await asyncio.sleep(9)
+    assert bell.times == [5] * 9
+
+
+@pytest.mark.process
+async def test_a_timer_that_is_due_soon_does_not_wait_for_the_next_poll(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(relay, "_INTERVAL", DAY)
+    monkeypatch.setattr(relay, "_MAX_CHANNELS", 2)
+    monkeypatch.setattr(relay, "_CLAIMED_AT_ONCE", 2)
+    async with replicas(1, str(tmp_path / "shop.db")) as [system]:
+        await system.ask(ADA, lambda diary: [once(0.01, "ring")(diary) for _ in range(9)])
+        await until_delivered(system)

@@ -1,0 +1,302 @@
+"""The copies of a persistent actor take turns, and an ask to one of them always completes."""
+
+from __future__ import annotations
+
+import asyncio
+from contextlib import suppress
+from functools import partial
+from typing import TYPE_CHECKING, Any
+
+import pytest
+from lease_rows import query, store_of
+from lives import simulated
+from replicas.copies import (
+    ADA,
+    BOB,
+    Diary,
+    SlowHandler,
+    clock,
+    on_each_store,
+    read,
+    replicas,
+    until_wanted,
+    with_simulation,
+)
+from waiting import eventually
+
+from effactor import (
+    Actor,
+    ActorRef,
+    ActorSystem,
+    SendOptions,
+    free_ask,
+    gather,
+    virtual,
+)
+from effactor.errors import ActorStopped, AskTimeout, Deadlock
+from effactor.interpreters import Simulation
+from effactor_interpreters.runtime.persistence import leases
+
+if TYPE_CHECKING:
+    pass
+
+
+HOLDERS = "SELECT holder FROM effactor_actors WHERE holder <> ''"
+
+
+@on_each_store
+async def test_a_read_waits_for_the_handler_on_another_replica(
+    first: ActorSystem, second: ActorSystem
+) -> None:
+    slow = SlowHandler()
+    await slow.begin(first)
+    reading = asyncio.ensure_future(second.ask(ADA, read))
+    await until_wanted(first)
+    assert await second.ask(BOB, "free") == ["free"]
+    await slow.end()
+    assert await reading == ["slow"]
+    assert slow.runs == 1
+
+
+@on_each_store
+async def test_only_a_read_with_an_id_stores_its_reply(
+    first: ActorSystem, second: ActorSystem
+) -> None:
+    for system in first, second:
+        await system.ask(ADA, read)
+    await second.ask(ADA, read, options=SendOptions(id="one"))
+    assert await query(first, "SELECT id FROM effactor_replies") == [("one",)]
+
+
+@on_each_store
+async def test_each_way_to_end_a_handler_releases_the_lease(
+    first: ActorSystem, second: ActorSystem
+) -> None:
+    for message in "write", read, lambda _: 1 / 0:
+        with suppress(ZeroDivisionError):
+            await first.ask(ADA, message)
+        assert await query(second, HOLDERS) == []
+    slow = SlowHandler()
+    await slow.begin(first)
+    await first.shutdown("now")
+    await eventually(partial(query, second, HOLDERS), [])
+    with pytest.raises(ActorStopped):
+        await slow.end()
+
+
+@on_each_store
+async def test_a_graceful_shutdown_waits_for_the_turn_of_its_messages(
+    first: ActorSystem, second: ActorSystem
+) -> None:
+    slow = SlowHandler()
+    await slow.begin(first)
+    await second.tell(ADA, "last")
+    closing = asyncio.ensure_future(second.shutdown())
+    await until_wanted(first)
+    await slow.end()
+    await closing
+    assert await first.ask(ADA, read) == ["slow", "last"]
+
+
+@on_each_store
+async def test_an_ask_that_is_given_up_while_it_waits_is_not_handled(
+    first: ActorSystem, second: ActorSystem
+) -> None:
+    slow = SlowHandler()
+    await slow.begin(first)
+    asking = asyncio.ensure_future(second.ask(ADA, "late"))
+    await until_wanted(first)
+    asking.cancel()
+    await asyncio.wait([asking])
+    await slow.end()
+    assert await first.ask(ADA, read) == ["slow"]
+    assert await second.ask(ADA, read) == ["slow"]
+
+
+@on_each_store
+async def test_a_self_ask_is_a_deadlock_even_after_a_wait(
+    first: ActorSystem, second: ActorSystem
+) -> None:
+    slow = SlowHandler()
+    await slow.begin(first)
+    asking = asyncio.ensure_future(second.ask(ADA, lambda _: second.ask(ADA, read)))
+    await until_wanted(first)
+    await slow.end()
+    with pytest.raises(Deadlock):
+        await asking
+
+
+@on_each_store
+async def test_rows_without_a_state_are_not_listed_and_are_pruned_unless_leased(
+    first: ActorSystem, second: ActorSystem
+) -> None:
+    await first.ask(virtual(Diary, "cy"), read)
+    with pytest.raises(ZeroDivisionError):
+        await first.ask(BOB, lambda _: 1 / 0)
+    slow = SlowHandler()
+    await slow.begin(first)
+    assert await second.persistent_ids(Diary) == ["cy"]
+    assert await store_of(second).prune(0)
+    assert await query(second, "SELECT id FROM effactor_actors ORDER BY id") == [("ada",), ("cy",)]
+    await slow.end()
+
+
+@simulated
+async def test_waiters_get_their_turns_in_order_and_without_delay() -> None:
+    async def write(system: ActorSystem, line: str) -> None:
+        for _ in range(3):
+            await system.ask(ADA, lambda diary: asyncio.sleep(10, diary.lines.append(line)))
+
+    async with replicas(3) as systems:
+        async with asyncio.timeout(90.001), asyncio.TaskGroup() as group:
+            for system, line in zip(systems, "abc", strict=True):
+                group.create_task(write(system, line))
+                await asyncio.sleep(1)
+        assert "".join(await systems[0].ask(ADA, read)) == "abcabcabc"
+
+
+# ---------------------------------------------------------------- kills and pauses
+
+
+@with_simulation
+async def test_a_simulated_kill_frees_the_lease_at_once(
+    sim: Simulation, log: pytest.LogCaptureFixture
+) -> None:
+    async with replicas() as (first, second):
+        slow = SlowHandler()
+        await slow.begin(first)
+        writing = asyncio.ensure_future(second.ask(ADA, "next", timeout=0.1))
+        await until_wanted(second)
+        sim.kill_replica(first)
+        assert await writing == ["next"]
+        with pytest.raises(ActorStopped):
+            await slow.end()
+
+
+@with_simulation
+async def test_a_paused_replica_loses_its_lease_after_five_seconds(
+    sim: Simulation, log: pytest.LogCaptureFixture
+) -> None:
+    async with replicas() as (first, second):
+        slow = SlowHandler()
+        await slow.begin(first)
+        sim.pause_replica(first)
+        began = clock()
+        assert await second.ask(ADA, "next") == ["next"]
+        assert clock() - began == pytest.approx(5)
+        sim.resume_replica(first)
+        assert await slow.end() == ["next", "slow"]
+    assert "the lease of diary/ada is taken from a process that has died, was paused" in log.text
+    assert log.text.count("diary/ada runs its handler again") == 1
+
+
+@with_simulation
+async def test_a_lease_that_nobody_wanted_outlasts_a_pause(
+    sim: Simulation, log: pytest.LogCaptureFixture
+) -> None:
+    async with replicas() as (first, second):
+        slow = SlowHandler()
+        await slow.begin(first)
+        sim.pause_replica(first)
+        await asyncio.sleep(20)
+        sim.resume_replica(first)
+        await asyncio.sleep(1)
+        with pytest.raises(AskTimeout):
+            await second.ask(ADA, read, timeout=60)
+        await slow.end()
+        assert slow.runs == 1
+
+
+# ---------------------------------------------------------------- cycles of asks
+
+
+class Relay(Actor[ActorRef[Any]]):
+    async def on_receive(self, message: ActorRef[Any]) -> object:
+        return await message.ask(read)
+
+
+async def ask_directly(diary: Diary, other: ActorRef[Any]) -> None:
+    await diary.context.system.ask(other, read)
+
+
+async def ask_in_a_task(diary: Diary, other: ActorRef[Any]) -> None:
+    await asyncio.create_task(diary.context.system.ask(other, read))
+
+
+async def ask_in_branches(diary: Diary, other: ActorRef[Any]) -> None:
+    await diary.context.run_free(gather([free_ask(other, read), free_ask(other, read)]))
+
+
+async def ask_through_an_ordinary_actor(diary: Diary, other: ActorRef[Any]) -> None:
+    helper = await diary.context.spawn(Relay)
+    await helper.ask(other)
+
+
+async def ask_in_a_cycle(
+    first: ActorSystem, second: ActorSystem, ask: Any, *, is_queued: bool
+) -> None:
+    async def try_to_ask(other: ActorRef[Any], diary: Diary) -> str:
+        try:
+            await ask(diary, other)
+        except AskTimeout as error:
+            return str(error)
+        return ""
+
+    ada = SlowHandler(partial(try_to_ask, BOB))
+    bob = SlowHandler(partial(try_to_ask, ADA))
+    await ada.begin(first, ADA)
+    await bob.begin(second, BOB)
+    if is_queued:
+        await first.tell(BOB, "ahead")
+        await second.tell(ADA, "ahead")
+        await until_wanted(first)
+    error = max(await asyncio.gather(ada.end(), bob.end()))
+    assert "diary/ada" in error
+    assert "diary/bob" in error
+    assert "busy on another replica" in error
+    assert await first.ask(BOB, read) == (["slow", "ahead"] if is_queued else ["slow"])
+
+
+ASKS = [ask_directly, ask_in_a_task, ask_in_branches, ask_through_an_ordinary_actor]
+
+
+@pytest.mark.parametrize("is_queued", [False, True])
+@pytest.mark.parametrize("ask", ASKS)
+@simulated
+async def test_a_cycle_across_replicas_ends_after_thirty_seconds(
+    ask: Any, *, is_queued: bool
+) -> None:
+    async with replicas() as (first, second):
+        began = clock()
+        await ask_in_a_cycle(first, second, ask, is_queued=is_queued)
+        assert 30 <= clock() - began < 31
+
+
+@pytest.mark.parametrize("is_queued", [False, True])
+@pytest.mark.parametrize("ask", ASKS)
+async def test_a_cycle_ends_on_postgres(
+    postgres_url: str, monkeypatch: pytest.MonkeyPatch, ask: Any, *, is_queued: bool
+) -> None:
+    monkeypatch.setattr(leases, "LONGEST_NESTED_WAIT", 0.1)
+    async with replicas(2, postgres_url) as (first, second):
+        # An actor that is already active gets the ask on the sender's stack.
+        await first.ask(BOB, read)
+        await second.ask(ADA, read)
+        await ask_in_a_cycle(first, second, ask, is_queued=is_queued)
+
+
+@simulated
+async def test_other_asks_wait_for_longer_than_thirty_seconds() -> None:
+    async with replicas() as (first, second):
+        slow = SlowHandler()
+        await slow.begin(first)
+        helper = await second.spawn(Relay)
+        cy = virtual(Diary, "cy")
+        asks = asyncio.gather(
+            second.ask(ADA, read),
+            helper.ask(ADA),
+            second.ask(BOB, lambda _: free_ask(cy, lambda _: free_ask(ADA, read, timeout=200))),
+        )
+        await asyncio.sleep(100)
+        await slow.end()
+        assert list(await asks) == [["slow"]] * 3
