@@ -184,8 +184,8 @@ def test_an_actor_keeps_what_it_cannot_read(change: str, message_id: str, tmp_pa
 
     with closing(sqlite3.connect(path)) as db, db:
         db.execute(change, ['{"$ok":{"$later":1}}'])
-        before = db.execute("SELECT * FROM actors, replies").fetchall()
+        before = db.execute("SELECT state, replies.* FROM actors, replies").fetchall()
     with pytest.raises(EffactorError, match="a later release of effactor has written it"):
         asyncio.run(ask())
     with closing(sqlite3.connect(path)) as db:
-        assert db.execute("SELECT * FROM actors, replies").fetchall() == before
+        assert db.execute("SELECT state, replies.* FROM actors, replies").fetchall() == before

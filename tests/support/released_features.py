@@ -186,6 +186,21 @@ class Account(Actor[Add], persistent="account"):
         return self.total
 
 
+class Alarm(Actor[str], persistent="alarm"):
+    def save_state(self) -> None:
+        pass
+
+    def load_state(self, state: None) -> None:
+        pass
+
+    def on_receive(self, message: str) -> None:
+        if message == "set":
+            self.context.schedule_once(0, "from a timer")
+            self.context.every(0.1, "from a tick", name="from a tick")
+        else:
+            self.context.cancel_timer(effect(message))
+
+
 @transaction(SESSIONS)
 def book(_session: Session, name: str) -> str:
     return effect(name)
@@ -361,7 +376,7 @@ def durable_of(system: ActorSystem, stores: Stores) -> Durable:
         system,
         stores.runs,
         PROGRAMS,
-        actors=[Account, Reader],
+        actors=[Account, Alarm, Reader],
         handlers={Quote: repr},
         store=store,
         grace_period=0,
@@ -470,6 +485,7 @@ async def _second_deployment(stores: Stores) -> None:
             await _until(durable, "yearly", "07-01 02:00:00 UTC")
             await _until(durable, "impatient", "running")
             await _add(5, "first")
+            await Deployed.system.ask(virtual(Alarm, "ada"), "set")
             await _until_effects("the author has worked", "poison")
             if stores.is_temporal:
                 return
@@ -505,6 +521,7 @@ async def begin(stores: Stores) -> None:
     await _first_deployment(stores)
     with (
         patch.object(Receivers, "send", _fail_to_send),
+        patch.object(Receivers, "send_timer", side_effect=ConnectionError),
         patch.object(channel_delivery, "MAX_ATTEMPTS", 1),
     ):
         await _second_deployment(stores)
@@ -530,6 +547,7 @@ async def finish(stores: Stores) -> dict[str, object]:
                 except (Failed, RunCancelled, DeclinedError) as error:
                     ends[status.id] = type(error).__name__
             await _until_effects("for a virtual actor", "for a spawned actor", "for a topic")
+            await _until_effects("from a timer", "from a tick")
             await _until(durable, "from the outbox", "succeeded")
             ends["totals"] = [await _add(1, "second"), await _add(5, "first")]
             if not stores.is_temporal:
