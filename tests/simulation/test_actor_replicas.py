@@ -292,7 +292,7 @@ def one_customer_gets(coupon: type[Coupon]) -> Callable[[Simulation], None]:
     return scenario
 
 
-@pytest.mark.parametrize("faults", [None, Faults(slow=1), Faults(restart=["/other"])], ids=repr)
+@pytest.mark.parametrize("faults", [None, Faults(buggify=1), Faults(restart=["/other"])], ids=repr)
 def test_a_verdict_names_unsaved_memory_and_can_still_be_exhaustive(faults: Faults | None) -> None:
     verdict = explore(one_customer_gets(Coupon), faults=faults)
     assert verdict.exhausted
@@ -305,6 +305,6 @@ def test_one_restart_finds_unsaved_memory_and_accepts_the_fix() -> None:
     failure = explore(one_customer_gets(Coupon), faults=Faults(restart=1)).failure
     assert failure is not None
     assert "bob has the coupon too" in str(failure.error)
-    verdict = explore(one_customer_gets(SavedCoupon), faults=Faults(restart=1))
+    verdict = explore(one_customer_gets(SavedCoupon), 60, faults=Faults(restart=1))
     assert verdict.ok, str(verdict)
     assert "unsaved" not in str(verdict)

@@ -20,6 +20,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias
 from zlib import crc32
 
 from effactor_interpreters.storage import outbox
+from effactor_interpreters.storage.outbox import TIMER_PREFIX
 from effactor_interpreters.storage.transactions import as_key, execute
 
 if TYPE_CHECKING:
@@ -45,6 +46,7 @@ _MOVE_TO_NEXT_TICK: Final = """
     UPDATE effactor_outbox SET id = $4, at = $5, attempts = 0, error = ''
     WHERE sender = $1 AND receiver = $2 AND id = $3 AND state = 'waiting' RETURNING needs
 """
+_LAST_DUE: Final = "SELECT max(expires) FROM effactor_channels WHERE receiver LIKE $1"
 _FIND_ENTRY: Final = "SELECT 1 FROM effactor_outbox WHERE id = $1 AND sender = $2"
 
 
@@ -142,3 +144,10 @@ def schedule_next_tick(
     yield from execute(outbox.LOCK_CHANNEL, *key)
     for [needs] in (yield from execute(_MOVE_TO_NEXT_TICK, *key, delivered, next_id, due)):
         yield from execute(_SET_CHANNEL, *key, needs, due)
+
+
+def last_due() -> Transaction[float | None]:
+    """Return the Unix time at which the last timer is due, or None. Only the simulator needs it."""
+    rows = yield from execute(_LAST_DUE, f"{TIMER_PREFIX}%")
+    due: float | None = rows[0][0]
+    return due

@@ -42,6 +42,7 @@ from effactor.programs._errors import Livelock
 from effactor_interpreters.fibers.phrases import ResumePhrase
 from effactor_interpreters.fibers.source_lines import frames_of
 from effactor_interpreters.simulation.events.events import (
+    OUTBOX,
     SCENARIO,
     Firing,
     SimulatedEvent,
@@ -98,6 +99,8 @@ class WakeUp(SimulatedEvent):
         is_early: Whether a real loop would wake the task a few iterations later, as it does after
             `asyncio.gather`.
         awaits_server: Whether a real loop would wake the task only when a server has answered.
+        is_store_work: Whether this resumes the outbox, or an actor that has waited for its store.
+            That is effactor's own work, and never a polling loop of the user.
         can_wait: Whether the simulator may delay the task and run later tasks first.
         late_until: The step number until which the task has the lowest priority. It is set when a
             later event overtakes the task.
@@ -114,6 +117,7 @@ class WakeUp(SimulatedEvent):
     is_callback: bool = False
     is_early: bool = False
     awaits_server: bool = False
+    is_store_work: bool = False
     can_wait: bool = False
     late_until: int = 0
     since: int = 0
@@ -166,6 +170,7 @@ class WakeUps:
         has_late: Whether any wake-up has been overtaken in this run.
         is_passing_on: Whether we are running a callback inline that a real loop would queue.
         next_awaits_server: Whether the next wake-up to be added is waiting for a simulated server.
+        next_is_store_work: Whether the next wake-up is that of an actor that waits for its store.
         moves: The number of steps that made progress, as far as we know.
     """
 
@@ -176,6 +181,7 @@ class WakeUps:
         self.has_late: bool = False
         self.is_passing_on: bool = False
         self.next_awaits_server: bool = False
+        self.next_is_store_work: bool = False
         self.moves: int = 0
         self._paused = paused
         self._left_out = left_out
@@ -201,13 +207,15 @@ class WakeUps:
         event.is_early = self.is_passing_on
         event.awaits_server = self.next_awaits_server
         self.next_awaits_server = False
+        event.is_store_work = self.next_is_store_work or event.source == OUTBOX
+        self.next_is_store_work = False
         event.can_wait = event.awaits_server or not (self._exact or event.is_callback)
         place = event.place
         last = self._last_turns.pop(event.source, None)
         queue = self.ready
         if place is not None:
             turns = 0
-            if last is not None:
+            if last is not None and not event.is_store_work:
                 same = _is_same(last.place, place)
                 # Count this task's consecutive `sleep(0)` calls. For a callback, restart the count
                 # if it differs from the previous callback, because all callbacks with the same name

@@ -39,7 +39,7 @@ from effactor.traces._record import TraceRecord, on_replica
 from effactor_interpreters.fibers.parallel import branch_in
 from effactor_interpreters.fibers.phrases import phrase
 from effactor_interpreters.simulation.events.events import SCENARIO, mention, short
-from effactor_interpreters.simulation.events.replica_paths import shown_replica
+from effactor_interpreters.simulation.events.replica_paths import shown_replica, unique_path
 from effactor_interpreters.simulation.reports.explain import describe_order
 from effactor_interpreters.simulation.reports.facts import RacingPoints, RacingWorkflows
 from effactor_interpreters.simulation.sandbox.call_sites import place
@@ -558,11 +558,27 @@ class _Experiments:
         return next((each for each in own if self._places[each.earlier] < limit), None)
 
     def _racing(self, swap: _Swap) -> RacingPoints:
+        # Two copies of an actor race for its lease. Their messages say more than "it continues".
+        first = self._message_of_copy(swap.earlier)
+        second = self._message_of_copy(swap.later)
+        if first is not None and second is not None and first.step < second.step:
+            point_of = self._original.tracker.point_of_record
+            return RacingPoints((point_of(first.step),), (point_of(second.step),), (first, second))
         return RacingPoints(
             self._original.with_consequences(swap.earlier),
             self._original.with_consequences(swap.later),
             (self._event_of(swap.earlier), self._event_of(swap.later)),
         )
+
+    def _message_of_copy(self, point: YieldPoint) -> TraceRecord | None:
+        """If an actor on one of several replicas resumes at *point*, return its current message."""
+        step = next(each for each in self._original.tracker.steps if each.point == point)
+        if not shown_replica(step.source) or self._event_of(point).kind != "wake":
+            return None
+        earlier = self._original.run.recorded.trace.records[: step.first_record - 1]
+        messages = (record for record in reversed(earlier) if record.kind in {"ask", "tell"})
+        copy = unique_path(step.source)
+        return next((record for record in messages if unique_path(record.target) == copy), None)
 
     def _event_of(self, point: YieldPoint) -> TraceRecord:
         """Return the trace record that best represents a yield point in a report.

@@ -5,6 +5,9 @@ counted in rounds, as in the theory of self-stabilisation (Dolev, "Self-Stabiliz
 2000): a round is over when each timer that was set at its beginning has fired or been
 cancelled, and no message is under way. Liveness properties must hold after a limited number of
 rounds.
+
+The stored timers of persistent actors are rows, and the outbox sets a timer only for the next of
+them. So a round also lasts until the last stored timer that existed at its beginning is due.
 """
 
 from __future__ import annotations
@@ -12,7 +15,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 if TYPE_CHECKING:
-    from collections.abc import Container
+    from collections.abc import Callable, Container
 
     from effactor_interpreters.simulation.events.timers import SimulatedTimer, SimulatedTimers
     from effactor_interpreters.simulation.world.counters import Counters
@@ -47,10 +50,17 @@ class RoundCounter:
         last_idle_step: The last step at which no message was in flight.
     """
 
-    def __init__(self, counters: Counters, timers: SimulatedTimers, paused: Container[str]) -> None:
+    def __init__(
+        self,
+        counters: Counters,
+        timers: SimulatedTimers,
+        paused: Container[str],
+        last_stored_deadline: Callable[[], int],
+    ) -> None:
         self._counters = counters
         self._timers = timers
         self._paused = paused
+        self._last_stored_deadline = last_stored_deadline
         self.begin()
 
     def begin(self, *, ending: bool = False) -> None:
@@ -67,6 +77,7 @@ class RoundCounter:
         self._ending = ending
         # The timers that must fire or be cancelled before the current round ends.
         self._left: list[SimulatedTimer] = self._timers.pending()
+        self._stored_deadline = self._last_stored_deadline()
         self._fired = 0
         self._others = False
         self._early = 0
@@ -78,11 +89,11 @@ class RoundCounter:
             self.is_fair = self._ending and (self.is_fair or self._early >= _MAX_EARLY_TIMERS)
         else:
             self.last_idle_step = self._counters.steps
-            self._count()
+            self._count(timer.when)
         self._fired += 1
         self._others = self._others or not timer.recurs
 
-    def _count(self) -> None:
+    def _count(self, now: int) -> None:
         """Start a new round if all timers of the current round have fired or been cancelled.
 
         A round also ends after `_MAX_TIMERS_PER_ROUND` timers have fired.
@@ -92,12 +103,17 @@ class RoundCounter:
         # that were cancelled or have fired (both set `cancelled`).
         while left and (left[-1].cancelled or left[-1].source in self._paused):
             left.pop()
-        if left and self._fired < _MAX_TIMERS_PER_ROUND:
+        # Ask the store again, because the stored timer may have been cancelled.
+        is_open = bool(left) or (
+            now <= self._stored_deadline and now <= self._last_stored_deadline()
+        )
+        if is_open and self._fired < _MAX_TIMERS_PER_ROUND:
             return
-        self.is_cut_short = bool(left)
+        self.is_cut_short = is_open
         self.passed += 1
         self.steady = 0 if self._others else self.steady + 1
         self.is_fair = self._ending and (self.is_fair or self.steady > 0)
         self._fired = 0
         self._others = False
         self._left = self._timers.pending()
+        self._stored_deadline = self._last_stored_deadline()

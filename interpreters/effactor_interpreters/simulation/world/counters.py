@@ -23,7 +23,8 @@ class Counters:
 
     Attributes:
         steps: How many events have been executed.
-        max_steps: The current step limit. Turns of the actor run queue increase it.
+        store_steps: How many of them were work on a store; see `WakeUp.is_store_work`.
+        max_steps: The current step limit. Turns of the actor run queue and store steps increase it.
         allowed_steps: The `max_steps` that the user has configured.
         is_in_overtime: Whether the run has reached its first limit.
         events: How many events have been created, whether or not they were executed.
@@ -34,6 +35,7 @@ class Counters:
 
     def __init__(self) -> None:
         self.steps: int = 0
+        self.store_steps: int = 0
         self.max_steps: int = sys.maxsize
         self.allowed_steps: int = sys.maxsize
         self.is_in_overtime: bool = False
