@@ -5,13 +5,14 @@ from __future__ import annotations
 import asyncio
 from contextlib import AsyncExitStack, asynccontextmanager, suppress
 from dataclasses import dataclass
-from itertools import cycle
+from functools import partial
+from itertools import cycle, product
 from typing import TYPE_CHECKING
 
 import pytest
 from effort import SEED, scaled
 
-from effactor import Actor, ActorSystem, Do, free_ask, program, virtual
+from effactor import Actor, ActorRef, ActorSystem, Do, free_ask, program, virtual
 from effactor.actors import SendOptions
 from effactor.errors import ActorStopped, AskTimeout, Deadlock, Livelock
 from effactor.interpreters import Faults, Simulation, explore, simulate
@@ -71,6 +72,18 @@ async def replicas(
 ) -> AsyncGenerator[list[ActorSystem]]:
     async with AsyncExitStack() as stack:
         yield [await stack.enter_async_context(ActorSystem(name, store=store)) for name in names]
+
+
+async def until_answered(
+    systems: list[ActorSystem],
+    ref: ActorRef[Every | Once | str],
+    message: Once | str,
+    message_id: str | None = None,
+) -> None:
+    for system in cycle(systems):
+        with suppress(ActorStopped, AskTimeout):
+            await system.ask(ref, message, timeout=8, options=SendOptions(id=message_id))
+            return
 
 
 def counts_after_settling(names: str, *timers: Every | Once) -> dict[str, int]:
@@ -176,7 +189,7 @@ def test_a_stored_timer_comes_from_the_outbox_of_the_replica_that_handles_it() -
     assert failure is not None
     assert f"/outbox on b: ask {DIARY.path} on b 'ring'" in str(failure.trace)
     assert "outbox on b" in failure.explain(width=160)
-    assert "continues" not in failure.explain()
+    assert {record.source for record in failure.trace if record.kind == "wake"} <= {"/scenario"}
 
 
 @pytest.mark.search
@@ -199,19 +212,13 @@ def test_a_race_between_replicas_is_explained_by_its_messages() -> None:
 @pytest.mark.search
 @pytest.mark.parametrize("store", ["postgresql://db/shop", "shop.db"])
 def test_kills_and_pauses_find_nothing_in_a_correct_service(store: str) -> None:
-    async def send(systems: list[ActorSystem], message: Once | str, message_id: str) -> None:
-        for system in cycle(systems):
-            with suppress(ActorStopped, AskTimeout):
-                await system.ask(DIARY, message, timeout=8, options=SendOptions(id=message_id))
-                return
-
     async def scenario(sim: Simulation) -> None:
         sim.system = ActorSystem("reader", store=store)
         async with replicas("abc", store) as (a, b, c):
             await asyncio.gather(
-                send([a, b, c], Once(2, "pass on"), "1"),
-                send([b, c, a], "pass on", "2"),
-                send([c, a, b], "pass on", "3"),
+                until_answered([a, b, c], DIARY, Once(2, "pass on"), "1"),
+                until_answered([b, c, a], DIARY, "pass on", "2"),
+                until_answered([c, a, b], DIARY, "pass on", "3"),
             )
             sim.settle()
             assert await sim.system.ask(DIARY, "read") == {"pass on": 3}
@@ -221,3 +228,34 @@ def test_kills_and_pauses_find_nothing_in_a_correct_service(store: str) -> None:
     verdict = explore(scenario, scaled(40), seed=SEED, faults=faults)
     assert verdict.ok, str(verdict)
     assert all(verdict.injected.values())
+
+
+@pytest.mark.search
+@pytest.mark.parametrize("message", [Once(2, "pass on"), "pass on"], ids=["timer", "tell"])
+@pytest.mark.parametrize("fault", ["kill", "pause", "restart"])
+def test_what_was_committed_just_before_a_fault_is_delivered(
+    message: Once | str, fault: str
+) -> None:
+    async def scenario(moment: int, sim: Simulation) -> None:
+        sim.system = ActorSystem("spared", store="postgresql://db/shop")
+        async with replicas("a") as (a,):
+            # Start the actors now, because a start can make its system look at the outbox.
+            for system, ref in product((a, sim.system), (DIARY, OTHER)):
+                await system.ask(ref, "read")
+            systems = [sim.system] if fault == "restart" else [a, sim.system]
+            asking = asyncio.create_task(until_answered(systems, DIARY, message, "1"))
+            for _ in range(moment):
+                await asyncio.sleep(0)
+            if fault == "kill":
+                sim.kill_replica(a)
+            elif fault == "pause":
+                sim.pause_replica(a)
+            else:
+                sim.restart(sim.system.actors()[DIARY.path])
+            await asking
+            await asyncio.sleep(60)
+            assert await sim.system.ask(OTHER, "read") == {"passed": 1}
+
+    for moment in range(30):
+        run = simulate(partial(scenario, moment), order="asyncio")
+        assert run.ok, (moment, run.error)
