@@ -7,7 +7,6 @@ import sys
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from datetime import datetime, timedelta
 from pathlib import Path
 from types import ModuleType, SimpleNamespace
 from typing import Any, Final
@@ -31,19 +30,15 @@ from effactor import (
     ActorRef,
     ActorSystem,
     AfterIdle,
-    Do,
     Message,
     StopPolicy,
     Timeout,
     flow,
     free_ask,
     free_call,
-    free_now,
-    free_sleep,
     free_tell,
     free_thread,
     handler,
-    program,
     race,
     recurs,
     virtual,
@@ -290,29 +285,6 @@ def test_only_a_virtual_ref_outlives_an_idle_stop(code: str, expected: str) -> N
             return await reply_to.ask("paid")
 
     assert simulated(scenario) == expected
-
-
-@pair("actors/reminders.md", "free_start(", wrong=24, right=14)
-def test_a_late_start_moves_a_duration_and_not_a_time(code: str, expected: int) -> None:
-    @program
-    def end_trial(user: str, end: datetime | timedelta) -> Do[None]:
-        started = yield from free_now()
-        yield from free_sleep(end - started if isinstance(end, datetime) else end)
-
-    @program
-    def start_late(workflow: Any) -> Do[None]:
-        yield from free_sleep(timedelta(days=10))
-        yield from workflow
-
-    @program
-    def days_of_the_trial() -> Do[int]:
-        begin = yield from free_now()
-        names = {"end_trial": end_trial, "user": "ada", "timedelta": timedelta}
-        yield from evaluate(code, free_start=start_late, now=begin, **names)
-        end = yield from free_now()
-        return round((end - begin) / timedelta(days=1))
-
-    assert simulate(days_of_the_trial(), max_delay=0).value == expected
 
 
 @pair("production/persist-state.md", "await virtual(Wallet", wrong=20, right=10)

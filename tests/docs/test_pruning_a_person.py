@@ -170,8 +170,8 @@ async def test_pruning_deletes_all_of_a_cancelled_run_but_leaves_its_actors(
         assert marks_in(*databases.engines) == {"actor", "state"}
 
     async with ActorSystem(store=databases.runs) as system:
-        await system.ask(virtual(Profile, "ada-actor-mark"), Rename(""))
-    assert marks_in(*databases.engines) == {"actor"}
+        await system.delete_state(virtual(Profile, "ada-actor-mark"))
+    assert marks_in(*databases.engines) == set()
 
 
 async def test_pruning_keeps_the_runs_that_an_unfinished_run_has_started(

@@ -62,7 +62,7 @@ class Seat(Actor[Hold | Sell | Release | Look], persistent="seat"):
         return self.current()
 
     def current(self) -> Claim | None:
-        # A stored time ends the hold. A timer would be lost in a restart.
+        # A stored time ends the hold, so the seat needs no timer.
         has_ended = self.claim and self.claim.until and self.claim.until <= datetime.now(UTC)
         return None if has_ended else self.claim
 

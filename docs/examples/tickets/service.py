@@ -85,7 +85,7 @@ def create_app(
     async def lifespan(app: FastAPI) -> AsyncGenerator[None]:
         async with (
             httpx.AsyncClient(base_url=provider, verify=TLS) as client,
-            ActorSystem("tickets", ask_timeout=5, propagate=[request_id]) as system,
+            ActorSystem("tickets", ask_timeout=15, propagate=[request_id]) as system,
         ):
             trace_messages(system, traces, meter_provider=meters)
             payments = Payments(client)
