@@ -114,6 +114,28 @@ async def test_a_timer_whose_message_waits_can_still_be_cancelled_or_replaced(
     assert await first.ask(ADA, read) == ["slow", "new"]
 
 
+@dataclass(frozen=True)
+class SlowCount(Message[int]):
+    async def __call__(self, diary: Diary) -> int:
+        diary.lines.append("counted")
+        await asyncio.sleep(10)
+        return len(diary.lines)
+
+
+@with_simulation
+async def test_a_timer_that_is_cancelled_after_its_handler_lost_the_lease_needs_no_reply(
+    sim: Simulation, caplog: pytest.LogCaptureFixture
+) -> None:
+    async with replicas(1) as [first]:
+        await first.ask(ADA, lambda _: schedule_once(1, SlowCount(), ADA, name="a").map(bool))
+        await asyncio.sleep(5)
+        async with replicas(1) as [second]:
+            sim.pause_replica(first)
+            await second.ask(ADA, cancel("a"))
+            sim.resume_replica(first)
+            assert await first.ask(ADA, read) == []
+
+
 @on_each_store
 async def test_a_periodic_timer_ticks_until_it_is_cancelled(
     first: ActorSystem, second: ActorSystem
