@@ -69,6 +69,7 @@ class _Drawing:
         bursts = [self._burst() for _ in range(self._random.randint(10, 20))]
         bursts += self._repetitions(bursts)
         bursts += self._contention()
+        bursts += self._race_with_timer()
         if self._has_cycles:
             bursts += self._cycle()
         faults: list[Fault] = []
@@ -125,6 +126,19 @@ class _Drawing:
     def _slow_write(self, at: float, replica: int, actor: str) -> Burst:
         job = self._job("write", self._step(actor, "write", _DEPTH), CallOutside(0.2))
         return Burst(at, replica, (Ask(actor, job, has_id=self._chance(0.5)),))
+
+    def _race_with_timer(self) -> list[Burst]:
+        """Cancel or replace a timer in a slow handler, during which the timer becomes due."""
+        at = self._time()
+        actor = self._random.choice(self._actors)
+        name = self._random.choice(_TIMER_NAMES)
+        setting = self._job("write", SetTimer(self._job("write"), 0.2, name))
+        changes: list[Step] = [CancelTimer(name), SetTimer(self._job("write"), 0.1, name)]
+        changing = self._job("write", CallOutside(0.3), self._random.choice(changes))
+        return [
+            Burst(at, self._random.choice(REPLICAS), (Ask(actor, setting),)),
+            Burst(at + 0.1, self._random.choice(REPLICAS), (Ask(actor, changing),)),
+        ]
 
     def _cycle(self) -> list[Burst]:
         """Let two or three actors, each busy on another replica, ask each other in a ring."""

@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Sequence
-from typing import Protocol
+from typing import Final, Protocol
 
 from replicas.application import Ask, Job, Tell
 from replicas.checker import assert_is_right, events_of
 from replicas.drawing import REPLICAS, Burst, Fault, Plan
 from replicas.history import Answered, Event
+
+_POLL_INTERVAL: Final = 0.5
 
 
 class Cluster(Protocol):
@@ -55,13 +57,18 @@ async def read_final_logs(cluster: Cluster, actors: Sequence[str]) -> None:
     Each read waits behind the messages that are still in the mailbox of its replica's copy.
     """
     reads = len(actors) * len(REPLICAS)
+
+    def has_only_reads_since(start: int) -> bool:
+        events = cluster.history()[start:]
+        # A read has four events: it is asked, begins, ends and is answered.
+        return len(events) == 4 * reads and len(events_of(Answered, events)) == reads
+
     while True:
         start = len(cluster.history())
         for replica in REPLICAS:
             asks = [Ask(actor, Job(f"final-{start}-{replica}-{actor}", "read")) for actor in actors]
             await cluster.send(replica, *asks)
-        is_empty = await cluster.is_outbox_empty()
-        events = cluster.history()[start:]
-        # A read has four events: it is asked, begins, ends and is answered.
-        if is_empty and len(events) == 4 * reads and len(events_of(Answered, events)) == reads:
+        may_be_over = has_only_reads_since(start) and await cluster.is_outbox_empty()
+        if may_be_over and has_only_reads_since(start):
             return
+        await asyncio.sleep(_POLL_INTERVAL)
