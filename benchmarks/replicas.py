@@ -37,6 +37,7 @@ TOPIC = "replicas"
 TIMERS: Final = 100_000
 IDLE_SECONDS: Final = 5.0
 _LONGEST_WAIT: Final = 120.0  # seconds, after which we assume that another process has failed
+_START_SECONDS: Final = 1.0
 _SPAWN: Final = multiprocessing.get_context("spawn")
 
 
@@ -248,15 +249,18 @@ def load_rows(effort: Effort, store: Store, load: Load) -> list[Row]:
 # ---------------------------------------------------------------- a killed replica
 
 
-async def _ask_once(address: str, message: str | Event) -> None:
+async def _become_busy(address: str, is_busy: Event) -> None:
     async with ActorSystem(store=address) as system:
-        await system.ask(TALLY, message)
+        # On Postgres, a death is noticed by the replica's listening connection. That connection
+        # opens in the background, and until then a lease lasts its full time.
+        await asyncio.sleep(_START_SECONDS)
+        await system.ask(TALLY, is_busy)
 
 
 async def takeover_row(store: Store) -> Row:
     """Kill a replica in the middle of a handler, and time an ask of that actor on another one."""
     is_busy = _SPAWN.Event()
-    victim = _SPAWN.Process(target=in_a_loop, args=(_ask_once, store.address, is_busy))
+    victim = _SPAWN.Process(target=in_a_loop, args=(_become_busy, store.address, is_busy))
     async with ActorSystem(store=store.address) as system:
         await system.ask(TALLY, "write")
         victim.start()
@@ -315,7 +319,8 @@ async def timer_rows(effort: Effort, store: Store) -> list[Row]:
         return cost
 
     without = measure()
-    await _ask_once(store.address, "set a timer")
+    async with ActorSystem(store=store.address) as system:
+        await system.ask(TALLY, "set a timer")
     for table, change in _CHANGES_OF_COPIES.items():
         store.execute(_COPY_TIMER.format(table=table, change=change, timers=timers))
     if isinstance(store, PostgresStore):

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from effactor import Actor, ActorSystem, Do, free_ask, free_sleep, program, recurs, virtual
-from effactor.errors import ActorStopped
+from effactor.errors import ActorStopped, AskFailed
 from effactor.interpreters import Durable, Faults, Simulation, explore, replay, simulate
 
 if TYPE_CHECKING:
@@ -195,7 +195,7 @@ def test_the_system_of_the_simulation_can_take_over_but_is_never_killed() -> Non
 
 
 @program
-def pay_in(cents: int) -> Do[int]:
+def pay_in(cents: int) -> Do[object, AskFailed]:
     return (yield from free_ask(WALLET, cents))
 
 

@@ -14,7 +14,7 @@ from effort import SEED, scaled
 
 from effactor import Actor, ActorRef, ActorSystem, Do, free_ask, program, virtual
 from effactor.actors import SendOptions
-from effactor.errors import ActorStopped, AskTimeout, Deadlock, Livelock
+from effactor.errors import ActorStopped, AskFailed, AskTimeout, Deadlock, Livelock
 from effactor.interpreters import Faults, Simulation, explore, simulate
 
 if TYPE_CHECKING:
@@ -87,16 +87,17 @@ async def until_answered(
 
 
 def counts_after_settling(names: str, *timers: Every | Once) -> dict[str, int]:
-    async def scenario(sim: Simulation) -> object:
+    counts: dict[str, int] = {}
+
+    async def scenario(sim: Simulation) -> None:
         async with replicas(names) as (first, *_):
             for timer in timers:
                 await first.ask(DIARY, timer)
             sim.settle()
-            return await first.ask(DIARY, "read")
+            counts.update(await first.ask(DIARY, "read"))
 
     run = simulate(scenario)
     assert run.ok, run.error
-    counts: dict[str, int] = run.value
     return counts
 
 
@@ -195,7 +196,7 @@ def test_a_stored_timer_comes_from_the_outbox_of_the_replica_that_handles_it() -
 @pytest.mark.search
 def test_a_race_between_replicas_is_explained_by_its_messages() -> None:
     @program
-    def book() -> Do[None]:
+    def book() -> Do[None, AskFailed]:
         if not (yield from free_ask(DIARY, "read")):
             yield from free_ask(DIARY, "book")
 
