@@ -48,6 +48,7 @@ NOT_IN_JOURNALS: Final[dict[str, set[str]]] = {
     "Refusal": {"reason", "is_misfit", "verbs"},
     "fates of steps": {"lost", "refused", "unstorable"},
     "labels": {"only_wakes"},
+    "_Line": set(declared_records()["_Line"]),  # a broker on Postgres only sends it
 }
 """What no journal has. `test_no_stored_name_has_changed` covers these names, too."""
 

@@ -198,7 +198,8 @@ class Alarm(Actor[str], persistent="alarm"):
             self.context.schedule_once(0, "from a timer")
             self.context.every(0.1, "from a tick", name="from a tick")
         else:
-            self.context.cancel_timer(effect(message))
+            effect(message)
+            self.context.cancel_timer(message)
 
 
 @transaction(SESSIONS)

@@ -74,6 +74,7 @@ _LISTS: Final = {
     "Ticket": "SELECT value FROM events, json_each(body) WHERE what LIKE 'take a permit%'",
     "Need": "SELECT needs FROM outbox",
     "_StoredTell": "SELECT body FROM outbox WHERE receiver LIKE '/%'",
+    "_StoredTimer": "SELECT body FROM outbox WHERE receiver LIKE 'timer %'",
     "_StoredPublish": "SELECT body FROM outbox WHERE receiver LIKE 'topic %'",
     "_StoredStart": "SELECT body FROM outbox WHERE receiver LIKE 'program %'",
 }
