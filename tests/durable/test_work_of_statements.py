@@ -235,7 +235,7 @@ def of_actors() -> dict[str, Transaction[Any]]:
         "advance channel": outbox.advance(channel, progress, 5),
         "release channel": outbox.release(channel, progress, NOW),
         "renew channels": outbox.renew(["ada"], NOW),
-        "poll channels": outbox.first_expiries(["ada"]),
+        "poll channels": outbox.first_expiries(["ada"], NOW),
         "claim channels": outbox.claim(LEASE, "mail", NOW, ["ada"], 5),
     }
 

@@ -31,6 +31,7 @@ from effactor import (
     SendOptions,
     virtual,
 )
+from effactor.actors import Middleware
 from effactor.errors import AskTimeout, StoreFailed
 from effactor_interpreters.storage import outbox
 from effactor_interpreters.storage.store import StoredName
@@ -193,3 +194,16 @@ async def test_a_system_without_a_store_is_refused() -> None:
     async with ActorSystem() as system:
         with pytest.raises(ValueError, match="delete_state: the system has no store"):
             await system.delete_state(ADA)
+
+
+@simulated
+async def test_middleware_gets_no_false_reply_for_the_message_that_restarts_a_copy() -> None:
+    class Joining(Middleware):
+        async def on_receive(self, ctx: Any, message: Any, next_fn: Any) -> Any:
+            return " ".join(await next_fn(ctx, message))
+
+    async with replicas(1) as [system]:
+        diary = await system.spawn(Diary, "one", middlewares=[Joining()])
+        await diary.ask("old")
+        await system.delete_state(diary)
+        assert await diary.ask("new") == "new"

@@ -195,3 +195,16 @@ async def test_a_lost_answer_to_the_take_or_the_commit_repeats_no_handler(
         assert await system.ask(ADA, "second line") == ["first", "second line"]
         assert answer.is_held.is_set()
     assert not caplog.text
+
+
+async def test_a_former_holder_neither_renews_nor_frees_the_next_lease(store: str) -> None:
+    async with replicas(1, store) as [system]:
+        database = store_of(system).database
+        former = (await take(store_of(system), NAME, "former")).lease
+        await end_leases(system)
+        await take(store_of(system), NAME, "next")
+        before = await query(system, "SELECT * FROM effactor_actors")
+        await database.write(partial(actor_leases.renew, [former], 1000, None))
+        await database.write(partial(actor_leases.release, former))
+        assert not await database.write(partial(actor_leases.revoke, former))
+        assert await query(system, "SELECT * FROM effactor_actors") == before

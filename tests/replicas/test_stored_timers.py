@@ -33,6 +33,7 @@ from effactor import (
     Message,
     SendOptions,
     VirtualActorRegistry,
+    virtual,
 )
 from effactor.actors import Middleware, cancel_timer, schedule_once
 from effactor.interpreters import Simulation, simulate
@@ -108,7 +109,7 @@ async def test_a_timer_whose_message_waits_can_still_be_cancelled_or_replaced(
     await query(first, "UPDATE effactor_channels SET expires = 0")
     store_of(first).database.hints.wake_all()
     queue: Any = system_of(first).cells[ADA.path].queue
-    await until(lambda: len(queue) == 4)
+    await until(lambda: len(queue) == 3)
     await slow.end()
     await until_delivered(first)
     assert await first.ask(ADA, read) == ["slow", "new"]
@@ -363,7 +364,8 @@ async def test_more_due_timers_than_a_relay_takes_at_once_ring_without_a_pause(
     monkeypatch.setattr(relay, "_CLAIMED_AT_ONCE", 2)
     bell = Bell(monkeypatch)
     async with replicas(1) as [system]:
-        await system.ask(ADA, lambda diary: [once(5, "ring")(diary) for _ in range(9)])
+        for number in range(9):
+            await system.ask(virtual(Diary, str(number)), once(5, "ring"))
         await asyncio.sleep(9)
     assert bell.times == [5] * 9
 
@@ -378,3 +380,67 @@ async def test_a_timer_that_is_due_soon_does_not_wait_for_the_next_poll(
     async with replicas(1, str(tmp_path / "shop.db")) as [system]:
         await system.ask(ADA, lambda diary: [once(0.01, "ring")(diary) for _ in range(9)])
         await until_delivered(system)
+
+
+@on_each_store
+async def test_the_timers_of_an_actor_ring_in_the_order_of_their_times(
+    first: ActorSystem, second: ActorSystem
+) -> None:
+    for hours, name in enumerate("fbdaec", 1):
+        await first.ask(ADA, once(hours * 3600, name, name))
+    await query(first, "UPDATE effactor_channels SET expires = expires - 86400")
+    for system in first, second:
+        store_of(system).database.hints.wake_all()
+    await until_delivered(first)
+    assert "".join(await second.ask(ADA, read)) == "fbdaec"
+
+
+@simulated
+async def test_the_backlog_of_one_actor_delays_no_other_actor(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr(relay, "_MAX_CHANNELS", 2)
+    monkeypatch.setattr(relay, "_CLAIMED_AT_ONCE", 2)
+    bell = Bell(monkeypatch)
+    async with replicas(1) as [system]:
+        await system.ask(ADA, lambda diary: [once(1, "ring")(diary) for _ in range(9)])
+        await system.ask(BOB, once(2.5, "ring"))
+        slow = SlowHandler()
+        await slow.begin(system)
+        await asyncio.sleep(10)
+        assert bell.times == [2.5]
+        await slow.end()
+        await until_delivered(system)
+
+
+@simulated
+async def test_a_single_timer_that_sets_itself_again_does_not_ring_early(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    def on_line(diary: Diary, line: str) -> None:
+        diary.context.schedule_once(100, line, name="again")
+
+    monkeypatch.setattr(Diary, "on_line", on_line)
+    async with replicas(1) as [system]:
+        await system.ask(ADA, once(100, "ring", "again"))
+        await asyncio.sleep(250)
+        assert await system.ask(ADA, read) == ["ring", "ring"]
+
+
+class Parent(Diary, persistent="parent"):
+    async def on_started(self) -> None:
+        await self.context.spawn(Diary, "child")
+
+
+@simulated
+async def test_the_timer_of_a_child_starts_its_virtual_parent(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    bell = Bell(monkeypatch)
+    async with replicas(1) as [system]:
+        await system.ask(
+            virtual(Parent, "a/b"), lambda it: it.context.children["child"].ask(once(100, "ring"))
+        )
+    async with replicas(3):
+        await asyncio.sleep(200)
+    assert bell.times == [100]

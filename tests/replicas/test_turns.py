@@ -300,3 +300,41 @@ async def test_other_asks_wait_for_longer_than_thirty_seconds() -> None:
         await asyncio.sleep(100)
         await slow.end()
         assert list(await asks) == [["slow"]] * 3
+
+
+# ---------------------------------------------------------------- unusual ends of a message
+
+
+class Abort(BaseException):
+    pass
+
+
+@on_each_store
+async def test_a_base_exception_leaves_neither_a_lease_nor_a_change(
+    first: ActorSystem, second: ActorSystem
+) -> None:
+    def abort(diary: Diary) -> None:
+        diary.lines.append("lost")
+        raise Abort
+
+    for messages in [abort], ["a", "b", abort, "c"]:
+        await asyncio.gather(*(first.ask(ADA, each) for each in messages), return_exceptions=True)
+        await eventually(partial(query, second, HOLDERS), [])
+    assert sorted(await second.ask(ADA, read)) == ["a", "b", "c"]
+
+
+@with_simulation
+async def test_a_tell_that_expires_or_is_cut_off_while_it_waits_is_a_dead_letter(
+    sim: Simulation, log: pytest.LogCaptureFixture
+) -> None:
+    async with replicas(3) as (first, second, third):
+        slow = SlowHandler()
+        await slow.begin(first)
+        await second.tell(ADA, "stale", options=SendOptions(time_to_live=1))
+        await third.tell(ADA, "cut off")
+        await asyncio.sleep(2)
+        await third.shutdown("now")
+        await slow.end()
+        assert await second.ask(ADA, read) == ["slow"]
+        assert [letter.message for letter in second.dead_letters] == ["stale"]
+        assert [letter.message for letter in third.dead_letters] == ["cut off"]

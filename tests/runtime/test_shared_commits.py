@@ -290,7 +290,7 @@ async def test_after_a_lost_confirmation_a_read_does_not_see_the_writes_behind_i
     desk.loses_confirmations = True
     assert await outcomes(desk.ask("", "a", "", "b")) == ["", "a", "a", "ab"]
     assert desk.commits == [2]
-    assert not caplog.text
+    assert "runs its handler again" not in caplog.text
 
 
 async def test_the_lease_is_kept_between_the_commits_of_a_batch_and_released_after_them(

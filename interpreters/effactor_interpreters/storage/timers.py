@@ -10,6 +10,8 @@ Invariants:
   the entry of a message, knows that the timer was neither replaced nor cancelled.
 * Each tick has a new id, which is the id of its message. So the actor's stored reply keeps a tick
   from being applied twice.
+* The timers of one actor are claimed one at a time, the earliest first. So they ring in order after
+  a downtime, and one actor's backlog does not delay other actors.
 * As in outbox.py, a transaction locks a channel's row before it changes the entry.
 """
 

@@ -116,6 +116,8 @@ def receive(envelope: MessageEnvelope, cell: Cell, *, is_prepared: bool = False)
             raise  # the actor has crashed or its event loop has ended, so run no more code
         if envelope.next_call is HANDLER_RUNS:
             yield from wait_for_handler(envelope)
+        if envelope.stashed and envelope.refused is not None:
+            return STASHED  # a persistent actor restarts first; see `Persistence._restart_before`
         refusal = _refusal(cell, envelope, error)
         if refusal is not None:
             return refusal

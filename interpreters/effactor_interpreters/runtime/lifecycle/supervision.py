@@ -173,8 +173,8 @@ def _restart_siblings(error: BaseException, decision: _Decision) -> None:
             sibling.fail_soon(request)
 
 
-def restart_with_siblings(cell: Cell, request: Restart) -> Steps[None]:
-    """Restart because a sibling failed."""
+def restart_on_request(cell: Cell, request: Restart) -> Steps[None]:
+    """Restart without asking the supervisor, for example because a sibling has failed."""
     if request.is_over(cell):
         return
     if request.is_failure:

@@ -11,6 +11,7 @@ import json
 import math
 import re
 import sys
+from contextlib import suppress
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, Protocol, final
 
@@ -87,7 +88,7 @@ class Need(NamedTuple):
         kind: What `name` identifies: an actor's path, a Redis mailbox's address, a class of virtual
             actors, a topic, or a program.
         class_name: An optional hint for a process that does not know `name` yet. It is the virtual
-            actor's class, or a class whose module defines the topic.
+            actor's class, that of its virtual ancestor, or a class whose module defines the topic.
         timer: For a timer, whether it rings once or periodically. Otherwise it is empty.
     """
 
@@ -104,8 +105,9 @@ class Need(NamedTuple):
     def way_out(self) -> str:
         """Return advice that tells the user how to provide the missing actor, topic or program."""
         cls = re.split("[.:]", self.class_name)[-1] or "TheClass"
+        where = " in its parent's on_started" if self.name.startswith(ROOT) else ""
         return {
-            "actor": f"spawn the actor {self.name}",
+            "actor": f"spawn the actor {self.name}{where}",
             "address": f"let the system reach the server of {self.name}",
             "virtual": (
                 f"name the class of the virtual actors {self.name} in actors=, as in "
@@ -114,6 +116,14 @@ class Need(NamedTuple):
             "topic": f"subscribe or publish to the topic {self.name}",
             "program": f"enter a Durable with the program {self.name}",
         }.get(self.kind, "start a process with the later release of effactor that has stored them")
+
+
+def _virtual_ancestor(path: str) -> VirtualId | None:
+    """Return the virtual actor below which an actor was spawned, if there is one."""
+    parts = path.removeprefix(ROOT).split("/")
+    if not path.startswith(ROOT) or not parts[2:]:
+        return None
+    return VirtualId.at(ROOT + "/".join(parts[:2]))
 
 
 class _StoredTell(NamedTuple):
@@ -213,6 +223,8 @@ class Receivers:
         path = actor.ref.path
         # A spawned actor that is stopping has no need, but its timer is for its next start.
         need = self.need_of(actor) or Need("actor", path)
+        if need.kind == "actor" and (ancestor := _virtual_ancestor(path)):
+            need = need._replace(class_name=self._need_of_virtual(ancestor.kind).class_name)
         if timer.recurs:
             need = need._replace(timer="periodic")
             # The ticks do not belong to the trace of the request that has started them.
@@ -287,6 +299,15 @@ class Receivers:
                 return self._starter(need.name) is not None and not self._system.closing
             case _:  # an unknown kind of receiver, stored by a newer version of effactor
                 return False
+
+    def start_virtual_ancestor(self, need: Need) -> None:
+        """If a missing actor belongs to a virtual actor, start that parent, which may spawn it."""
+        ancestor = _virtual_ancestor(need.name)
+        if ancestor is None or self._system.closing:
+            return
+        if self._try_register_class(Need("virtual", ancestor.kind, need.class_name)):
+            with suppress(Exception):  # if its constructor fails, we report the waiting timer
+                receiver(self._system, ActorRef[Any].at(ancestor.path))
 
     def _try_register_class(self, need: Need) -> bool:
         activations = activations_of(self._system)
