@@ -31,6 +31,8 @@ class AskTimeout(AskFailed, TimeoutError):
         reason: Why effactor has limited an ask that had no timeout. Otherwise it is empty.
     """
 
+    reason: str = ""  # a default of the class, so that an ordinary timeout does not store it
+
     def __init__(self, target: str, message: object, timeout: float, reason: str = "") -> None:
         # Set `args` directly. `OSError.__init__` would interpret three arguments as an errno, a
         # message and a file name.
@@ -38,8 +40,8 @@ class AskTimeout(AskFailed, TimeoutError):
         self.target = target
         self.message = message
         self.timeout = timeout
-        self.reason = reason
         if reason:
+            self.reason = reason
             self.args += (reason,)
 
     @override

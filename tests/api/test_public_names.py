@@ -89,7 +89,7 @@ def test_a_system_shows_only_its_documented_attributes() -> None:
     documented = {
         *("name", "events", "dead_letters", "actors", "waiting_messages", "spawn", "get_actor"),
         *("ask", "tell", "stop", "publish", "messages", "items", "save_state", "load_state"),
-        *("run_free", "signal", "shutdown", "serve", "dump", "persistent_ids"),
+        *("run_free", "signal", "shutdown", "serve", "dump", "persistent_ids", "delete_state"),
     }
 
     async def main() -> set[str]:

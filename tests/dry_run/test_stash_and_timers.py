@@ -80,4 +80,4 @@ def test_each_dry_run_makes_timers_of_its_own() -> None:
     one, two = (dry_run(schedule_once(5, Tick(), CLOCK)) for _ in range(2))
     assert one.outcome != two.outcome
     assert digest(one) == digest(two)
-    assert one.records[0].subject == ScheduleOnce(5, CLOCK, Tick())
+    assert one.records[0].subject == ScheduleOnce(5, CLOCK, Tick(), None)

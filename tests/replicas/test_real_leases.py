@@ -29,7 +29,7 @@ from effactor import (
 from effactor.errors import AskTimeout
 from effactor.interpreters import trace_messages
 from effactor_interpreters.runtime.persistence import leases
-from effactor_interpreters.storage import actor_leases
+from effactor_interpreters.storage import actor_leases, postgres_hints
 from effactor_interpreters.storage.store import ActorCommit, StoredName
 
 if TYPE_CHECKING:
@@ -208,3 +208,12 @@ async def test_a_former_holder_neither_renews_nor_frees_the_next_lease(store: st
         await database.write(partial(actor_leases.release, former))
         assert not await database.write(partial(actor_leases.revoke, former))
         assert await query(system, "SELECT * FROM effactor_actors") == before
+
+
+async def test_even_the_first_lease_of_a_process_names_its_connection(
+    postgres_url: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(postgres_hints, "_FIRST_ATTEMPT_TIMEOUT", 100)
+    async with replicas(1, postgres_url) as [system]:
+        await take(store_of(system), NAME)
+        assert await query(system, "SELECT backend > 0 FROM effactor_actors") == [(True,)]

@@ -69,7 +69,8 @@ class FileConnection(sqlite3.Connection):
     def set_flushing(self, *, flushes: bool) -> None:
         """Choose whether the following commits wait for the disk."""
         if flushes != self._flushes:
-            self.commit()  # SQLite refuses the change in a transaction that was left open
+            if self.in_transaction:
+                self.commit()  # SQLite refuses the change in a transaction that was left open
             self.execute(f"PRAGMA synchronous = {'FULL' if flushes else 'NORMAL'}")
             self._flushes = flushes
 

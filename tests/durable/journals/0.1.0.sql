@@ -14,8 +14,8 @@ CREATE TABLE actors (
     backend bigint
 );
 INSERT INTO "actors" VALUES('card/eve',14,'[{"$released_runs:Charge":{"cents":5,"?currency":"EUR"}},{"$released_runs:Charge":{"cents":7,"currency":"CHF"}},{"$released_runs:Charge":{"cents":100,"?currency":"EUR"}},{"$released_runs:Charge":{"cents":7,"currency":"CHF"}},{"$released_runs:Charge":{"cents":100,"?currency":"EUR"}}]','card','eve',NULL,'',0.0,NULL,NULL);
-INSERT INTO "actors" VALUES('card/ada',7,'[{"$released_runs:Charge":{"cents":5,"?currency":"EUR"}},{"$released_runs:Charge":{"cents":7,"currency":"CHF"}}]','card','ada',NULL,'fbb0060b12861a26af50c2e607cdc93d/15',0.0,NULL,NULL);
-INSERT INTO "actors" VALUES('card/bob',7,'[{"$released_runs:Charge":{"cents":5,"?currency":"EUR"}},{"$released_runs:Charge":{"cents":7,"currency":"CHF"}}]','card','bob',NULL,'fbb0060b12861a26af50c2e607cdc93d/16',0.0,NULL,NULL);
+INSERT INTO "actors" VALUES('card/ada',7,'[{"$released_runs:Charge":{"cents":5,"?currency":"EUR"}},{"$released_runs:Charge":{"cents":7,"currency":"CHF"}}]','card','ada',NULL,'',0.0,NULL,NULL);
+INSERT INTO "actors" VALUES('card/bob',7,'[{"$released_runs:Charge":{"cents":5,"?currency":"EUR"}},{"$released_runs:Charge":{"cents":7,"currency":"CHF"}}]','card','bob',NULL,'',0.0,NULL,NULL);
 CREATE TABLE channels (
     sender text ,
     receiver text ,

@@ -114,7 +114,10 @@ def read_attributes(
             if name not in layout.fields:
                 if key.startswith("?"):
                     continue
-                raise RefusedPart(f"{layout.cls.__name__} has no field {name!r} any more; keep it")
+                raise RefusedPart(
+                    f"{layout.cls.__name__} has no field {name!r} any more; keep it, or finish the "
+                    "deploy if newer code has added it"
+                )
             if "~" in key:
                 attributes[name] = _read_serialized(layout, name, data, reader)
             else:
