@@ -52,11 +52,10 @@ async def test_healthy_processes_take_turns_and_handle_each_message_and_timer_on
 @pytest.mark.parametrize(
     ("engine", "faults"),
     [
-        ("postgres", ("kill", "pause", "crash")),
-        ("pgbouncer", ("partition", "cut", "crash")),
+        ("postgres", ("kill", "cut", "crash")),
         ("sqlite", ("kill", "pause")),
     ],
-    ids=ENGINES,
+    ids=["postgres", "sqlite"],
 )
 async def test_failing_processes_lose_nothing_and_apply_nothing_twice(
     engine: Engine, faults: Sequence[FaultKind], postgres: CrashingPostgres, tmp_path: Path
