@@ -42,6 +42,7 @@ MISTAKES: list[tuple[Callable[[Diary], object], type[Exception], str]] = [
         "cancel_timer(",
     ),
     (lambda it: it.context.schedule_once(1, object()), Unencodable, "object"),
+    (lambda it: it.context.schedule_once(1, it.on_line), TypeError, "calls no function"),
 ]
 
 

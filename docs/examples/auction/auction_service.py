@@ -1,4 +1,4 @@
-"""The HTTP service: `uvicorn auction_service:app --workers 3`."""
+"""The HTTP service: `uvicorn auction_service:app --workers 3 --timeout-graceful-shutdown 5`."""
 
 import os
 from collections.abc import AsyncGenerator, AsyncIterator

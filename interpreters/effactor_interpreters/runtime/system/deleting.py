@@ -13,9 +13,9 @@ import asyncio
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any, Final
 
-from effactor.actors._checks import require_ref
+from effactor._internal.arguments import check_type
 from effactor.actors._errors import ActorStopped, AskTimeout
-from effactor.actors._ref import binding_of
+from effactor.actors._ref import ActorRef, binding_of
 from effactor.actors._virtual import Address, VirtualId
 from effactor_interpreters.runtime.actors.finding import known_cell
 from effactor_interpreters.runtime.actors.virtual_actors import activations_of
@@ -29,7 +29,6 @@ from effactor_interpreters.storage.errors import StoreFailed
 from effactor_interpreters.storage.store import Deletion
 
 if TYPE_CHECKING:
-    from effactor.actors._ref import ActorRef
     from effactor_interpreters.runtime.state.system import System
     from effactor_interpreters.storage.store import Store, StoredName
 
@@ -43,7 +42,7 @@ _AFTER_EARLIER_MESSAGES: Final = BetweenMessages("delete_state", lambda cell: ce
 
 async def delete_state(system: System, ref: ActorRef[Any]) -> None:
     """Implement `ActorSystem.delete_state`."""
-    require_ref("delete_state", ref)
+    check_type("delete_state", "ref", ref, ActorRef, 'an ActorRef, such as virtual(Device, "pump")')
     system.bind()
     check_on_loop(system, "delete_state")
     store = require_store("delete_state", system)
