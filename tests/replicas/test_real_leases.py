@@ -26,7 +26,7 @@ from waiting import eventually, until
 from effactor import (
     ActorSystem,
 )
-from effactor.errors import AskTimeout
+from effactor.errors import AskTimeout, Deadlock
 from effactor.interpreters import trace_messages
 from effactor_interpreters.runtime.persistence import leases
 from effactor_interpreters.storage import actor_leases, postgres_hints
@@ -217,3 +217,24 @@ async def test_even_the_first_lease_of_a_process_names_its_connection(
     async with replicas(1, postgres_url) as [system]:
         await take(store_of(system), NAME)
         assert await query(system, "SELECT backend > 0 FROM effactor_actors") == [(True,)]
+
+
+@pytest.mark.parametrize("messages", [1, 3], ids=["alone", "in a shared commit"])
+async def test_a_self_ask_is_a_deadlock_even_if_its_lease_needed_a_new_connection(
+    postgres_url: str, messages: int
+) -> None:
+    network = FaultyNetwork(postgres_url)
+    async with network.open() as url, replicas(1, url) as [system]:
+        await system.ask(ADA, "started")
+        errors: list[Deadlock] = []
+
+        async def ask_itself(_diary: Diary) -> None:
+            try:
+                await system.ask(ADA, read)
+            except Deadlock as error:
+                errors.append(error)
+
+        network.forget()
+        for _ in range(messages):
+            await system.tell(ADA, ask_itself)
+        await until(lambda: len(errors) == messages)
