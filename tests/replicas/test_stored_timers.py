@@ -82,6 +82,7 @@ async def test_a_timer_is_replaced_or_cancelled_from_another_replica(
     await second.ask(ADA, cancel("unknown"))
     await eventually(partial(listed, first), [("timer a", "scheduled")])
     assert await first.ask(ADA, read) == ["new"]
+    assert await query(first, "SELECT sender FROM effactor_channels") == [("diary/bob",)]
     gauge = await outbox_of(system_of(first)).gauge("effactor.outbox.entries")
     assert [reading.value for reading in gauge] == [0, 0]
 
@@ -444,3 +445,19 @@ async def test_the_timer_of_a_child_starts_its_virtual_parent(
     async with replicas(3):
         await asyncio.sleep(200)
     assert bell.times == [100]
+
+
+@simulated
+async def test_an_equal_every_stores_the_present_name_of_a_class_that_has_moved(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    bell = Bell(monkeypatch)
+    async with replicas(1) as [system]:
+        await system.ask(ADA, every(10))
+        await query(system, "UPDATE effactor_channels SET needs = replace(needs, 'copies', 'old')")
+        await query(system, "UPDATE effactor_outbox SET needs = replace(needs, 'copies', 'old')")
+        await system.ask(ADA, every(10))
+    for _ in range(2):
+        async with replicas(1):
+            await asyncio.sleep(11)
+    assert bell.times == [10, 20]
