@@ -162,6 +162,7 @@ LOADS: Final = (
     Load("a lone write", "write", replicas=1, askers=1, asks=500, most_statements=3),
     Load("a lone read", "read", replicas=1, askers=1, asks=500, most_statements=3),
     Load("a hot key, 30 writers on 3 replicas", "write", replicas=3, askers=10, asks=40),
+    Load("a hot key, 3 writers on 3 replicas", "write", replicas=3, askers=1, asks=200),
 )
 
 

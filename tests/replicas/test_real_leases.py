@@ -7,6 +7,7 @@ import math
 import time
 from functools import partial
 from typing import TYPE_CHECKING
+from unittest.mock import Mock
 
 import pytest
 from faulty_network import FaultyNetwork
@@ -29,7 +30,7 @@ from effactor import (
 from effactor.errors import AskTimeout, Deadlock
 from effactor.interpreters import trace_messages
 from effactor_interpreters.runtime.persistence import leases
-from effactor_interpreters.storage import actor_leases, postgres_hints
+from effactor_interpreters.storage import actor_leases, postgres, postgres_hints
 from effactor_interpreters.storage.store import ActorCommit, StoredName
 
 if TYPE_CHECKING:
@@ -238,3 +239,39 @@ async def test_a_self_ask_is_a_deadlock_even_if_its_lease_needed_a_new_connectio
         for _ in range(messages):
             await system.tell(ADA, ask_itself)
         await until(lambda: len(errors) == messages)
+
+
+async def test_renewals_continue_after_their_connection_was_silently_dropped(
+    postgres_url: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(postgres, "STATEMENT_TIMEOUT", 1000)
+    network = FaultyNetwork(postgres_url)
+    async with (
+        network.open() as url,
+        replicas(1, url) as [system],
+        replicas(1, postgres_url) as [observer],
+    ):
+        slow = SlowHandler()
+        await slow.begin(system)
+        await until_renewed(observer)
+        network.drop_silently()
+        await until_renewed(observer)
+        await until_renewed(observer)
+        network.cut()
+        assert await slow.end() == ["slow"]
+
+
+async def test_a_lone_message_takes_two_calls_of_the_store(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async with replicas(1, str(tmp_path / "shop.db")) as [system]:
+        database = store_of(system).database
+        unflushed = Mock(wraps=database.write_unflushed)
+        flushed = Mock(wraps=database.write)
+        monkeypatch.setattr(database, "write_unflushed", unflushed)
+        monkeypatch.setattr(database, "write", flushed)
+        monkeypatch.setattr(leases, "_RENEWAL_INTERVAL", 1000)
+        await system.ask(ADA, "write")
+        assert (unflushed.call_count, flushed.call_count) == (1, 1)
+        await system.ask(ADA, read)
+        assert (unflushed.call_count, flushed.call_count) == (3, 1)

@@ -6,6 +6,7 @@ import asyncio
 from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Any
+from unittest.mock import Mock
 
 import pytest
 from lease_rows import query, store_of
@@ -33,9 +34,13 @@ from effactor import (
     gather,
     virtual,
 )
-from effactor.errors import ActorStopped, AskTimeout, Deadlock
+from effactor.errors import ActorStopped, AskTimeout, Deadlock, StoreFailed
 from effactor.interpreters import Simulation
 from effactor_interpreters.runtime.persistence import leases
+from effactor_interpreters.runtime.system.actor_system import system_of
+from effactor_interpreters.storage import actor_leases
+from effactor_interpreters.storage.actor_leases import LeaseStatus
+from effactor_interpreters.storage.store import StoredName
 
 if TYPE_CHECKING:
     pass
@@ -111,6 +116,21 @@ async def test_an_ask_that_is_given_up_while_it_waits_is_not_handled(
     await slow.end()
     assert await first.ask(ADA, read) == ["slow"]
     assert await second.ask(ADA, read) == ["slow"]
+
+
+@on_each_store
+async def test_a_repeated_id_gets_the_first_reply_with_or_without_a_wait(
+    first: ActorSystem, second: ActorSystem
+) -> None:
+    options = SendOptions(id="one")
+    for system in first, second:
+        assert await system.ask(ADA, "once", options=options) == ["once"]
+    slow = SlowHandler()
+    await slow.begin(first)
+    asking = asyncio.ensure_future(second.ask(ADA, "once", options=options))
+    await until_wanted(first)
+    await slow.end()
+    assert await asking == ["once"]
 
 
 @on_each_store
@@ -338,3 +358,70 @@ async def test_a_tell_that_expires_or_is_cut_off_while_it_waits_is_a_dead_letter
         assert await second.ask(ADA, read) == ["slow"]
         assert [letter.message for letter in second.dead_letters] == ["stale"]
         assert [letter.message for letter in third.dead_letters] == ["cut off"]
+
+
+@simulated
+async def test_a_waiter_that_has_given_up_leaves_nothing_behind() -> None:
+    async with replicas() as (first, second):
+        slow = SlowHandler()
+        await slow.begin(first)
+        with pytest.raises(AskTimeout):
+            await second.ask(ADA, read, timeout=1)
+        await slow.end()
+        await asyncio.sleep(1)
+        for system in first, second:
+            own = leases.leases_of(system_of(system))
+            assert not own.is_in_use
+            assert not vars(own)["_alarms"]
+            assert not any(vars(vars(own)["_nested_asks"]).values())
+        assert list(vars(store_of(first).database.hints)["_listeners"]) == ["outbox"]
+
+
+@simulated
+async def test_a_deletion_that_is_cancelled_while_it_takes_the_lease_frees_it(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    async def take_and_hang(*arguments: Any) -> None:
+        await take(*arguments)
+        await asyncio.Event().wait()
+
+    async with replicas(1) as [system]:
+        take = store_of(system).take
+        monkeypatch.setattr(store_of(system), "take", take_and_hang)
+        with pytest.raises(TimeoutError):
+            await asyncio.wait_for(system.delete_state(ADA), 1)
+        assert await query(system, HOLDERS) == []
+
+
+@pytest.mark.parametrize("error", [StoreFailed("shop.db", "it is away"), asyncio.CancelledError()])
+@simulated
+async def test_a_lease_whose_release_fails_is_not_renewed(
+    monkeypatch: pytest.MonkeyPatch, error: BaseException
+) -> None:
+    async with replicas(1) as [system]:
+        own = leases.leases_of(system_of(system))
+        lease = own.new_lease(store_of(system), StoredName("diary", "ada", "diary/ada"), None)
+        await own.take(lease, (), lambda: True)
+        monkeypatch.setattr(actor_leases, "release", Mock(side_effect=error))
+        with suppress(asyncio.CancelledError):
+            await own.release(lease)
+        assert not own.is_in_use
+
+
+@pytest.mark.parametrize(
+    ("holder", "backend", "waited", "pause"),
+    [
+        ("other", 7, 0, 0.02),
+        ("other", 7, 1, 0.25),
+        ("other", 7, 60, 0.4),
+        ("other", None, 0, 0.002),
+        ("other", None, 60, 0.1),
+        ("", 7, 60, 0.1),
+    ],
+)
+def test_a_waiter_polls_rarely_only_if_a_notification_will_wake_it(
+    holder: str, backend: int | None, waited: float, pause: float
+) -> None:
+    database = Mock(hints=Mock(backend=backend))
+    status = LeaseStatus(holder, expires=200, backend=None, now=100 + waited)
+    assert leases._poll_pause(database, status, 100) == pause  # pyright: ignore[reportPrivateUsage]
