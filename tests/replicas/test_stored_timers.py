@@ -461,3 +461,22 @@ async def test_an_equal_every_stores_the_present_name_of_a_class_that_has_moved(
         async with replicas(1):
             await asyncio.sleep(11)
     assert bell.times == [10, 20]
+
+
+@simulated
+async def test_a_slow_tick_beside_a_quick_timer_is_not_taken_for_a_crash(
+    monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+) -> None:
+    async def on_line(_diary: Diary, line: str) -> None:
+        await asyncio.sleep(200 if line == "slow" else 0)
+
+    monkeypatch.setattr(Diary, "on_line", on_line)
+    async with replicas(3) as [system, *_]:
+        await system.ask(ADA, every(1000, "slow"))
+        await asyncio.sleep(1000)
+        await system.ask(BOB, every(6))
+        await asyncio.sleep(199)
+        await system.ask(BOB, cancel("job"))
+        await asyncio.sleep(1100)
+        assert await system.ask(ADA, read) == ["slow", "slow"]
+    assert not caplog.text

@@ -248,6 +248,10 @@ class World(Protocol):
         """Return a new connection, not yet open, to the notifications of a Postgres database."""
         ...
 
+    def outbox_holders(self) -> list[str]:
+        """Return the outbox leases of all running systems, if this world does not renew them."""
+        ...
+
     def redis_clients(self, system: System) -> Part:
         """Return the system's clients for Redis mailboxes, creating them on first use."""
         ...
