@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import os
+import re
 import signal
 import sqlite3
 import time
@@ -125,7 +126,8 @@ def test_runs_survive_kills_and_shutdowns(owners: Owners) -> None:
         assert knocks == KNOCKS
     assert sorted(ledgers["ledger/all"][0]) == sorted(runs)
     assert owners.lines("said") == []  # no finalizer has run
-    assert [line for line in owners.lines("log") if "they resume in groups" not in line] == []
+    after_a_kill = re.compile("they resume in groups|is taken from a process that has died")
+    assert [line for line in owners.lines("log") if not after_a_kill.search(line)] == []
     assert column(owners, "PRAGMA integrity_check") == ["ok"]
 
 
