@@ -95,6 +95,22 @@ def test_the_timer_closes_the_lot_and_the_winner_pays_once(page: Page, service: 
     assert list(service.provider.charges.values()) == [Bid("Eve", 70)]
 
 
+def test_the_page_reconnects_when_its_worker_has_lost_the_database(
+    page: Page, service: Service, database: PostgresNode
+) -> None:
+    watch_new_lot(page, service, "chair")
+    with page.expect_response("**/events"):
+        database.sql(
+            "SELECT pg_terminate_backend(pid) FROM pg_stat_activity "
+            "WHERE backend_type = 'client backend' AND pid <> pg_backend_pid()"
+        )
+    service.bid("chair", Bid("Ada", 100))
+    page.get_by_text("Ada leads").wait_for()
+    assert shown_bids(page) == ["Ada€100"]
+
+
+# This test comes last. uvicorn replaces the worker in its own time, and a worker that is still
+# starting would fail if another test cut its connections.
 def test_after_its_worker_is_killed_the_page_catches_up(page: Page, service: Service) -> None:
     watch_new_lot(page, service, "clock")
     killed = worker_of(page)
@@ -111,18 +127,3 @@ def test_after_its_worker_is_killed_the_page_catches_up(page: Page, service: Ser
     service.bid("clock", Bid("Bob", 120))
     page.get_by_text("Bob leads").wait_for()
     assert shown_bids(page) == ["Bob€120", "Ada€100"]
-
-
-def test_the_page_reconnects_when_its_worker_has_lost_the_database(
-    page: Page, service: Service, database: PostgresNode
-) -> None:
-    service.workers()  # a worker that is still starting would fail without its connections
-    watch_new_lot(page, service, "chair")
-    with page.expect_response("**/events"):
-        database.sql(
-            "SELECT pg_terminate_backend(pid) FROM pg_stat_activity "
-            "WHERE backend_type = 'client backend' AND pid <> pg_backend_pid()"
-        )
-    service.bid("chair", Bid("Ada", 100))
-    page.get_by_text("Ada leads").wait_for()
-    assert shown_bids(page) == ["Ada€100"]

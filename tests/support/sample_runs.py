@@ -252,7 +252,7 @@ _COPY_EVENTS = f"""{_COPIES}
     FROM copies, effactor_events WHERE run = $1
 """  # noqa: S608
 _COPY_ACTOR = f"""{_COPIES}
-    INSERT INTO effactor_actors
+    INSERT INTO effactor_actors (name, version, state, kind, id, whole_id)
     SELECT name || '-' || number, version, state, kind, id || '-' || number, NULL
     FROM copies, effactor_actors WHERE id = $1
 """  # noqa: S608
