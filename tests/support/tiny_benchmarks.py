@@ -31,6 +31,7 @@ COMMANDS: Final = {
     "simulation": [
         *_topics("simulator"),
         "benchmarks.actorbugs --only lost_update --seeds 1",
+        "benchmarks.heartbeats late_report --seeds 0 --limit 2",
         "benchmarks.large_tests programs tasks threads 'durable runs' timed --tiny",
         "benchmarks.published_bugs --only one_writer --seeds 1 --limit 100",
     ],
