@@ -129,6 +129,12 @@ async def stay_connected(sessions: ActorRef[KeepAlive], client: str) -> None:
         await asyncio.sleep(1)
 
 
+async def lose_connection_once(sessions: ActorRef[KeepAlive], client: str) -> None:
+    for seconds in (1, 1, 1, 3.5):
+        await asyncio.sleep(seconds)
+        await sessions.ask(KeepAlive(client))
+
+
 async def close_expired(sessions: ActorRef[ListExpired | Close]) -> None:
     while True:
         await asyncio.sleep(2)
@@ -144,11 +150,7 @@ async def renewed_session(*, checks_again: bool = False) -> None:
         )
         reaper = tasks.create_task(close_expired(sessions))
         desktop = tasks.create_task(stay_connected(sessions, "desktop"))
-        phone = tasks.create_task(stay_connected(sessions, "phone"))
-        await asyncio.sleep(3.5)
-        phone.cancel()
-        await asyncio.sleep(3)
-        await sessions.ask(KeepAlive("phone"))
+        await lose_connection_once(sessions, "phone")
         await asyncio.sleep(1)
         reaper.cancel()
         desktop.cancel()
@@ -191,7 +193,8 @@ async def gossip(source: ActorRef[Request], target: ActorRef[Request]) -> None:
         await target.tell(("merge", keys))
 
 
-async def delete(peers: list[ActorRef[Request]], key: str) -> None:
+async def expire(peers: list[ActorRef[Request]], key: str, *, after: float) -> None:
+    await asyncio.sleep(after)
     for peer in peers:
         await peer.ask(("delete", (key,)))
     await asyncio.sleep(0.3)  # the grace period of tombstones
@@ -206,8 +209,7 @@ async def purged_tombstone(*, keeps_tombstones: bool = False) -> None:
         async with asyncio.TaskGroup() as tasks:
             for number, peer in enumerate(peers):
                 tasks.create_task(gossip(peers[number - 1], peer))
-            await asyncio.sleep(5.3)
-            await delete(peers, "gin")
+            tasks.create_task(expire(peers, "gin", after=5.3))
         for peer in peers:
             assert await peer.ask(("list", ())) == ("tea",), "a deleted key is back"
 
