@@ -6,12 +6,11 @@ import asyncio
 import time
 from collections import Counter
 from typing import TYPE_CHECKING, Any
-from uuid import uuid4
 
 import pytest
 from every_engine import on_engines
 from lives import DAY, Engine, as_main, engine_of, process, simulated, slow, waits
-from postgres_node import new_postgres
+from postgres_node import Role, new_postgres
 from waiting import eventually, until
 
 from effactor import ActorSystem, Do, free_call, free_wait_for_signal, gather, program, pure
@@ -121,23 +120,6 @@ async def test_short_steps_that_block_for_longer_than_the_lease_in_all_do_not_co
 
 
 # ---------------------------------------------------------------- few connections
-
-
-class Role:
-    """A user of Postgres that may have only some connections."""
-
-    def __init__(self, server: PostgresNode, connections: int) -> None:
-        self._server = server
-        self._name = f"role_{uuid4().hex[:12]}"
-        server.sql(
-            f"CREATE ROLE {self._name} LOGIN PASSWORD 'p' CONNECTION LIMIT {connections};"
-            f"CREATE SCHEMA AUTHORIZATION {self._name}"
-        )
-        self.url = server.url_of("postgres", self._name, "p") + f"?schema={self._name}"
-
-    def sessions(self) -> list[str]:
-        sql = f"SELECT pid FROM pg_stat_activity WHERE usename = '{self._name}'"  # noqa: S608
-        return self._server.sql(sql)
 
 
 async def keep_busy(durable: Durable, connections: int) -> None:

@@ -11,10 +11,11 @@ from collections.abc import AsyncIterator
 from dataclasses import dataclass
 from functools import partial
 from typing import Any
+from unittest.mock import patch
 
 import pytest
 from host_engines import engine, killer, link_of, on_hosts
-from lease_rows import query
+from lease_rows import query, store_of
 from placed_actors import (
     NEWS,
     PID,
@@ -50,7 +51,16 @@ from effactor import (
 )
 from effactor.actors import CancellationToken, MemoryMailbox, SendOptions, stash
 from effactor.agents import AgentSystem, Task
-from effactor.errors import ActorStopped, AskCancelled, AskLost, MailboxFull, NotStored, Unhandled
+from effactor.errors import (
+    ActorStopped,
+    AskCancelled,
+    AskLost,
+    AskTimeout,
+    MailboxFull,
+    NotStored,
+    Unhandled,
+)
+from effactor_interpreters.runtime.persistence import leases
 from effactor_interpreters.runtime.system.actor_system import system_of
 
 __all__ = ["engine"]
@@ -608,6 +618,37 @@ async def test_a_placed_persistent_actor_stores_its_timers_and_can_be_deleted(
     assert await account.ask(Add(0)) == 5
     await system.delete_state(account)
     assert await account.ask(Add(1)) == 1
+
+
+class Bank(Counter, persistent="bank"):
+    pass
+
+
+@on_hosts
+async def test_a_cycle_across_replicas_ends_at_the_ask_of_a_placed_actor(
+    system: ActorSystem,
+) -> None:
+    async def ask_account(_bank: Bank) -> int:
+        is_bank_busy.set()
+        await eventually(partial(query, system, wanted), [("bank",)])
+        return await copy_of_account.ask(Add(1), timeout=100)
+
+    class AccountAtHome(Counter, persistent="account"):
+        pass
+
+    wanted = "SELECT id FROM effactor_actors WHERE wanted IS NOT NULL"
+    is_bank_busy = asyncio.Event()
+    account = await system.spawn(Account, "cycle")
+    bank = await system.spawn(Bank, "bank")
+    async with ActorSystem("other", store=store_of(system).path) as other:
+        copy_of_account = await other.spawn(AccountAtHome, "cycle")
+        copy_of_bank = await other.spawn(Bank, "bank")
+        from_bank = copy_of_bank.ask_nowait(Do(ask_account))
+        await is_bank_busy.wait()
+        with patch.object(leases, "LONGEST_NESTED_WAIT", 0.05):
+            with pytest.raises(AskTimeout, match=r"within 0\.05 s.*busy on another replica"):
+                await account.ask(Do(lambda _: bank.ask(Add(1))))
+            assert await from_bank == 1
 
 
 # ------------------------------------------------------------ a lost host

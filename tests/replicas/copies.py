@@ -86,7 +86,8 @@ class SlowHandler:
             return self._then(diary)
 
         self._reply = asyncio.ensure_future(system.ask(ref, handle))
-        await until(lambda: self.runs)
+        await until(lambda: self.runs or self._reply.done())
+        assert self.runs, self._reply
 
     async def end(self) -> Any:
         self._may_end.set()

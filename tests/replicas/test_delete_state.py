@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 from lease_rows import end_leases, query, store_of, take
@@ -35,10 +35,6 @@ from effactor.actors import Middleware
 from effactor.errors import AskTimeout, StoreFailed
 from effactor_interpreters.storage import outbox
 from effactor_interpreters.storage.store import StoredName
-
-if TYPE_CHECKING:
-    pass
-
 
 OWNERS = """
     SELECT name FROM effactor_actors UNION ALL SELECT name FROM effactor_replies
@@ -207,3 +203,18 @@ async def test_middleware_gets_no_false_reply_for_the_message_that_restarts_a_co
         await diary.ask("old")
         await system.delete_state(diary)
         assert await diary.ask("new") == "new"
+
+
+@simulated
+async def test_a_deletion_in_a_task_of_an_ordinary_actor_does_not_hang() -> None:
+    class Janitor(Actor[ActorRef[Any]]):
+        async def on_receive(self, message: ActorRef[Any]) -> None:
+            await asyncio.gather(self.context.system.delete_state(message))
+
+    async with replicas() as systems:
+        await systems[0].ask(ADA, "kept")
+        for system in systems:
+            janitor = await system.spawn(Janitor)
+            with pytest.raises(AskTimeout, match="within 30 s: it may be waiting for the caller"):
+                await systems[0].ask(ADA, lambda _, janitor=janitor: janitor.ask(ADA))
+            assert await system.ask(ADA, read) == ["kept"]

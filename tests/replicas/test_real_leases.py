@@ -13,6 +13,7 @@ import pytest
 from faulty_network import FaultyNetwork
 from lease_rows import end_leases, query, store_of, take
 from meters import Meters
+from postgres_node import PostgresNode, Role
 from replicas.copies import (
     ADA,
     BOB,
@@ -26,11 +27,14 @@ from waiting import eventually, until
 
 from effactor import (
     ActorSystem,
+    SendOptions,
+    virtual,
 )
 from effactor.errors import AskTimeout, Deadlock
 from effactor.interpreters import trace_messages
 from effactor_interpreters.runtime.persistence import leases
 from effactor_interpreters.storage import actor_leases, postgres, postgres_hints
+from effactor_interpreters.storage.database import CommitUnknown
 from effactor_interpreters.storage.store import ActorCommit, StoredName
 
 if TYPE_CHECKING:
@@ -275,3 +279,44 @@ async def test_a_lone_message_takes_two_calls_of_the_store(
         assert (unflushed.call_count, flushed.call_count) == (1, 1)
         await system.ask(ADA, read)
         assert (unflushed.call_count, flushed.call_count) == (3, 1)
+
+
+async def test_a_self_ask_in_on_started_is_a_deadlock_even_if_the_load_needed_a_new_connection(
+    postgres_url: str,
+) -> None:
+    class Curious(Diary, persistent="curious"):
+        async def on_started(self) -> None:
+            await self.context.self_ref.ask(read)
+
+    network = FaultyNetwork(postgres_url)
+    async with network.open() as url, replicas(1, url) as [system]:
+        await system.ask(ADA, "started")
+        network.forget()
+        with pytest.raises(Deadlock):
+            await system.ask(virtual(Curious, "cy"), read, timeout=60)
+
+
+async def test_on_a_full_server_the_renewals_use_the_pool(postgres_server: PostgresNode) -> None:
+    role = Role(postgres_server, 2)
+    async with replicas(1, f"{role.url}&pool_size=1") as [system]:
+        await until(lambda: store_of(system).database.hints.backend)
+        slow = SlowHandler()
+        await slow.begin(system)
+        await until_renewed(system)
+        await until_renewed(system)
+        assert await slow.end() == ["slow"]
+
+
+async def test_a_commit_in_one_statement_whose_answer_never_comes_may_have_been_stored(
+    postgres_url: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(postgres, "STATEMENT_TIMEOUT", 2)
+    network = FaultyNetwork(postgres_url)
+    options = SendOptions(id="one")
+    async with network.open() as url, replicas(1, url) as [system]:
+        await system.ask(ADA, "first")
+        network.hold_answer("second line", "SELECT 1")
+        with pytest.raises(CommitUnknown, match="the change may have been stored"):
+            await system.ask(ADA, "second line", options=options)
+        assert await system.ask(ADA, "third") == ["first", "second line", "third"]
+        assert await system.ask(ADA, "second line", options=options) == ["first", "second line"]

@@ -69,6 +69,11 @@ async def listed(system: ActorSystem) -> list[tuple[str, str]]:
     return [(entry.receiver, entry.state) for entry in entries]
 
 
+async def make_timers_due(system: ActorSystem) -> None:
+    await query(system, "UPDATE effactor_channels SET expires = 0")
+    store_of(system).database.hints.wake_all()
+
+
 @on_each_store
 async def test_a_timer_is_replaced_or_cancelled_from_another_replica(
     first: ActorSystem, second: ActorSystem
@@ -100,20 +105,27 @@ async def test_equal_timers_without_a_name_each_ring(
 async def test_a_timer_whose_message_waits_can_still_be_cancelled_or_replaced(
     first: ActorSystem, second: ActorSystem
 ) -> None:
+    async def change_while_it_waits(timer: object, change: object) -> list[str]:
+        await first.ask(ADA, lambda diary: diary.lines.clear())
+        await first.ask(ADA, timer)
+        slow = SlowHandler()
+        await slow.begin(first)
+        await first.tell(ADA, change)
+        await make_timers_due(first)
+        queue: Any = system_of(first).cells[ADA.path].queue
+        await until(lambda: len(queue) == 2)
+        await slow.end()
+        await until(lambda: not outbox_of(system_of(first)).holders())
+        assert await first.ask(ADA, read) == ["slow"]
+        await make_timers_due(first)
+        await until_delivered(first)
+        lines: list[str] = await first.ask(ADA, read)
+        return lines
+
     await second.shutdown()
-    await first.ask(ADA, once(DAY, "cancelled", "a"))
-    await first.ask(ADA, once(DAY, "replaced", "b"))
-    slow = SlowHandler()
-    await slow.begin(first)
-    await first.tell(ADA, cancel("a"))
-    await first.tell(ADA, once(0, "new", "b"))
-    await query(first, "UPDATE effactor_channels SET expires = 0")
-    store_of(first).database.hints.wake_all()
-    queue: Any = system_of(first).cells[ADA.path].queue
-    await until(lambda: len(queue) == 3)
-    await slow.end()
-    await until_delivered(first)
-    assert await first.ask(ADA, read) == ["slow", "new"]
+    for timer in once(DAY, "old", "job"), every(DAY):
+        assert await change_while_it_waits(timer, cancel("job")) == ["slow"]
+        assert await change_while_it_waits(timer, once(DAY, "new", "job")) == ["slow", "new"]
 
 
 @dataclass(frozen=True)
@@ -433,18 +445,42 @@ class Parent(Diary, persistent="parent"):
         await self.context.spawn(Diary, "child")
 
 
-@simulated
-async def test_the_timer_of_a_child_starts_its_virtual_parent(
-    monkeypatch: pytest.MonkeyPatch,
-) -> None:
-    bell = Bell(monkeypatch)
+async def set_timer_of_child(delay: float) -> None:
     async with replicas(1) as [system]:
         await system.ask(
-            virtual(Parent, "a/b"), lambda it: it.context.children["child"].ask(once(100, "ring"))
+            virtual(Parent, "a/b"), lambda it: it.context.children["child"].ask(once(delay, "ring"))
         )
+
+
+@pytest.mark.parametrize(("downtime", "time"), [(0, 100), (150, 150)])
+@simulated
+async def test_the_timer_of_a_child_starts_its_virtual_parent(
+    monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture, downtime: int, time: int
+) -> None:
+    bell = Bell(monkeypatch)
+    await set_timer_of_child(100)
+    await asyncio.sleep(downtime)
     async with replicas(3):
         await asyncio.sleep(200)
-    assert bell.times == [100]
+    assert bell.times == [time]
+    assert not caplog.text
+
+
+@simulated
+async def test_a_parent_that_fails_to_start_for_a_timer_is_tried_again_after_a_pause(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    async def fail(_parent: Parent) -> None:
+        raise ValueError("the feed is down")
+
+    bell = Bell(monkeypatch)
+    await set_timer_of_child(1)
+    async with replicas(1):
+        with monkeypatch.context() as patch:
+            patch.setattr(Parent, "on_started", fail)
+            await asyncio.sleep(5)
+        await asyncio.sleep(10)
+    assert bell.times == [11]
 
 
 @simulated
@@ -480,3 +516,98 @@ async def test_a_slow_tick_beside_a_quick_timer_is_not_taken_for_a_crash(
         await asyncio.sleep(1100)
         assert await system.ask(ADA, read) == ["slow", "slow"]
     assert not caplog.text
+
+
+@pytest.mark.parametrize("mode", ["now", "drain"])
+@pytest.mark.parametrize("moment", ["claim", "advance"])
+@simulated
+async def test_a_replica_that_shuts_down_leaves_its_claimed_timer_to_another_in_order(
+    monkeypatch: pytest.MonkeyPatch, mode: Any, moment: str
+) -> None:
+    async def write_slowly(make: Any, **options: Any) -> object:
+        result = await write(make, **options)
+        if make().__name__ == moment and not has_claimed.is_set():
+            has_claimed.set()
+            await asyncio.sleep(2)
+        return result
+
+    has_claimed = asyncio.Event()
+    async with replicas(1) as [first]:
+        await first.ask(ADA, once(10, "a"))
+        await first.ask(ADA, once(11, "b"))
+        write = store_of(first).database.write
+        monkeypatch.setattr(store_of(first).database, "write", write_slowly)
+        await has_claimed.wait()
+        async with replicas(1) as [second]:
+            await asyncio.sleep(1.5)
+            await first.shutdown(mode)
+            await asyncio.sleep(10)
+            assert await second.ask(ADA, read) == ["a", "b"]
+
+
+def test_a_failing_timer_lets_the_later_timers_of_its_actor_pass(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    async def scenario() -> bool:
+        async with replicas() as (first, second):
+            await first.ask(ADA, every(1, "no number"))
+            await first.ask(ADA, once(1, "no number"))
+            await first.ask(ADA, once(1.5, "7"))
+            await asyncio.sleep(1.9)
+            assert await second.ask(ADA, read) == ["7"]
+        return True
+
+    monkeypatch.setattr(Diary, "on_line", lambda _diary, line: int(line))
+    despite_failures(scenario)
+
+
+@on_each_store
+async def test_a_timer_that_a_dead_process_has_claimed_rings_before_the_later_ones(
+    first: ActorSystem, second: ActorSystem
+) -> None:
+    for name in "abc":
+        await first.ask(ADA, once(DAY, name, name))
+    await query(first, "UPDATE effactor_channels SET holder = 'dead' WHERE receiver = 'timer c'")
+    await make_timers_due(first)
+    await until_delivered(first)
+    assert await second.ask(ADA, read) == ["c", "a", "b"]
+
+
+@simulated
+async def test_a_timer_whose_handler_a_shutdown_cancels_stays_ahead_of_the_later_ones(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr(Diary, "on_line", lambda *_: asyncio.sleep(10))
+    async with replicas(1) as [system]:
+        await system.ask(ADA, once(1, "a"))
+        await system.ask(ADA, once(2, "b"))
+        await asyncio.sleep(5)
+        await system.shutdown("now")
+    async with replicas(1) as [system]:
+        await asyncio.sleep(30)
+        assert await system.ask(ADA, read) == ["a", "b"]
+
+
+async def test_storing_the_next_tick_does_not_deadlock_with_a_commit_that_cancels_the_timer(
+    postgres_url: str,
+) -> None:
+    async with replicas(1, postgres_url) as [system]:
+        await system.ask(ADA, every(DAY))
+        [[tick]] = await query(system, "SELECT id FROM effactor_outbox")
+        channel = outbox.HeldChannel("diary/ada", "timer job", "", "")
+        next_tick = partial(timers.schedule_next_tick, channel, tick, "0" * 32, 0)
+        database: Any = store_of(system).database
+        commit = await vars(database)["_connect"]()
+        try:
+            await commit.execute(f'SET search_path = "{database.schema}"')
+            async with commit.transaction():
+                await commit.execute("DELETE FROM effactor_channels")
+                storing = asyncio.ensure_future(database.write(next_tick))
+                blocked = "SELECT 1 FROM pg_stat_activity WHERE $1 = ANY(pg_blocking_pids(pid))"
+                await until(partial(query, system, blocked, commit.get_server_pid()))
+                await commit.execute("SELECT 1 FROM effactor_outbox FOR UPDATE NOWAIT")
+                await commit.execute("DELETE FROM effactor_outbox")
+        finally:
+            await commit.close()
+        await storing
+        assert await query(system, "SELECT 1 FROM effactor_channels") == []

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import Any
 from unittest.mock import Mock
 
 import pytest
@@ -23,7 +23,7 @@ from replicas.copies import (
     until_wanted,
     with_simulation,
 )
-from waiting import eventually
+from waiting import eventually, until
 
 from effactor import (
     Actor,
@@ -41,10 +41,6 @@ from effactor_interpreters.runtime.system.actor_system import system_of
 from effactor_interpreters.storage import actor_leases
 from effactor_interpreters.storage.actor_leases import LeaseStatus
 from effactor_interpreters.storage.store import StoredName
-
-if TYPE_CHECKING:
-    pass
-
 
 HOLDERS = "SELECT holder FROM effactor_actors WHERE holder <> ''"
 
@@ -425,3 +421,20 @@ def test_a_waiter_polls_rarely_only_if_a_notification_will_wake_it(
     database = Mock(hints=Mock(backend=backend))
     status = LeaseStatus(holder, expires=200, backend=None, now=100 + waited)
     assert leases._poll_pause(database, status, 100) == pause  # pyright: ignore[reportPrivateUsage]
+
+
+@simulated
+async def test_a_restart_that_a_shutdown_cancels_is_not_logged_as_failed(
+    monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+) -> None:
+    async with replicas(1) as [system]:
+        await system.ask(ADA, "started")
+        load = Mock(side_effect=lambda _: asyncio.sleep(100))
+        monkeypatch.setattr(store_of(system), "state", load)
+        with pytest.raises(ZeroDivisionError):
+            await system.ask(ADA, lambda _: 1 / 0)
+        await until(lambda: load.called)
+        caplog.clear()
+        await system.shutdown("now")
+    assert not caplog.text
+    assert load.call_count == 1

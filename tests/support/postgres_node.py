@@ -215,3 +215,20 @@ def new_postgres(
 if __name__ == "__main__":
     with new_postgres() as server:
         sys.exit(subprocess.call(sys.argv[1:], env={**os.environ, "EFFACTOR_STORE": server.url}))
+
+
+class Role:
+    """A user of Postgres that may have only some connections."""
+
+    def __init__(self, server: PostgresNode, connections: int) -> None:
+        self._server = server
+        self._name = f"role_{uuid4().hex[:12]}"
+        server.sql(
+            f"CREATE ROLE {self._name} LOGIN PASSWORD 'p' CONNECTION LIMIT {connections};"
+            f"CREATE SCHEMA AUTHORIZATION {self._name}"
+        )
+        self.url = server.url_of("postgres", self._name, "p") + f"?schema={self._name}"
+
+    def sessions(self) -> list[str]:
+        sql = f"SELECT pid FROM pg_stat_activity WHERE usename = '{self._name}'"  # noqa: S608
+        return self._server.sql(sql)

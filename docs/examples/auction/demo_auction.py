@@ -110,7 +110,9 @@ def running_service(store: str) -> Generator[Service]:
             f"--fd={listener.fileno()}",
             "--log-level=warning",
             "--timeout-graceful-shutdown=1",  # an open page never ends its request
-            f"--timeout-worker-healthcheck={TIMEOUT}",
+            # If a worker dies during a health check, uvicorn waits this long before it replaces the
+            # worker or shuts down. The default of 5 s would kill workers that start slowly.
+            "--timeout-worker-healthcheck=20",
         ]
         with (
             subprocess.Popen(  # noqa: S603

@@ -166,6 +166,9 @@ class SimulatedLease:
         self._database.hints.send(run_ownership.DUE)
         self._database.hints.send(run_ownership.ENDED)
 
+    def on_resumed(self) -> None:
+        self.end()
+
     def end(self) -> None:
         self._has_ended.set()
 

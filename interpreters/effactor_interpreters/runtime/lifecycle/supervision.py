@@ -11,12 +11,13 @@ supervisor, unless the new instance spawns the consumer again by the end of `on_
 
 from __future__ import annotations
 
+from asyncio import CancelledError
 from collections.abc import Mapping
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol, cast
 
 from effactor._internal.quoting import quoted
-from effactor.actors._errors import ActorStopped
+from effactor.actors._errors import ActorStopped, HandlerFailed
 from effactor.actors._message import TaskMessage
 from effactor.actors._pool import PoolFront
 from effactor.actors._supervision import (
@@ -205,6 +206,11 @@ def _restart(
         return None
     if failure is None:
         _report_unread(cell, f"was restarted after {quoted(error)}", unread)
+        return None
+    is_cancelled = isinstance(failure, HandlerFailed) and isinstance(failure.cause, CancelledError)
+    if is_cancelled and cell.killed is not None:
+        # An urgent shutdown has cancelled the restart, and will stop the actor. Nothing has failed.
+        yield from restart.wait_unstarted(cell, failure)
         return None
     start_and_stop.report_hook_error(cell, "the restart", failure)
     mark_reported(failure)

@@ -1,4 +1,4 @@
-"""The interfaces through which the simulator kills or pauses the process of a `Durable`."""
+"""The interfaces through which the simulator kills or pauses the process of a replica."""
 
 from __future__ import annotations
 
@@ -17,10 +17,10 @@ class ExpiringLease(Protocol):
     seconds: float
 
     def expire(self) -> None:
-        """Let other processes take over the lease holder's runs, without the holder noticing."""
+        """Let other processes take over the lease holder's work, without the holder noticing."""
 
-    def end(self) -> None:
-        """Notify the process that held the lease that the lease has expired."""
+    def on_resumed(self) -> None:
+        """Let the holder react to the expiry, now that its pause is over."""
 
 
 class KillableReplica(Protocol):

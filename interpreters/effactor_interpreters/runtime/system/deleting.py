@@ -3,8 +3,12 @@
 The deletion takes the actor's lease like any copy of the actor, so it need not start the actor. The
 copies learn of it at their next message.
 
-Invariant: it does not hold the lease while it waits for the actor's messages to be delivered,
-because their receivers may need the actor.
+Invariants:
+
+* It does not hold the lease while it waits for the actor's messages to be delivered, because their
+  receivers may need the actor.
+* Each call has a time limit. The actor may be waiting for the caller, and we cannot see that if the
+  wait leads through a task or another replica.
 """
 
 from __future__ import annotations
@@ -49,22 +53,22 @@ async def delete_state(system: System, ref: ActorRef[Any]) -> None:
     name = _name_of(system, ref)
     sends = held_sends(system)
     caller = system.current_cell() if sends is None else sends.sender
-    if caller is None:
-        await _delete(system, ref.path, store, name)
-        return
-    if caller.ref.path == ref.path:
+    if caller is not None and caller.ref.path == ref.path:
         raise RuntimeError(
             f"delete_state: {caller.full_path} cannot delete itself, because the deletion waits "
             "for its handler; write `await janitor.tell(self.context.self_ref)`, and let that "
             "actor call delete_state"
         )
-    # The actor may be waiting for the caller, here or on another replica.
     limit = leases.LONGEST_NESTED_WAIT
     try:
         async with asyncio.timeout(limit):
             await _delete(system, ref.path, store, name)
     except TimeoutError:
-        reason = f"it may be waiting for {caller.full_path}; send that actor a tell, and not an ask"
+        awaited = "the caller of delete_state" if caller is None else caller.full_path
+        reason = (
+            f"it may be waiting for {awaited}; replace that ask with a tell, or call delete_state "
+            "again if the actor is only busy"
+        )
         raise AskTimeout(f"/{system.name}{ref.path}", "delete_state", limit, reason) from None
 
 
