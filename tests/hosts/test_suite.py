@@ -633,6 +633,11 @@ async def test_a_cycle_across_replicas_ends_at_the_ask_of_a_placed_actor(
         await eventually(partial(query, system, wanted), [("bank",)])
         return await copy_of_account.ask(Add(1), timeout=100)
 
+    async def ask_bank(_account: Account) -> None:
+        with pytest.raises(AskTimeout, match=r"within 0\.5 s"):
+            await bank.ask(Add(1), timeout=0.5)
+        await bank.ask(Add(1))
+
     class AccountAtHome(Counter, persistent="account"):
         pass
 
@@ -647,7 +652,7 @@ async def test_a_cycle_across_replicas_ends_at_the_ask_of_a_placed_actor(
         await is_bank_busy.wait()
         with patch.object(leases, "LONGEST_NESTED_WAIT", 0.05):
             with pytest.raises(AskTimeout, match=r"within 0\.05 s.*busy on another replica"):
-                await account.ask(Do(lambda _: bank.ask(Add(1))))
+                await account.ask(Do(ask_bank))
             assert await from_bank == 1
 
 

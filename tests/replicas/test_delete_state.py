@@ -218,3 +218,15 @@ async def test_a_deletion_in_a_task_of_an_ordinary_actor_does_not_hang() -> None
             with pytest.raises(AskTimeout, match="within 30 s: it may be waiting for the caller"):
                 await systems[0].ask(ADA, lambda _, janitor=janitor: janitor.ask(ADA))
             assert await system.ask(ADA, read) == ["kept"]
+
+
+@simulated
+async def test_several_deletions_can_wait_for_the_same_actor() -> None:
+    async with replicas() as (first, second):
+        slow = SlowHandler()
+        await slow.begin(first)
+        deletions = asyncio.gather(*(second.delete_state(ADA) for _ in range(3)))
+        await asyncio.sleep(1)
+        await slow.end()
+        await deletions
+        assert await query(first, OWNERS) == []

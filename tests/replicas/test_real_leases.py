@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import math
+import struct
 import time
 from functools import partial
 from typing import TYPE_CHECKING
@@ -320,3 +321,16 @@ async def test_a_commit_in_one_statement_whose_answer_never_comes_may_have_been_
             await system.ask(ADA, "second line", options=options)
         assert await system.ask(ADA, "third") == ["first", "second line", "third"]
         assert await system.ask(ADA, "second line", options=options) == ["first", "second line"]
+
+
+async def test_a_lost_answer_to_a_takeover_does_not_fail_the_message(postgres_url: str) -> None:
+    network = FaultyNetwork(postgres_url)
+    async with network.open() as url, replicas(1, url) as [system]:
+        await take(store_of(system), NAME, "a dead process")
+        await query(system, "UPDATE effactor_actors SET expires = 1")
+        # Only the request that revokes the lease has the length of the reservation as a value.
+        answer = network.hold_answer("a dead process")
+        answer.markers += (struct.pack("!d", actor_leases.RESERVATION),)
+        answer.lose()
+        assert await system.ask(ADA, "next") == ["next"]
+        assert answer.is_held.is_set()

@@ -68,6 +68,9 @@ async def test_one_task_renews_while_there_are_leases() -> None:
     async with replicas(1) as [system]:
         await system.ask(ADA, read)
         await system.ask(BOB, read)
+        ended = await hold(system)
+        await leases_of(system).release(ended)
+        leases_of(system).abandon(ended)
         assert lease_tasks() == 1
         await asyncio.sleep(1)
         assert lease_tasks() == 0
@@ -178,3 +181,15 @@ async def test_a_take_that_is_no_longer_needed_leaves_no_lease() -> None:
         lease = leases_of(second).new_lease(store_of(second), name, None)
         assert await leases_of(second).take(lease, (), lambda: False) is None
         assert not leases_of(second).is_in_use
+
+
+@pytest.mark.parametrize("free", [actor_leases.release, actor_leases.revoke])
+@simulated
+async def test_a_free_lease_is_reserved_for_a_dead_waiter_only_briefly(free: Any) -> None:
+    async with replicas() as (first, second):
+        lease = await hold(first)
+        await query(first, "UPDATE effactor_actors SET wanted = 1")
+        assert await store_of(first).database.write(partial(free, lease.terms))
+        began = clock()
+        await asyncio.wait_for(hold(second), 0.35)
+        assert clock() - began >= 0.25

@@ -37,7 +37,7 @@ from effactor import (
 )
 from effactor.actors import Middleware, cancel_timer, schedule_once
 from effactor.interpreters import Simulation, simulate
-from effactor_interpreters.runtime.outbox import relay
+from effactor_interpreters.runtime.outbox import channel_delivery, relay
 from effactor_interpreters.runtime.outbox.relays import outbox_of
 from effactor_interpreters.runtime.system.actor_system import system_of
 from effactor_interpreters.storage import outbox, timers
@@ -546,7 +546,7 @@ async def test_a_replica_that_shuts_down_leaves_its_claimed_timer_to_another_in_
 
 
 def test_a_failing_timer_lets_the_later_timers_of_its_actor_pass(
-    monkeypatch: pytest.MonkeyPatch,
+    monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
     async def scenario() -> bool:
         async with replicas() as (first, second):
@@ -559,6 +559,7 @@ def test_a_failing_timer_lets_the_later_timers_of_its_actor_pass(
 
     monkeypatch.setattr(Diary, "on_line", lambda _diary, line: int(line))
     despite_failures(scenario)
+    assert "diary/ada has failed to handle its timer 'job', and will retry" in caplog.text
 
 
 @on_each_store
@@ -611,3 +612,38 @@ async def test_storing_the_next_tick_does_not_deadlock_with_a_commit_that_cancel
             await commit.close()
         await storing
         assert await query(system, "SELECT 1 FROM effactor_channels") == []
+
+
+@pytest.mark.process
+async def test_a_timer_that_holds_up_the_others_is_reported(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+) -> None:
+    monkeypatch.setattr(channel_delivery, "_SLOW_AFTER", 0)
+    monkeypatch.setattr(relay, "_INTERVAL", 0.01)
+    monkeypatch.setattr(Diary, "on_line", lambda *_: until(lambda: caplog.text))
+    async with replicas(1, str(tmp_path / "shop.db")) as [system]:
+        await system.ask(ADA, once(0, "ring", "end"))
+        await until_delivered(system)
+    assert "diary/ada has not finished its timer end after 0 s" in caplog.text
+
+
+@simulated
+async def test_a_timer_whose_actor_stops_just_after_the_claim_stays_ahead_of_the_later_ones(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    async def stop_and_run(delivery: channel_delivery.TimerDelivery) -> None:
+        await diary.stop()
+        await diary.join()
+        await run(delivery)
+
+    run = channel_delivery.TimerDelivery.run
+    async with replicas(1) as [system]:
+        diary = await system.spawn(Diary, "one")
+        await diary.ask(once(1, "a"))
+        await diary.ask(once(1.5, "b"))
+        with monkeypatch.context() as patch:
+            patch.setattr(channel_delivery.TimerDelivery, "run", stop_and_run)
+            await asyncio.sleep(3)
+        diary = await system.spawn(Diary, "one")
+        await until_delivered(system)
+        assert await diary.ask(read) == ["a", "b"]

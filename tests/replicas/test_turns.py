@@ -171,6 +171,36 @@ async def test_waiters_get_their_turns_in_order_and_without_delay() -> None:
         assert "".join(await systems[0].ask(ADA, read)) == "abcabcabc"
 
 
+@simulated
+async def test_each_read_wakes_the_next_of_many_waiters() -> None:
+    async with replicas(5) as systems:
+        await systems[0].ask(ADA, "stored")
+        async with asyncio.timeout(0.051), asyncio.TaskGroup() as group:
+            for system in systems:
+                group.create_task(system.ask(ADA, lambda _: asyncio.sleep(0.01)))
+                await asyncio.sleep(0.001)
+        assert not any(leases.leases_of(system_of(system)).is_in_use for system in systems)
+        assert "actor leases" not in [task.get_name() for task in asyncio.all_tasks()]
+
+
+@simulated
+async def test_a_waiter_notices_a_release_that_comes_just_before_it_sleeps(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    async def answer_after_the_release(make: Any) -> object:
+        answer = await write(make)
+        if isinstance(answer, LeaseStatus):
+            await slow.end()
+        return answer
+
+    async with replicas() as (first, second):
+        slow = SlowHandler()
+        await slow.begin(first)
+        write = store_of(second).database.write_unflushed
+        monkeypatch.setattr(store_of(second).database, "write_unflushed", answer_after_the_release)
+        assert await second.ask(ADA, read, timeout=1) == ["slow"]
+
+
 # ---------------------------------------------------------------- kills and pauses
 
 
@@ -270,6 +300,7 @@ async def ask_in_a_cycle(
     assert "diary/ada" in error
     assert "diary/bob" in error
     assert "busy on another replica" in error
+    assert "reply to None" not in error
     assert await first.ask(BOB, read) == (["slow", "ahead"] if is_queued else ["slow"])
 
 
@@ -316,6 +347,44 @@ async def test_other_asks_wait_for_longer_than_thirty_seconds() -> None:
         await asyncio.sleep(100)
         await slow.end()
         assert list(await asks) == [["slow"]] * 3
+
+
+@simulated
+async def test_only_the_innermost_ask_that_waits_for_the_lease_fails() -> None:
+    async def recover(_diary: Diary) -> None:
+        with pytest.raises(AskTimeout):
+            await ADA.ask(read)
+        await asyncio.sleep(50)
+
+    async with replicas() as (first, second):
+        slow = SlowHandler()
+        await slow.begin(first)
+        await second.tell(ADA, "keeps waiting")
+        await second.ask(BOB, lambda _: virtual(Diary, "cy").ask(recover))
+        await slow.end()
+
+
+@simulated
+async def test_each_nested_ask_has_its_own_thirty_seconds_and_then_leaves_the_mailbox() -> None:
+    async def wait(delay: float) -> float:
+        await asyncio.sleep(delay)
+        began = clock()
+        with pytest.raises(AskTimeout):
+            await ADA.ask(read)
+        return round(clock() - began, 2)
+
+    async def ask_twice(_diary: Diary) -> list[float]:
+        return list(await asyncio.gather(wait(0), wait(0.4)))
+
+    async with replicas() as (first, second):
+        slow = SlowHandler()
+        await slow.begin(first)
+        await second.tell(ADA, "keeps waiting")
+        await until_wanted(first)
+        assert await second.ask(BOB, ask_twice) == [30, 30]
+        queue: Any = system_of(second).cells[ADA.path].queue
+        assert len(queue) == 0
+        await slow.end()
 
 
 # ---------------------------------------------------------------- unusual ends of a message
