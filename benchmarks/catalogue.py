@@ -23,6 +23,7 @@ MODULES: Final = {
     "streams": "streams",
     "topics": "topics",
     "simulator": "simulator",
+    "heartbeats": "heartbeats.figures",
     "starting": "starting",
     "neighbors": "neighbors",
     "processes": "processes",

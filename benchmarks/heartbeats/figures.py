@@ -7,8 +7,12 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import Final, NamedTuple
 
-from benchmarks.actorbugs import Bug
-from benchmarks.measuring import Row
+from benchmarks import actorbugs
+from benchmarks.actorbugs import Bug, Scenario
+from benchmarks.heartbeats.catalogue import BESIDE_HEARTBEATS, MODELS
+from benchmarks.heartbeats.small_tests import SMALL_TESTS
+from benchmarks.measuring import Effort, Row
+from effactor.interpreters import explore
 from effactor_interpreters.simulation.choices.conditions import Conditions
 from effactor_interpreters.simulation.exploration.explore import AUDITED_SHARE
 from effactor_interpreters.simulation.exploration.search_loop import search
@@ -21,6 +25,9 @@ TOPIC: Final = "heartbeats"
 
 ORDERS: Final = 500
 SEEDS: Final = (0, 1, 2)
+
+_EARLIER_RUNS: Final = 2324
+"""The runs of all searches of `actorbugs`, before the search was changed for heartbeats."""
 
 
 class Outcome(NamedTuple):
@@ -66,3 +73,43 @@ def found_row(what: str, outcomes: Sequence[Outcome], target: float | None = Non
     found = sum(each.is_found for each in outcomes)
     detail = f"{found} of {len(outcomes)} searches, {sum(each.runs for each in outcomes):,} runs"
     return Row(TOPIC, what, 100 * found / len(outcomes), "%", detail, target)
+
+
+def _twins_row(outcomes: Sequence[Outcome]) -> Row:
+    failed = sum(each.is_found for each in outcomes)
+    detail = f"of {len(outcomes)} searches"
+    return Row(TOPIC, "fixed twins that fail", failed, "", detail, 0, at_least=False)
+
+
+def _actorbugs_rows(outcomes: Sequence[Outcome]) -> list[Row]:
+    """Check that the bugs without heartbeats are found as often, and almost as soon, as before."""
+    found = sum(each.is_found for each in outcomes)
+    runs = sum(each.runs for each in outcomes)
+    detail = f"{runs:,} against {_EARLIER_RUNS:,}"
+    return [
+        Row(TOPIC, "actorbugs: searches that succeed", found, "", f"of {len(outcomes)}", 244),
+        Row(TOPIC, "actorbugs: runs", runs / _EARLIER_RUNS, "x", detail, 1.25, at_least=False),
+    ]
+
+
+def _small_test_row(test: Scenario, limit: int) -> Row:
+    verdict = explore(test, limit)
+    if not verdict.ok:
+        raise AssertionError(str(verdict))
+    what = f"{test.__name__}: runs for each order"
+    detail = f"{verdict.runs:,} runs of {verdict.distinct} orders"
+    return Row(TOPIC, what, verdict.runs / verdict.distinct, "", detail, 1.5, at_least=False)
+
+
+async def rows(effort: Effort) -> list[Row]:
+    def searched(bugs: Sequence[Bug]) -> list[Outcome]:
+        orders = effort.size(ORDERS, tiny=1)
+        return search_each(effort.size(bugs, tiny=bugs[:1]), orders, SEEDS)
+
+    return [
+        found_row(f"models: bugs found in {ORDERS} orders", searched(MODELS), 75),
+        found_row("known bugs found beside heartbeats", searched(BESIDE_HEARTBEATS), 90),
+        _twins_row(searched([twin_of(bug) for bug in (*MODELS, *BESIDE_HEARTBEATS)])),
+        *_actorbugs_rows(searched(actorbugs.BUGS)),
+        *(_small_test_row(test, effort.size(2000, tiny=2)) for test in SMALL_TESTS),
+    ]

@@ -20,14 +20,15 @@ class Counter(Actor[int]):
 
 def two_askers(sim: Simulation) -> None:
     counter = sim.spawn(Counter, "counter")
-    assert sorted(sim.run_all([free_ask(counter, 1), free_ask(counter, 1)])) == [1, 2]
+    twice = free_ask(counter, 1).then(free_ask(counter, 1))
+    assert max(sim.run_all([twice, twice])) == 4
 
 
-def two_tellers(sim: Simulation) -> None:
-    counters = [sim.spawn(Counter, name) for name in ("left", "right")]
+def three_tellers(sim: Simulation) -> None:
+    counters = [sim.spawn(Counter, name) for name in ("left", "middle", "right")]
     sim.run_all([free_tell(counter, 1) for counter in counters])
     sim.settle()
-    assert [sim.actor(counter).total for counter in counters] == [1, 1]
+    assert [sim.actor(counter).total for counter in counters] == [1, 1, 1]
 
 
 async def three_tasks() -> None:
@@ -41,4 +42,4 @@ async def three_tasks() -> None:
     assert sorted(finished) == [0, 1, 2]
 
 
-SMALL_TESTS: Final[tuple[Scenario, ...]] = (two_askers, two_tellers, three_tasks)
+SMALL_TESTS: Final[tuple[Scenario, ...]] = (two_askers, three_tellers, three_tasks)
