@@ -13,10 +13,11 @@ the number of timers. Only `between` looks at all the timers of a span of time.
 from __future__ import annotations
 
 from bisect import bisect_left, insort
+from collections import Counter
 from dataclasses import dataclass
 from itertools import islice
 from operator import attrgetter
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from effactor_interpreters.fibers.phrases import phrase
 from effactor_interpreters.fibers.timer_labels import (
@@ -72,6 +73,13 @@ def describe_firing(what: str, source: str = "", *, past: bool = False) -> str:
     return phrase(article, what, place, f" {verb_of(what, past=past)}")
 
 
+class TimerKind(NamedTuple):
+    """What the timers of one loop have in common: who sets them, and the class of their label."""
+
+    source: str
+    label: type[str]
+
+
 @dataclass(slots=True, eq=False, repr=False)
 class SimulatedTimer:
     """A timer on virtual time.
@@ -109,6 +117,10 @@ class SimulatedTimer:
     cancelled: bool = False
     system: System | None = None
     origin: int = 0
+
+    @property
+    def kind(self) -> TimerKind:
+        return TimerKind(self.source, type(self.what))
 
     @property
     def recurs(self) -> bool:
@@ -187,17 +199,20 @@ class SimulatedTimers:
     Attributes:
         queue: The timers, sorted by deadline. Cancelled timers are removed lazily.
         recent: The newly added timers that `TimerReach` has not processed yet.
+        counts: How many timers of each kind the code under test has set.
     """
 
     def __init__(self, *, exact: bool) -> None:
         self.queue: list[SimulatedTimer] = []
         self.recent: list[SimulatedTimer] = []
+        self.counts: Counter[TimerKind] = Counter()
         self._exact = exact
 
     def add(self, timer: SimulatedTimer) -> None:
         """Add a timer that the code under test has set."""
         insort(self.queue, timer, key=_DEADLINE)
         self.recent.append(timer)
+        self.counts[timer.kind] += 1
 
     def insert(self, timer: SimulatedTimer) -> None:
         """Add a timer to the queue, without adding it to `recent`, the list of new timers.

@@ -56,6 +56,12 @@ class Turn(SimulatedEvent):
     fiber: Fiber | None = None
     late_until: int = 0
 
+    @property
+    def begins_branch(self) -> bool:
+        """Whether this is the first turn of a branch in a group such as `gather`."""
+        fiber = self.fiber
+        return fiber is not None and fiber.parent is not None and fiber.next_program is not None
+
     @override
     def happen(self) -> None:
         self.run()

@@ -13,7 +13,7 @@ from effactor_interpreters.simulation.choices.script import (
 from effactor_interpreters.simulation.strategies.strategy import Proposal, Strategy
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Iterator, Sequence
 
     from effactor_interpreters.simulation.scenario.recording import RecordedChoices
 
@@ -34,6 +34,8 @@ class Deviations(Strategy):
         # For each finished run, an iterator over the schedules that add one deviation to it.
         # Storing those schedules in a list would take too much memory.
         self._queue: deque[Iterator[dict[int, int]]] = deque()
+        # The numbers of options in each schedule to leave out, by the schedule's deviations.
+        self._tried_by_others: dict[tuple[tuple[int, int], ...], Sequence[int]] = {}
 
     @property
     @override
@@ -49,8 +51,25 @@ class Deviations(Strategy):
     @override
     def observe(self, run: RecordedChoices) -> None:
         """Queue the schedules that extend this run's schedule by one later deviation."""
+        self._advance(run.widths)
+        self._skip_tried()
+
+    def leave_out(self, run: RecordedChoices) -> None:
+        """Count the schedule of *run* as tried, although another strategy has proposed it."""
+        self._tried_by_others[tuple(run.logged_deviations.items())] = run.widths
+        self._skip_tried()
+
+    def _skip_tried(self) -> None:
+        while not self.done:
+            widths = self._tried_by_others.pop(tuple(self._current.items()), None)
+            if widths is None:
+                return
+            self._advance(widths)
+
+    def _advance(self, widths: Sequence[int]) -> None:
+        """Go to the next schedule. *widths* are the numbers of options in the current one."""
         current = self._current
-        self._queue.append(_one_more(current, tuple(run.widths)))
+        self._queue.append(_one_more(current, tuple(widths)))
         while self._queue:
             following = next(self._queue[0], None)
             if following is not None:
