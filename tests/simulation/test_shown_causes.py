@@ -315,7 +315,7 @@ def test_without_a_swap_the_report_has_no_cause_and_shows_only_the_suspects(
 def test_if_no_experiment_can_run_then_all_workflows_are_suspected(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr(racers, "_MAX_RUN_SIZE", 0)
+    monkeypatch.setattr(racers._Experiments, "repeats_failure", False)
     text = failure_of(among_visitors(sender)).explain(200)
     assert "cause:" not in text
     assert re.search(r"  suspect: .* has cleared visitor#1, .* and \d+ more\n", text)

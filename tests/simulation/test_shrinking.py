@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-from dataclasses import replace
-from time import perf_counter
 from typing import TYPE_CHECKING, Any
 
 import pytest
@@ -22,9 +20,6 @@ from effactor.programs import buggify
 from effactor_interpreters.simulation.choices.script import Script, ScriptChooser
 from effactor_interpreters.simulation.choices.token import decode
 from effactor_interpreters.simulation.exploration import trials
-from effactor_interpreters.simulation.exploration.explore import failure_of
-from effactor_interpreters.simulation.exploration.reduction import reduce_failure
-from effactor_interpreters.simulation.exploration.search_loop import search
 from effactor_interpreters.simulation.sandbox.guard import guarded
 from effactor_interpreters.simulation.scenario.arguments import as_scenario
 from effactor_interpreters.simulation.scenario.run import Setup
@@ -131,8 +126,8 @@ def test_a_livelock_is_not_followed_by_a_search_for_runs_that_pass() -> None:
     failure = explore(spins, max_steps=100).failure
     assert failure is not None
     assert isinstance(failure.error, Livelock)
-    # The run itself, the shrunk one, and the audit.
-    assert runs[0] == 3
+    # The run itself, and the audit.
+    assert runs[0] == 2
 
 
 @pytest.mark.search
@@ -154,7 +149,7 @@ def test_a_long_livelock_is_shrunk_in_fewer_runs(monkeypatch: pytest.MonkeyPatch
 
     enough = reruns()
     assert enough > 10
-    monkeypatch.setattr(shrinking, "MAX_LIVELOCK_STEPS", 600)
+    monkeypatch.setattr(trials, "steps_to_analyze", lambda _: 600)
     assert reruns() < enough
 
 
@@ -173,59 +168,6 @@ def overtaken_by_all(tasks: int, turns: int) -> Callable[[], Awaitable[None]]:
         assert ended != sorted(ended, reverse=True)
 
     return test
-
-
-@pytest.mark.search
-def test_shrinking_ends_with_its_time_and_the_report_says_so(
-    monkeypatch: pytest.MonkeyPatch,
-) -> None:
-    scenario = overtaken_by_all(2, 2)
-    assert "time limit" not in str(explore(scenario, strategy="random"))
-    monkeypatch.setattr(shrinking, "DEFAULT_TIME_LIMIT", 0)
-    failure = explore(scenario, strategy="random").failure
-    assert failure is not None
-    assert failure.reruns <= 5, "only the binary search for the last deviation that is needed"
-    assert "shrinking reached its time limit" in failure.explain()
-
-
-@pytest.mark.search
-def test_a_round_of_shrinking_that_the_time_ends_is_no_proof_that_nothing_can_be_removed(
-    monkeypatch: pytest.MonkeyPatch,
-) -> None:
-    def remove_chunks(self: Any, _part: str) -> None:
-        self.deadline = 0
-
-    monkeypatch.setattr(vars(shrinking)["_Shrinker"], "remove_chunks", remove_chunks)
-    failure = explore(overtaken_by_all(2, 2), strategy="random").failure
-    assert failure is not None
-    assert failure.is_cut_short
-
-
-@pytest.mark.parametrize("seed", range(3))
-def test_a_failure_has_a_passing_run_although_no_time_is_left_to_shrink_it(seed: int) -> None:
-    async def test() -> None:
-        try:
-            await overtaken_by_all(2, 2)()
-        finally:
-            for _ in range(
-                3
-            ):  # in any order; with more than two at once, experiments find the cause
-                await asyncio.gather(asyncio.sleep(0), asyncio.sleep(0))
-
-    scenario = as_scenario("explore", test)
-    trials_of = trials.Trials(scenario, seed, 10_000)
-    found = search(trials_of.plan("random"), trials_of, 2000)
-    assert found.failing is not None
-    with guarded():
-        finding = reduce_failure(trials_of, found, found.failing, perf_counter())
-    assert finding.is_cut_short
-    assert replay(test, finding.passing.token).ok
-    deviations = finding.run.recorded.script.deviations
-    passing = decode(finding.passing.token, None).script.deviations
-    assert passing == deviations[:-1], "the last deviation is needed"
-    failure = failure_of(finding.run, scenario)
-    failure = replace(failure, is_cut_short=True, passing_token=finding.passing.token)
-    assert "cause:" not in failure.explain(), "a deviation can name any workflow that was nearby"
 
 
 @pytest.mark.search
@@ -259,8 +201,8 @@ def test_shrinking_counts_its_runs(monkeypatch: pytest.MonkeyPatch) -> None:
 
         return call
 
-    def shrink(failing: Any, *ways: Any, deadline: float | None) -> Any:
-        return shrinking.shrink(failing, *map(counted, ways), deadline=deadline)
+    def shrink(failing: Any, *ways: Any) -> Any:
+        return shrinking.shrink(failing, *map(counted, ways))
 
     monkeypatch.setattr(trials, "shrink", shrink)
     shrunk = 0

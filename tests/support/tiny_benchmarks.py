@@ -29,7 +29,7 @@ COMMANDS: Final = {
         "benchmarks.neighbors --tiny --only spawn",
     ],
     "simulation": [
-        *_topics("simulator heartbeats"),
+        *_topics("simulator long-runs heartbeats"),
         "benchmarks.actorbugs --only lost_update --seeds 1",
         "benchmarks.heartbeats late_report --seeds 0 --limit 2",
         "benchmarks.large_tests programs tasks threads 'durable runs' timed --tiny",

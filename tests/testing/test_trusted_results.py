@@ -242,3 +242,18 @@ def test_next(): ...
     result = session(body, "-ptimeout", "--timeout=100")
     result.assert_outcomes(failed=1, passed=1)
     result.stdout.fnmatch_lines(["E *Failed: Timeout (>100*"])
+
+
+WITHOUT_STEPS = """
+@pytest.fixture(autouse=True)
+def no_steps(monkeypatch):
+    from effactor_interpreters.simulation.exploration import trials
+    monkeypatch.setattr(trials, "steps_to_analyze", lambda _: 0)
+
+@pytest.mark.timeout(3600)
+async def test_race(sim): await race()
+"""
+
+
+def test_the_limit_of_pytest_timeout_does_not_lift_the_budget_of_steps(session: Session) -> None:
+    assert "the analysis was cut short" in session(PRELUDE + WITHOUT_STEPS).stdout.str()

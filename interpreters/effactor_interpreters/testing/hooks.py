@@ -33,10 +33,15 @@ from effactor_interpreters.testing.sim_fixture import (
     has_own_mark,
     takes_our_sim,
 )
-from effactor_interpreters.testing.stash_keys import SERVER_OPTIONS, TIMEOUT_SETTINGS
+from effactor_interpreters.testing.stash_keys import (
+    SERVER_OPTIONS,
+    SILENCED_STDOUT,
+    TIMEOUT_SETTINGS,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Generator
+    from pdb import Pdb
     from types import FrameType
 
     from effactor_interpreters.testing.options import TimeoutSettings
@@ -194,6 +199,14 @@ def pytest_runtest_call(item: pytest.Item) -> Generator[None, object, object]:
     if hits:
         item.stash.setdefault(_FINDING, Finding()).hits = dict(hits)
     return result
+
+
+def pytest_enter_pdb(config: pytest.Config, pdb: Pdb) -> None:
+    """Make the prompt visible during a search. pytest does that only if it captures output."""
+    stdout = config.stash.get(SILENCED_STDOUT, None)
+    if stdout is not None and config.getoption("capture", "no") == "no":
+        sys.stdout = stdout
+        pdb.stdout = stdout
 
 
 @contextmanager

@@ -47,6 +47,7 @@ from effactor_interpreters.simulation.exploration.search_loop import search
 from effactor_interpreters.simulation.exploration.trials import Trials
 from effactor_interpreters.simulation.reports.explain import text_report
 from effactor_interpreters.simulation.sandbox.call_sites import call_site
+from effactor_interpreters.simulation.sandbox.debugger import DebuggerQuit
 from effactor_interpreters.simulation.sandbox.guard import guarded
 from effactor_interpreters.simulation.scenario.arguments import (
     as_scenario,
@@ -193,7 +194,7 @@ class World:
         if self._settings.unused is not None:
             self._settings.unused.cancel()
         source = self._settings.source
-        with _outside_the_deadline():
+        with _outside_the_deadline(), _quitting_as_interrupt():
             run = self._search(scenario, Numbers(source)) if source else self._replay(scenario)
         record_hits(run.hits)
         report_warnings(run.recorded.warnings, run.recorded.refuted_warnings)
@@ -212,13 +213,16 @@ class World:
         if isinstance(error, StopTest | HypothesisException):
             # Hypothesis uses these exceptions for control flow, for example in `assume`.
             raise error
+        trials = self._trials(scenario).with_step_budget(run)
         if final and source is not None:
-            run = self._trials(scenario).shrink_failure(run, run.seed, None).run
+            # The other half of the budget is for finding the cause.
+            with trials.budget.share(0.5), _quitting_as_interrupt():
+                run = trials.shrink_failure(run, run.seed).run
             error = run.error or error
         self._ran.append(run.token)
         if final:
-            with _outside_the_deadline():
-                note(f"\n{self._failure_report(scenario, run)}\n")
+            with _outside_the_deadline(), _quitting_as_interrupt():
+                note(f"\n{self._failure_report(trials, run)}\n")
         raise error
 
     def run_all(self, programs: Iterable[Program[A, Any]]) -> list[A]:
@@ -268,13 +272,13 @@ class World:
         report_warnings(found.warnings, found.warnings.refuted)
         return first if found.failing is None else found.failing
 
-    def _failure_report(self, scenario: Any, run: SimulatedRun[Any]) -> str:
+    def _failure_report(self, trials: Trials, run: SimulatedRun[Any]) -> str:
         # When replaying a token, skip the analysis that reruns the scenario. The user may be in a
         # debugger, and expects a single run.
         if self._settings.source is None:
-            failure = failure_of(run, scenario)
+            failure = failure_of(run, trials.scenario)
         else:
-            failure = failure_with_racers(run, self._trials(scenario))
+            failure = failure_with_racers(run, trials)
         tokens = ", ".join(repr(token) for token in self._ran)
         example = f"  replay:  @example(..., world=World({tokens}))"
         # Leave the exception out of the text, because Hypothesis prints it.
@@ -286,6 +290,22 @@ class World:
         if self._settings.source is None:
             return f"World({', '.join(repr(token) for token in self._given)})"
         return "<World chosen by Hypothesis>"
+
+
+@contextmanager
+def _quitting_as_interrupt() -> Generator[None]:
+    """Raise a `KeyboardInterrupt` if the user quits the debugger within the block.
+
+    Hypothesis would take the debugger's own exception for a failure, and shrink the example.
+    """
+    with guarded():
+        try:
+            yield
+        except DebuggerQuit as raised:
+            interrupt = raised
+        else:
+            return
+    raise interrupt
 
 
 def _build_context() -> object:

@@ -10,6 +10,7 @@ import shlex
 import sys
 from contextlib import contextmanager, nullcontext, redirect_stderr, redirect_stdout
 from dataclasses import replace
+from inspect import signature
 from pathlib import Path
 from tempfile import mkdtemp
 from types import TracebackType
@@ -21,19 +22,23 @@ import pytest
 from effactor._internal.arguments import to_seconds
 from effactor._internal.quoting import text_of
 from effactor_interpreters.fibers.source_lines import is_stdlib_or_effactor
-from effactor_interpreters.simulation.choices.conditions import DEFAULT_CONDITIONS
+from effactor_interpreters.simulation.choices.conditions import DEFAULT_CONDITIONS, Conditions
 from effactor_interpreters.simulation.choices.servers import real_servers
 from effactor_interpreters.simulation.choices.token import Recording, decode, is_of_later_release
 from effactor_interpreters.simulation.errors import BadToken, NonDeterminism, Violation
 from effactor_interpreters.simulation.exploration.explore import (
+    SearchRequest,
     SimulationFailure,
+    checked_request,
     explore,
     failure_of,
     failure_with_racers,
+    run_search,
 )
 from effactor_interpreters.simulation.exploration.replay import replay_checked
 from effactor_interpreters.simulation.exploration.trials import Trials
 from effactor_interpreters.simulation.reports.explain import text_report
+from effactor_interpreters.simulation.sandbox.guard import guarded
 from effactor_interpreters.simulation.scenario.arguments import (
     as_test,
     check_count,
@@ -46,6 +51,7 @@ from effactor_interpreters.testing.regressions import SavedToken, saved_tokens
 from effactor_interpreters.testing.scenarios import scenario_of
 from effactor_interpreters.testing.server_options import without_passwords
 from effactor_interpreters.testing.session_summary import Finding, ProgressLine
+from effactor_interpreters.testing.stash_keys import SILENCED_STDOUT
 from effactor_interpreters.testing.time_limit import TimeLimit
 
 if TYPE_CHECKING:
@@ -241,15 +247,9 @@ class ItemSearch:
                 line(runs, steps)
 
         try:
-            verdict = explore(
-                self._scenario,
-                progress=progress,
-                servers=self._servers.urls,
-                reset=self._servers.reset,
-                **arguments,
-            )
+            verdict = run_search(self._request(arguments), progress)
         except (TypeError, ValueError) as error:
-            # `explore` raises these errors for invalid arguments, which we report as a mistake in
+            # `_request` raises these errors for invalid arguments, which we report as a mistake in
             # the test's mark. But the arguments were fine if a run has already finished. And an
             # error with a note comes from the user's `reset` function. Re-raise in both cases.
             if self._limit.runs or getattr(error, "__notes__", None):
@@ -263,6 +263,31 @@ class ItemSearch:
         if is_limited and verdict.ok and is_cut_short and self._limit.is_search_time_spent:
             self._note_limit(verdict.runs)
         return self._failure_in(verdict)
+
+    def _request(self, arguments: dict[str, Any]) -> SearchRequest:
+        """Check the test's *arguments* for `explore`, and add the defaults of that function."""
+        parameters = signature(explore).parameters
+        given = {name: parameter.default for name, parameter in parameters.items()} | arguments
+        conditions = Conditions(
+            given["delivery"],
+            given["faults"],
+            given["jitter"],
+            given["order"],
+            to_seconds(given["max_delay"]),
+            real_servers("explore", self._servers.urls, self._servers.reset),
+        )
+        request = checked_request(
+            "explore",
+            self._scenario,
+            conditions,
+            schedules=given["schedules"],
+            seed=given["seed"],
+            strategy=given["strategy"],
+            max_steps=given["max_steps"],
+            time_limit=given["time_limit"],
+        )
+        # A limit that comes from pytest-timeout is no wish for a longer analysis.
+        return replace(request, keeps_step_budget=self._settings.get("time_limit") is None)
 
     def _failure_in(self, verdict: Verdict) -> SimulationFailure | None:
         """Return the verdict's failure, if any. Note untested faults for the session summary."""
@@ -307,7 +332,7 @@ class ItemSearch:
             return None
         # `NonDeterminism` means that the token could not be replayed. It is not a test failure.
         if run.error is not None and not isinstance(run.error, NonDeterminism):
-            return failure_with_racers(run, self._allowed_trials(run))
+            return failure_with_racers(run, self._allowed_trials(run).with_step_budget(run))
         finding.fixed.append(entry)
         if lost := run.misaligned:
             count = len(recording.script.deviations) + len(recording.script.faults)
@@ -325,6 +350,11 @@ class ItemSearch:
         if failure is None or self._limit.has_expired or not _is_finding(failure.error):
             return
         failure = replace(failure, command=_command(self._item, failure))
+        # Within this block, quitting the debugger raises no `Exception`, so it is not caught below.
+        with guarded():
+            self._try_to_write_page(failure)
+
+    def _try_to_write_page(self, failure: SimulationFailure) -> None:
         try:
             path = _folder_of_pages(self._item.config) / _name_of_page(self._item)
             failure.html(path, redact=without_passwords)
@@ -498,10 +528,12 @@ def _quiet(item: pytest.Function) -> Generator[None]:
     writers = [h for h in root.handlers if hasattr(h, "stream") and h is not caplog]
     nowhere = logging.NullHandler()  # without any handler, logging writes to stderr
     root.handlers = [nowhere, *(each for each in root.handlers if each not in writers)]
+    item.config.stash[SILENCED_STDOUT] = sys.stdout
     try:
         with redirect_stdout(_NULL_STREAM), redirect_stderr(_NULL_STREAM):
             yield
     finally:
+        del item.config.stash[SILENCED_STDOUT]
         root.handlers = [*writers, *(each for each in root.handlers if each is not nowhere)]
         if reported is not None:
             reported.caplog_handler.clear()

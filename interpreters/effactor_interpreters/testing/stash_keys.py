@@ -5,7 +5,7 @@ They are not beside their types, because those modules must load on pytest 6, wh
 
 from __future__ import annotations
 
-from typing import Final
+from typing import Final, TextIO
 
 import pytest
 
@@ -14,3 +14,6 @@ from effactor_interpreters.testing.server_options import ServerOptions
 
 SERVER_OPTIONS: Final = pytest.StashKey[ServerOptions]()
 TIMEOUT_SETTINGS: Final = pytest.StashKey[TimeoutSettings]()
+
+SILENCED_STDOUT: Final = pytest.StashKey[TextIO]()
+"""In the config's stash while a search discards its output: the stream that was `sys.stdout`."""

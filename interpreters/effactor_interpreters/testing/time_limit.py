@@ -7,7 +7,7 @@ pytest-timeout works that way:
 https://github.com/pytest-dev/pytest-timeout/blob/2.4.0/pytest_timeout.py
 
 The search gets a quarter of the limit as its `time_limit`, and `explore` may take another quarter
-to minimize a failure. These are only checked between runs, so SIGALRM interrupts a run that is
+to analyze a failure. These are only checked between runs, so SIGALRM interrupts a run that is
 still going at the limit.
 
 Invariants:

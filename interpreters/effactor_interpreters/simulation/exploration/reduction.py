@@ -7,12 +7,14 @@ that they find replaces the original, and its token records the stricter conditi
 Invariants:
 
 * A failure in an order that asyncio does not produce is reported only if a search in asyncio's
-  order has found no failure. The report then says so.
+  order has found no failure, or the budget had no room for it. The report then says so.
 * Only the reported run is analyzed for its cause, because that can take several hundred runs.
+* All reruns spend one budget, of which simplifying leaves a part for finding the cause.
 """
 
 from __future__ import annotations
 
+from contextlib import suppress
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
@@ -20,6 +22,8 @@ from effactor.programs._errors import Livelock
 from effactor_interpreters.simulation.exploration.audit import contradiction
 from effactor_interpreters.simulation.exploration.interruption import SearchInterrupted
 from effactor_interpreters.simulation.exploration.search_loop import SearchOutcome, search
+from effactor_interpreters.simulation.exploration.trials import MIN_RERUNS_FOR_CAUSE
+from effactor_interpreters.simulation.shrinking.budget import BudgetSpent
 from effactor_interpreters.simulation.shrinking.causes import NO_CONTRAST
 from effactor_interpreters.simulation.shrinking.shrink import same_finding
 
@@ -32,6 +36,11 @@ _RETRY_SCHEDULES: Final = 200
 `max_delay=0`.
 """
 
+# The fractions of the remaining budget that a stage may spend. Simplifying includes the other two.
+_SHARE_OF_SIMPLIFYING: Final = 0.6
+_SHARE_OF_SHRINKING: Final = 0.75
+_SHARE_OF_RETRY: Final = 0.5
+
 
 class _Candidate(NamedTuple):
     """A shrunk failing run, with everything that is needed to run it again."""
@@ -41,78 +50,81 @@ class _Candidate(NamedTuple):
     reduced: ReducedRun
 
 
-def reduce_failure(
-    trials: Trials, found: SearchOutcome, failing: SimulatedRun[Any], deadline: float | None
-) -> ReducedRun:
-    """Shrink and explain the failure of a search."""
-    best = _Candidate(trials, found.draw, trials.shrink_failure(failing, found.draw, deadline))
-    # If this failing schedule passed earlier in the search, report the scenario as
-    # nondeterministic. Skip the check if the search injects faults: it records them as choices, but
-    # a rerun does not, so the two lists of choices can't be compared.
-    if not trials.conditions.may_fail and found.has_passed(best.reduced.run, failing):
-        explained = trials.analyze(best.reduced, best.draw, deadline, trials)
-        explained.run.error = contradiction(explained.run)
-        return replace(explained, passing=NO_CONTRAST, cause=None, racers=None)
-    best = _without_delay(best, deadline)
-    if trials.conditions.order == "any" and best.reduced.run.recorded.has_reordered:
-        best = _in_asyncio_order(best, trials, max(_RETRY_SCHEDULES, found.runs), deadline)
+def reduce_failure(trials: Trials, found: SearchOutcome, failing: SimulatedRun[Any]) -> ReducedRun:
+    """Shrink and explain the failure of a search, within the budget of *trials*."""
+    may_find_cause = trials.budget.can_pay(MIN_RERUNS_FOR_CAUSE * failing.steps)
+    with trials.budget.share(_SHARE_OF_SIMPLIFYING if may_find_cause else 1):
+        best = _shrink(trials, failing, found.draw)
+        # If this failing schedule passed earlier in the search, report the scenario as
+        # nondeterministic. Skip the check if the search injects faults: it records them as choices,
+        # but a rerun does not, so the two lists of choices can't be compared.
+        has_passed = not trials.conditions.may_fail and found.has_passed(best.reduced.run, failing)
+        if not has_passed:
+            best = _without_delay(best)
+            if trials.conditions.order == "any" and best.reduced.run.recorded.has_reordered:
+                best = _in_asyncio_order(best, trials, max(_RETRY_SCHEDULES, found.runs))
     try:
-        return best.trials.analyze(best.reduced, best.draw, deadline, trials)
+        explained = best.trials.analyze(best.reduced, best.draw, trials)
     except SearchInterrupted:
-        return best.reduced
+        return replace(best.reduced, is_cut_short=True)
+    if has_passed:
+        explained.run.error = contradiction(explained.run)
+        explained = replace(explained, passing=NO_CONTRAST, cause=None, racers=None)
+    return replace(explained, is_cut_short=trials.budget.has_refused)
 
 
-def _without_delay(best: _Candidate, deadline: float | None) -> _Candidate:
+def _shrink(trials: Trials, failing: SimulatedRun[Any], draw: int) -> _Candidate:
+    with trials.budget.share(_SHARE_OF_SHRINKING):
+        return _Candidate(trials, draw, trials.shrink_failure(failing, draw))
+
+
+def _without_delay(best: _Candidate) -> _Candidate:
     """Try to reproduce the failure with `max_delay=0`. Return *best* if that does not work."""
     if not best.reduced.run.recorded.has_delayed:
         return best
     on_time = best.trials.with_conditions(max_delay=0)
-    found = _search_again(best, on_time, _RETRY_SCHEDULES, deadline)
+    found = _search_again(best, on_time, _RETRY_SCHEDULES)
     if found.failing is None or not same_finding(found.failing.error, best.reduced.run.error):
         return best
-    return _shrink_replacement(best, on_time, found, deadline)
+    return _shrink_replacement(best, on_time, found)
 
 
-def _in_asyncio_order(
-    best: _Candidate, trials: Trials, schedules: int, deadline: float | None
-) -> _Candidate:
+def _in_asyncio_order(best: _Candidate, trials: Trials, schedules: int) -> _Candidate:
     """Search again for a failure, with tasks running in the order that asyncio uses.
 
     If we find none, return the best failure so far (*best*), with the number of runs that we tried.
     """
     exact = trials.with_conditions(order="asyncio")
-    found = _search_again(best, exact, schedules, deadline)
+    found = _search_again(best, exact, schedules)
     error = None if found.failing is None else found.failing.error
     # Runs in asyncio's order take more steps, so a run may hit the step limit although it would
     # have ended. Don't report that as a livelock.
     is_too_long = isinstance(error, Livelock) and not isinstance(best.reduced.run.error, Livelock)
     if error is None or is_too_long:
         return best._replace(reduced=replace(best.reduced, runs_in_asyncio_order=found.runs))
-    return _without_delay(_shrink_replacement(best, exact, found, deadline), deadline)
+    return _without_delay(_shrink_replacement(best, exact, found))
 
 
-def _search_again(
-    best: _Candidate, trials: Trials, schedules: int, deadline: float | None
-) -> SearchOutcome:
+def _search_again(best: _Candidate, trials: Trials, schedules: int) -> SearchOutcome:
     """Try to reproduce a known failure under the stricter conditions of *trials*.
 
     We first follow the failing run's order of events, and fall back to a new search.
     """
     known = best.reduced.run
-    run = best.trials.in_order_of(known, best.draw, trials)
-    if run is not None and same_finding(run.error, known.error):
-        return SearchOutcome(runs=1, failing=run, draw=best.draw)
-    return search(trials.plan("portfolio"), replace(trials, share=0), schedules, deadline)
+    with trials.budget.share(_SHARE_OF_RETRY), suppress(BudgetSpent):
+        run = best.trials.in_order_of(known, best.draw, trials)
+        if run is not None and same_finding(run.error, known.error):
+            return SearchOutcome(runs=1, failing=run, draw=best.draw)
+        return search(trials.plan("portfolio"), replace(trials, share=0), schedules)
+    return SearchOutcome()
 
 
-def _shrink_replacement(
-    earlier: _Candidate, trials: Trials, found: SearchOutcome, deadline: float | None
-) -> _Candidate:
+def _shrink_replacement(earlier: _Candidate, trials: Trials, found: SearchOutcome) -> _Candidate:
     """Shrink the failing run in *found*, and return it as the replacement for *earlier*.
 
     The result's count of reruns includes the reruns that were spent on *earlier*.
     """
     assert found.failing is not None
-    smallest = trials.shrink_failure(found.failing, found.draw, deadline)
+    smallest = _shrink(trials, found.failing, found.draw).reduced
     reruns = earlier.reduced.reruns + smallest.reruns
     return _Candidate(trials, found.draw, replace(smallest, reruns=reruns))

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+import sys
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Final
 
 from effactor_interpreters.simulation.choices.script import Chooser, ScriptChooser
 from effactor_interpreters.simulation.choices.token import decode
@@ -17,6 +18,9 @@ if TYPE_CHECKING:
     from effactor_interpreters.simulation.choices.servers import RealServers
     from effactor_interpreters.simulation.reports.facts import RacingWorkflows
 
+_LONG_RUN: Final = 5_000
+_TRACED_STEPS_OF_LONG_RUN: Final = 200
+
 
 def observe(
     program: Any,
@@ -24,8 +28,15 @@ def observe(
     max_steps: int,
     token: str,
     racers: RacingWorkflows | None = None,
+    length: int = 0,
 ) -> ObservedRun:
-    """Replay a token under a `StepObserver`. With *racers*, observe only those workflows."""
+    """Replay a token under a `StepObserver`. With *racers*, observe only those workflows.
+
+    A traced step takes eight times as long. So if the failing run has a great *length* in steps,
+    and no race needs to be put into words, only the beginning is traced.
+    """
+    is_fully_traced = length <= _LONG_RUN or (racers is not None and racers.has_cause)
+    traced_steps = sys.maxsize if is_fully_traced else _TRACED_STEPS_OF_LONG_RUN
     recording = decode(token, None)
     conditions = replace(recording.conditions, servers=servers)
     setup = Setup(program, recording.seed, max_steps, conditions)
@@ -34,6 +45,6 @@ def observe(
     if racers is not None:
         chooser = Tracking(chooser, racers.depth)
         focus = Focus(chooser.tracker, racers.workflows)
-    with guarded(), StepObserver(focus) as observer:
+    with guarded(), StepObserver(focus, traced_steps) as observer:
         run = setup.run(chooser, recording.script)
     return ObservedRun(run, observer, run.error, run.recorded.deviations)

@@ -184,7 +184,8 @@ class StepObserver:
         awaited_locks: The name of the lock that each task last waited for, by the task's path.
     """
 
-    def __init__(self, focus: Focus | None = None) -> None:
+    def __init__(self, focus: Focus | None = None, max_steps: int = sys.maxsize) -> None:
+        self._max_steps = max_steps  # how many steps of the run are traced
         self.focus: Focus | None = focus
         self.is_complete: bool = True
         self.entries: dict[int, ObservedEntry] = {0: ObservedEntry()}
@@ -231,9 +232,9 @@ class StepObserver:
         self._end_write()
         self._end_turn()
 
-    def _stop_if_too_expensive(self) -> bool:
+    def _stop_if_too_expensive(self, world: SimulatedWorld) -> bool:
         """Stop tracing if it has become too expensive, and return whether it has stopped."""
-        if self._work > _MAX_WORK:
+        if self._work > _MAX_WORK or world.counters.steps > self._max_steps:
             self.is_complete = False
             sys.settrace(None)
         return not self.is_complete
@@ -259,7 +260,7 @@ class StepObserver:
         world = current_world.get()
         if world is None or world.participants.system is None or world.record.has_ended:
             return None
-        if self._stop_if_too_expensive():
+        if self._stop_if_too_expensive(world):
             return None
         if self._is_out_of_focus():
             self._end_write()
@@ -433,7 +434,7 @@ class StepObserver:
         if self._active is not None and self._active.path != unique_path(path):
             self._end_turn()
         self._work += 1
-        if self._stop_if_too_expensive() or _is_setting_up(frame):
+        if self._stop_if_too_expensive(world) or _is_setting_up(frame):
             return
         client = self._client(world)
         if world.participants.cell_at(path) is not None and not client:

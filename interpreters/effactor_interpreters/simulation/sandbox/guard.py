@@ -46,7 +46,12 @@ from effactor_interpreters.simulation.internals.asyncio_internals import (
 )
 from effactor_interpreters.simulation.internals.current import is_simulated, moved_to
 from effactor_interpreters.simulation.internals.patches import Patches, StableSet
-from effactor_interpreters.simulation.sandbox import io_of_bodies, network, time_and_random
+from effactor_interpreters.simulation.sandbox import (
+    debugger,
+    io_of_bodies,
+    network,
+    time_and_random,
+)
 from effactor_interpreters.simulation.sandbox.escapes import AWAIT_IT, escape
 from effactor_interpreters.simulation.sandbox.loop import (
     current_loop,
@@ -174,7 +179,8 @@ def guarded() -> Generator[None]:
             "world.run itself"
         )
     with _campaigns, ExitStack() as undo:
-        if not _installed:
+        is_outermost = not _installed
+        if is_outermost:
             check_asyncio()
             patches = Patches()
             undo.callback(patches.undo)
@@ -182,7 +188,12 @@ def guarded() -> Generator[None]:
             _installed.append(Campaign(patches, undo, set(), threading.get_ident()))
             undo.callback(_installed.pop)
             undo.callback(random.setstate, random.getstate())
-        yield
+        try:
+            yield
+        except debugger.DebuggerQuit as interrupt:
+            if is_outermost:
+                raise interrupt.original from None
+            raise
 
 
 def _install(patches: Patches) -> None:
@@ -192,6 +203,7 @@ def _install(patches: Patches) -> None:
     patch_locks(patches, _note_holder)
     patches.put(sys.modules["_weakrefset"], "set", StableSet)
     network.install(patches)
+    debugger.install(patches)
 
     def refuse(owner: Any, name: str, call: str = "", advice: str = "") -> None:
         call = call or f"{owner.__name__}.{name}"

@@ -1,6 +1,8 @@
 """Make a failing run smaller, and find out what its failure depends on.
 
-* `shrink`: leaves out faults, delays and deviations; its budget; when two failures are the same
+* `shrink`: leaves out faults, delays and deviations; when two failures are the same
+* `outlines`: guesses that remove most deviations of a random run at once
+* `budget`: the limit on the steps or the time of all reruns
 * `racers`: experiments that show which workflows a failure needs, and which of their steps race
 * `causes`: which steps a failure depends on (the causal slice), and the nearest run that passes
 

@@ -14,7 +14,7 @@ in other orders.
    test pass.
 
 If that shows neither a timeout nor a swap, we try the next depth of the task tree. If no depth
-shows one, the result only says which workflows are still suspected.
+shows one, or the budget of reruns ends, the result only says which workflows are still suspected.
 
 Invariants:
 
@@ -29,6 +29,7 @@ from __future__ import annotations
 
 import gc
 from collections import Counter
+from contextlib import suppress
 from dataclasses import replace
 from itertools import chain, islice, permutations, takewhile
 from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, TypeAlias
@@ -44,6 +45,7 @@ from effactor_interpreters.simulation.reports.explain import describe_order
 from effactor_interpreters.simulation.reports.facts import RacingPoints, RacingWorkflows
 from effactor_interpreters.simulation.sandbox.call_sites import place
 from effactor_interpreters.simulation.scenario.run import has_passed
+from effactor_interpreters.simulation.shrinking.budget import BudgetSpent
 from effactor_interpreters.simulation.shrinking.causes import NO_CONTRAST, Contrast, other_reply
 from effactor_interpreters.simulation.shrinking.shrink import same_finding, track_workflows
 from effactor_interpreters.simulation.workflows.lineage import TEST
@@ -66,12 +68,6 @@ _MIN_WORKFLOWS: Final = 3
 """The number of workflows from which a report hides all workflows that do not race."""
 
 _POINTS_OF_ONE_ASK: Final = 2  # a workflow with one ask has two yield points: start and reply
-
-_MAX_RUN_SIZE: Final = 500_000
-"""The size of the largest run that we analyze, as its workflow count times its step count.
-
-Analyzing a larger run would take minutes.
-"""
 
 _MAX_POSTPONED: Final = 6
 """How many workflows we try postponing, at most, to find the steps that race. This also limits how
@@ -171,13 +167,14 @@ def find_racers(
         run: Runs the scenario under the search's conditions.
     """
     inconclusive: list[Explanation] = []
-    for tracker in track_workflows(failing, repeat):
-        explanation = _explain_at_depth(_TrackedRun(failing, tracker), run)
-        if explanation is None:
-            continue
-        if explanation.racers.has_cause:
-            return explanation
-        inconclusive.append(explanation)
+    with suppress(BudgetSpent):
+        for tracker in track_workflows(failing, repeat):
+            explanation = _explain_at_depth(_TrackedRun(failing, tracker), run)
+            if explanation is None:
+                continue
+            if explanation.racers.has_cause:
+                return explanation
+            inconclusive.append(explanation)
     return min(inconclusive, key=lambda each: len(each.records), default=None)
 
 
@@ -186,7 +183,7 @@ def _explain_at_depth(
 ) -> Explanation | None:
     tracker = original.tracker
     workflows = {point.workflow for point in tracker.points}
-    if len(workflows) * original.run.steps <= _MAX_RUN_SIZE:
+    with suppress(BudgetSpent):
         orders = (
             tracker.order_of_effects(),
             tracker.order_of_effects(by_first=True),
@@ -259,6 +256,12 @@ class _Experiments:
         return self._fails(self._failing)
 
     def explain(self) -> Explanation | None:
+        with suppress(BudgetSpent):
+            if (explanation := self._find_cause()) is not None:
+                return explanation
+        return self._remaining_suspects()
+
+    def _find_cause(self) -> Explanation | None:
         self._drop_unneeded_timeouts(self._order)
         for workflow in self._workflows:
             self._run_alone(workflow)
@@ -285,6 +288,9 @@ class _Experiments:
             swaps = list(islice(self._other_swaps(involved[:_MAX_POSTPONED]), 1))
         if swaps or timeouts:
             return self._explanation(set(racers), swaps, timeouts)
+        return None
+
+    def _remaining_suspects(self) -> Explanation | None:
         if not (self._has_passed or self._original.has_deviations):
             return None
         # Moving a whole workflow does not clear it of a race among its own tasks.
@@ -294,7 +300,7 @@ class _Experiments:
             each for each in self._workflows if len(each) == depth and lineages.has_children(each)
         ]
         # If the test fails wherever a workflow runs, that says nothing about any one of them.
-        return _only_suspects(self._original, [*involved, *parents] or self._workflows)
+        return _only_suspects(self._original, [*self._involved(), *parents] or self._workflows)
 
     def _involved(self) -> list[Workflow]:
         return [each for each in self._workflows if each not in self._unrelated]
@@ -325,7 +331,8 @@ class _Experiments:
     def _drop_unneeded_timeouts(self, points: Sequence[YieldPoint]) -> None:
         """Leave out each workflow's timeouts among *points*, if the test still fails then."""
         for route in routes_of(point for point in points if point.is_timeout).values():
-            experiment = self._run_in_order([point for point in self._order if point not in route])
+            dropped = set(route)
+            experiment = self._run_in_order([each for each in self._order if each not in dropped])
             if self._fails(experiment):
                 self._continue_from(experiment)
             else:

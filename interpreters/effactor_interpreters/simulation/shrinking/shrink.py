@@ -6,8 +6,8 @@ choice. Then the events are brought nearer to the default order (`reorder`), aft
 left out. A smaller run may also have entirely different deviations, so we spend a few hundred runs
 on a systematic search of the schedules that have fewer deviations.
 
-Invariant: no single fault or deviation can be removed from the result, unless time ran out. Then
-the result says so, and a few more runs make sure that its last deviation is needed.
+Invariant: no single fault or deviation can be removed from the result, unless the budget of reruns
+has ended. A long run gets few reruns, so the passes that can remove the most come first.
 
 Actors share nothing, so the outcome of a run depends only on the order in which each actor receives
 its messages. How the steps of several actors interleave makes no difference, and a strategy that
@@ -20,9 +20,9 @@ from __future__ import annotations
 
 import gc
 from collections import deque
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from itertools import pairwise, product
-from time import perf_counter
 from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple
 
 from effactor.programs._errors import Livelock
@@ -35,6 +35,8 @@ from effactor_interpreters.simulation.choices.script import (
     StepChoice,
 )
 from effactor_interpreters.simulation.errors import Violation
+from effactor_interpreters.simulation.shrinking.budget import BudgetSpent
+from effactor_interpreters.simulation.shrinking.outlines import outlines_of
 from effactor_interpreters.simulation.strategies.deviations import Deviations
 from effactor_interpreters.simulation.workflows.steering import KeepingOrder, Tracking
 
@@ -130,16 +132,6 @@ class Reordering:
         return otherwise
 
 
-DEFAULT_TIME_LIMIT: Final = 60
-"""The time limit for shrinking a failure, if the search has no time limit of its own."""
-
-MAX_LIVELOCK_STEPS: Final = 300_000
-"""Shrinking stops once its livelocked reruns have taken this many steps in total.
-
-Each of them takes at least 10,000 steps by default. The limit amounts to a few seconds, but unlike
-a time limit it is the same on every machine.
-"""
-
 MAX_SEARCH_RUNS: Final = 300
 """The maximum number of runs that we spend on searching other schedules for a smaller failure."""
 
@@ -166,12 +158,10 @@ class ShrinkResult(NamedTuple):
     Attributes:
         run: The smallest run found that fails in the same way.
         reruns: How many runs shrinking took.
-        is_cut_short: Whether time ran out before shrinking had finished.
     """
 
     run: SimulatedRun[Any]
     reruns: int
-    is_cut_short: bool
 
 
 def same_finding(one: BaseException | None, other: BaseException | None) -> bool:
@@ -184,18 +174,24 @@ def same_finding(one: BaseException | None, other: BaseException | None) -> bool
     return type(one) is type(other)
 
 
+def can_be_reordered(failing: SimulatedRun[Any]) -> bool:
+    """Return whether reruns can take the events of a failing run in other orders.
+
+    Faults and cancellations are positioned by step number, and a livelock's runs are too long.
+    """
+    made = failing.recorded
+    return not (made.script.faults or made.cancelled_at or isinstance(failing.error, Livelock))
+
+
 def track_workflows(
     failing: SimulatedRun[Any], repeat: Callable[[Chooser], SimulatedRun[Any]]
 ) -> Iterator[WorkflowTracker]:
     """Rerun a failing run, and yield a `WorkflowTracker` for each depth of the task tree.
 
     The most concurrent depth comes first. Depths without concurrent siblings come last: there, a
-    task can still race with its only child. We yield nothing for a run with faults or
-    cancellations: those are positioned by step number, so the run can't be reordered. We also skip
-    livelocks, whose runs are too long.
+    task can still race with its only child. We yield nothing unless the run `can_be_reordered`.
     """
-    made = failing.recorded
-    if made.script.faults or made.cancelled_at or isinstance(failing.error, Livelock):
+    if not can_be_reordered(failing):
         return
 
     def track(depth: int) -> WorkflowTracker:
@@ -215,42 +211,20 @@ def shrink(
     repeat: Callable[[ScriptChooser], SimulatedRun[Any]],
     run: Callable[[Chooser], SimulatedRun[Any]],
     steer: Callable[[Chooser, Script], SimulatedRun[Any]],
-    *,
-    deadline: float | None = None,
 ) -> ShrinkResult:
     """Find a smaller run that fails in the same way.
+
+    If a rerun raises `BudgetSpent`, the result is the smallest run so far.
 
     Args:
         repeat: Replays a script.
         run: Runs the scenario with a chooser that picks both the events and the faults.
         steer: Runs the scenario with a chooser for the events, and a script for the faults.
-        deadline: The `perf_counter` time at which to stop. The default is `DEFAULT_TIME_LIMIT` from
-            now.
     """
-    if deadline is None:
-        deadline = perf_counter() + DEFAULT_TIME_LIMIT
-    shrinking = _Shrinker(failing, repeat, run, steer, deadline)
-    # If the default order fails in the same way, there is nothing to remove.
-    if not shrinking.attempt(Script()):
-        if shrinking.script.faults:
-            shrinking.attempt(replace(shrinking.script, faults=()))
-        if len(shrinking.script.deviations) > _MANY_DEVIATIONS:
-            shrinking.free_yield_points()
-        if len(shrinking.script.deviations) > _MANY_DEVIATIONS:
-            shrinking.hold_back_each()
-        shrinking.minimize()
-        shrinking.hold_back_each()
-        shrinking.search()
-        shrinking.lower_indices()
-        # The searches above may have found a different failing run, so try to shrink that run too.
-        shrinking.minimize()
-        # The best run is not known to be minimal, which means that `minimize` ran out of time.
-        if shrinking.minimal is not shrinking.best:
-            shrinking.cut_tail()
-    script = shrinking.script
-    may_be_smaller = bool(script.faults or script.deviations)
-    is_cut_short = may_be_smaller and shrinking.minimal is not shrinking.best
-    return ShrinkResult(shrinking.best, shrinking.taken, is_cut_short)
+    shrinker = _Shrinker(failing, repeat, run, steer)
+    with suppress(BudgetSpent):
+        shrinker.run_passes()
+    return ShrinkResult(shrinker.best, shrinker.taken)
 
 
 @dataclass(slots=True, eq=False)
@@ -261,7 +235,6 @@ class _Shrinker:
         best: The smallest failing run so far.
         minimal: The latest run from which we know that no fault or deviation can be removed.
         taken: The number of reruns so far.
-        steps: The total number of steps in the reruns that were livelocks.
         tried: The scripts that we have already run.
         reordered: The scripts that `reorder` has already processed.
         default_choices: The number of choices in the run with the default order.
@@ -272,19 +245,33 @@ class _Shrinker:
     repeat: Callable[[ScriptChooser], SimulatedRun[Any]]
     run: Callable[[Chooser], SimulatedRun[Any]]
     steer: Callable[[Chooser, Script], SimulatedRun[Any]]
-    deadline: float
     minimal: SimulatedRun[Any] | None = None
     taken: int = 0
-    steps: int = 0
     tried: set[Script] = field(default_factory=set[Script])
     reordered: set[Script] = field(default_factory=set[Script])
     default_choices: int = 0
     has_held_back: bool = False
 
-    @property
-    def has_time(self) -> bool:
-        """Whether the step and time budgets for shrinking allow another run."""
-        return self.steps < MAX_LIVELOCK_STEPS and perf_counter() < self.deadline
+    def run_passes(self) -> None:
+        # If the default order fails in the same way, there is nothing to remove.
+        if self.script == Script() or self.attempt(Script()):
+            return
+        if self.script.faults:
+            self.attempt(replace(self.script, faults=()))
+        for coarse_pass in (
+            self.outline,
+            self.cut_tail,
+            self.free_yield_points,
+            self.hold_back_each,
+        ):
+            if len(self.script.deviations) > _MANY_DEVIATIONS:
+                coarse_pass()
+        self.minimize()
+        self.hold_back_each()
+        self.search()
+        self.lower_indices()
+        # The searches above may have found a different failing run, so try to shrink that run too.
+        self.minimize()
 
     @property
     def _max_search_runs(self) -> int:
@@ -300,7 +287,7 @@ class _Shrinker:
         We first apply the script's deviations at their recorded positions. If other events now
         occupy those positions, we run the script again, and look up each event by its identity.
         """
-        if script in self.tried or not self.has_time:
+        if script in self.tried:
             return False
         self.tried.add(script)
         run = self.repeat(ScriptChooser(script, "places"))
@@ -310,14 +297,12 @@ class _Shrinker:
             self.default_choices = len(run.recorded.widths)
         if self._accept(run):
             return True
-        if not run.misaligned or not self.has_time:
+        if not run.misaligned:
             return False
         return self._accept(self.repeat(ScriptChooser(script, "guided")))
 
     def _count(self, run: SimulatedRun[Any]) -> None:
         self.taken += 1
-        if isinstance(run.error, Livelock):
-            self.steps += run.steps
         if self.taken % _RUNS_BETWEEN_COLLECTIONS == 0:
             gc.collect(1)  # the caller has disabled automatic garbage collection
 
@@ -330,13 +315,28 @@ class _Shrinker:
 
     def minimize(self) -> None:
         """Remove faults and deviations until none can be removed."""
-        while self.has_time and self.minimal is not self.best:
+        while self.minimal is not self.best:
             before = self.best
             self.remove_chunks("faults")
             self.remove_chunks("deviations")
-            if self.best is before and self.has_time:
+            if self.best is before:
                 self.minimal = before
             self.reorder()
+
+    def _choices_of(self, script: Script) -> list[StepChoice]:
+        """Run a script, and return the options that each of its steps had."""
+        choices: list[StepChoice] = []
+        self._count(self.steer(ReportingChooser(script, "places", choices.append), script))
+        return choices
+
+    def outline(self) -> None:
+        """Try to keep only the slow events of the run, with all others in the default order."""
+        if not can_be_reordered(self.best):
+            return
+        script = self.script
+        for chooser in outlines_of(self._choices_of(script)):
+            if self._accept(self.steer(chooser, script)):
+                return
 
     def free_yield_points(self) -> None:
         """Shrink by forcing the order of as few yield points (where workflows wait) as possible.
@@ -345,8 +345,6 @@ class _Shrinker:
         deviations from that order. Deviations are identified by position, so removing one
         invalidates most later ones. Yield points have stable names instead.
         """
-        if not self.has_time:
-            return
         tracker = next(track_workflows(self.best, lambda each: self.steer(each, Script())), None)
         if tracker is None:
             return
@@ -367,7 +365,7 @@ class _Shrinker:
             chunk = (chunk + 1) // 2
             for start in reversed(range(0, len(points), chunk)):
                 fewer = points[:start] + points[start + chunk :]
-                if self.has_time and fails_with(fewer):
+                if fails_with(fewer):
                     points = fewer
 
     def hold_back_each(self) -> None:
@@ -376,19 +374,12 @@ class _Shrinker:
         if self.has_held_back or self.script.faults or not is_needed:
             return
         self.has_held_back = True
-        # Spend at most half of the remaining time here, because few of these schedules will
-        # reproduce the failure. Save the other half for removing deviations.
-        until = (perf_counter() + self.deadline) / 2
-        moments: list[StepChoice] = []
-        self._count(self.steer(ReportingChooser(Script(), "places", moments.append), Script()))
-        choices = [each for each in moments if len(each.options) > 1]
+        choices = [each for each in self._choices_of(Script()) if len(each.options) > 1]
         # We delay the default event (option 0) by taking option 1 instead. Skip the choices where
         # option 1 is just a variant of the default event, such as delivering half of the same
         # packet, because that would not hold the event back.
         positions = [each.position for each in choices if not each.options[1].is_variant]
         for position in positions[: self._max_search_runs]:
-            if not self.has_time or perf_counter() >= until:
-                return
             if self._accept(self.steer(FollowingChoices({position: 1}, strict=False), Script())):
                 return
 
@@ -399,7 +390,7 @@ class _Shrinker:
     def remove_chunks(self, part: Literal["faults", "deviations"]) -> None:
         """Try to remove faults or deviations, first in large chunks and then in smaller ones."""
         chunk = max(1, len(getattr(self.script, part)) // 2)
-        while self.has_time:
+        while True:
             script = self.script
             items = getattr(script, part)
             # Work backwards, because late deviations are often just consequences of an early one.
@@ -416,12 +407,10 @@ class _Shrinker:
     def reorder(self) -> None:
         """Try to reproduce the failure with fewer deviations from the default event order."""
         script = self.script
-        if len(script.deviations) <= 1 or script in self.reordered or not self.has_time:
+        if len(script.deviations) <= 1 or script in self.reordered:
             return
         self.reordered.add(script)
-        moments: list[StepChoice] = []
-        self._count(self.steer(ReportingChooser(script, "places", moments.append), script))
-        events = [each.options[each.taken] for each in moments]
+        events = [each.options[each.taken] for each in self._choices_of(script)]
         for keeps_sending, removing in product((True, False), repeat=2):
             reordering = Reordering(events, removing=removing, keeps_sending=keeps_sending)
             self._accept(self.steer(reordering, script))
@@ -432,7 +421,7 @@ class _Shrinker:
         We try all schedules with one deviation or fault, then all schedules with two, and so on.
         """
         tapes = Deviations(0)
-        while self.has_time and self.taken < self._max_search_runs and not tapes.done:
+        while self.taken < self._max_search_runs and not tapes.done:
             # The remaining schedules have at least `bound + 1` deviations and faults. They can only
             # beat the best run if that run has at least `bound + 2`.
             if (tapes.bound or 0) + 2 > len(self.script.faults) + len(self.script.deviations):
@@ -446,26 +435,17 @@ class _Shrinker:
                 return
 
     def cut_tail(self) -> None:
-        """Drop deviations from the end of the script, as long as the run still fails.
-
-        This binary search ignores the time limit for shrinking. The report's passing run lacks the
-        last remaining deviation, so the failure must really depend on that deviation.
-        """
+        """Drop as many deviations from the end of the script as a binary search can."""
         script = self.script
-        if isinstance(self.best.error, Livelock):
-            # Skip livelocks. They are slow to rerun, and their reports show no passing run.
-            return
-        too_few = -1
+        too_few = 0
         enough = len(script.deviations)
         while enough - too_few > 1:
             middle = (too_few + enough) // 2
+            if isinstance(self.best.error, Livelock):
+                # Approach from below, because a rerun that passes is far shorter than a livelock.
+                middle = min(middle, too_few + 1 + too_few // 4)
             shorter = replace(script, deviations=script.deviations[:middle])
-            run = self.repeat(ScriptChooser(shorter, "places"))
-            self._count(run)
-            if same_finding(run.error, self.best.error):
-                # Keep this run even if `_accept` would reject it as larger. The run must end with
-                # a deviation that the failure needs.
-                self.best = run
+            if self.attempt(shorter):
                 enough = middle
             else:
                 too_few = middle

@@ -9,6 +9,7 @@ are yield points, or statements to a database.
 from __future__ import annotations
 
 from dataclasses import dataclass
+from itertools import chain, islice
 from typing import TYPE_CHECKING, Generic, TypeVar
 
 if TYPE_CHECKING:
@@ -46,43 +47,47 @@ def deciding_swap(
         None if the run still fails when these steps come last.
     """
     swaps = _swaps_to_end(order, moved)
-    if not swaps:
+    passes_after = sum(map(len, swaps))
+    if not passes_after:
         return None
-    passing = run_in_order(_swapped(order, swaps))
+    passing = run_in_order(_swapped(order, swaps, passes_after))
     if not has_passed(passing):
         return None
     fails_after = 0
-    passes_after = len(swaps)
     while passes_after - fails_after > 1:
         middle = (fails_after + passes_after) // 2
-        outcome = run_in_order(_swapped(order, swaps[:middle]))
+        outcome = run_in_order(_swapped(order, swaps, middle))
         if has_passed(outcome):
             passes_after = middle
             passing = outcome
         else:
             fails_after = middle
             failing = outcome
-    index = swaps[fails_after]
-    earlier, later = _swapped(order, swaps[:fails_after])[index : index + 2]
+    index = next(islice(chain.from_iterable(swaps), fails_after, None))
+    earlier, later = _swapped(order, swaps, fails_after)[index : index + 2]
     return Swap(earlier, later, failing, passing)
 
 
-def _swaps_to_end(order: Sequence[Step], moved: Container[Step]) -> list[int]:
+def _swaps_to_end(order: Sequence[Step], moved: Container[Step]) -> list[range]:
     """Return the swaps of adjacent steps that bring the steps in *moved* to the end.
 
-    Each swap is an index i, which means swapping the steps at i and i + 1.
+    Each swap is an index i, which means swapping the steps at i and i + 1. A long run has millions
+    of swaps, so the swaps that move one step are one range.
     """
-    swaps: list[int] = []
+    swaps: list[range] = []
     end = len(order) - 1
     for start in reversed(range(len(order))):
         if order[start] in moved:
-            swaps += range(start, end)
+            swaps.append(range(start, end))
             end -= 1
     return swaps
 
 
-def _swapped(order: Sequence[Step], swaps: Sequence[int]) -> list[Step]:
+def _swapped(order: Sequence[Step], swaps: Sequence[range], count: int) -> list[Step]:
+    """Return *order* after the first *count* swaps."""
     steps = list(order)
-    for index in swaps:
-        steps[index], steps[index + 1] = steps[index + 1], steps[index]
+    for move in swaps:
+        distance = min(count, len(move))
+        steps.insert(move.start + distance, steps.pop(move.start))
+        count -= distance
     return steps

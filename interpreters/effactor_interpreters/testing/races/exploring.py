@@ -86,7 +86,8 @@ def explore_races(
         seed: An integer from 0 to 2**1024. The same seed tries the same schedules.
         max_delay: The limit on the total delay of calls, in seconds; see `explore`. Serial runs
             have no delays, so a timeout that a delay causes is a finding.
-        time_limit: Time limit for the search, in seconds; None for no limit.
+        time_limit: Time limit for the search, in seconds; None for no limit. As in `explore`,
+            the same time is available again to analyze a failure.
         token: `SimulationFailure.token`, to run only that schedule.
 
     Returns:

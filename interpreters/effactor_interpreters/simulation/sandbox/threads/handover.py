@@ -8,7 +8,7 @@ Invariants:
 * At most one of the two threads runs, and only that thread counts as being in the simulation.
 * If a turn does not end, because the thread blocks in C or spins, we raise an error instead of
   hanging. The thread is then *lost*: it continues outside of the simulation. There is no time limit
-  if no other thread is waiting, so a synchronous test may hash passwords or stop in a debugger.
+  at pdb's prompt, or if no other thread is waiting, so a synchronous test may hash passwords.
 
 Rejected:
 

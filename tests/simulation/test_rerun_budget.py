@@ -1,0 +1,172 @@
+"""One budget of steps, or of time, limits all reruns that analyze a failure."""
+
+from __future__ import annotations
+
+import asyncio
+import random
+from dataclasses import replace
+from typing import TYPE_CHECKING, Any
+from weakref import ref
+
+import pytest
+from races import count
+
+from benchmarks.long_runs import in_every_order, with_a_slow_reply
+from effactor.interpreters import explore, replay
+from effactor_interpreters.simulation.events.events import Firing
+from effactor_interpreters.simulation.exploration import trials, watching
+from effactor_interpreters.simulation.sandbox.guard import guarded
+from effactor_interpreters.simulation.scenario.arguments import as_test
+from effactor_interpreters.simulation.shrinking import budget
+from effactor_interpreters.simulation.stepping.simulated_world import current_world
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from effactor.interpreters import Simulation, SimulationFailure
+    from effactor_interpreters.simulation.events.events import SimulatedEvent
+
+CUT_SHORT = "the analysis was cut short"
+
+
+def lost_update(sim: Simulation) -> None:
+    assert count(sim, 3) == 3
+
+
+async def overtaken() -> None:
+    ended: list[int] = []
+
+    async def work(number: int) -> None:
+        await asyncio.sleep(0)
+        ended.append(number)
+
+    await asyncio.gather(work(1), work(2))
+    assert ended == [1, 2]
+
+
+def failure_of(scenario: Any, **options: Any) -> SimulationFailure:
+    failure = explore(scenario, **options).failure
+    assert failure is not None
+    return failure
+
+
+def allow_steps(monkeypatch: pytest.MonkeyPatch, steps: int) -> None:
+    monkeypatch.setattr(budget, "MOST_STEPS", steps)
+    monkeypatch.setattr(budget, "FEWEST_STEPS", steps)
+
+
+def test_a_small_test_has_a_full_report_and_its_budget_reads_no_clock(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.delattr(budget, "perf_counter")
+    failure = failure_of(lost_update)
+    assert failure.race
+    assert CUT_SHORT not in failure.explain()
+
+
+@pytest.mark.search
+@pytest.mark.parametrize("scenario", [lost_update, overtaken])
+def test_wherever_the_budget_ends_the_report_is_complete_or_says_that_it_is_not(
+    scenario: Any, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    complete = failure_of(scenario, strategy="random")
+    for steps in range(0, 2000, 130):
+        allow_steps(monkeypatch, steps)
+        failure = failure_of(scenario, strategy="random")
+        assert isinstance(replay(scenario, failure.token).error, AssertionError)
+        if CUT_SHORT not in failure.explain(200):
+            assert failure.token == complete.token
+            assert failure.race == complete.race
+
+
+def test_without_any_rerun_the_report_still_doubts_an_order_that_asyncio_does_not_produce(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    allow_steps(monkeypatch, 0)
+    failure = failure_of(overtaken)
+    assert failure.reruns == 0
+    assert "weak:    asyncio does not produce this order" in failure.explain()
+    assert CUT_SHORT in failure.html()
+
+
+@pytest.mark.parametrize("hours", [1, 5, 12])
+def test_no_rerun_begins_after_the_time_limit(hours: int, monkeypatch: pytest.MonkeyPatch) -> None:
+    hour = 3600
+    runs: list[None] = []
+
+    def scenario(sim: Simulation) -> None:
+        runs.append(None)
+        lost_update(sim)
+
+    monkeypatch.setattr(budget, "perf_counter", lambda: hour * len(runs))
+    failure = failure_of(scenario, time_limit=hour * hours)
+    assert failure.is_cut_short
+    assert len(runs) <= failure.schedule + 1 + hours  # the first schedule runs twice
+
+
+def test_a_time_limit_replaces_the_budget_of_steps(monkeypatch: pytest.MonkeyPatch) -> None:
+    allow_steps(monkeypatch, 0)
+    assert not failure_of(lost_update, time_limit=3600).is_cut_short
+
+
+def test_a_stage_spends_only_its_share_and_leaves_the_rest() -> None:
+    shared = budget.RerunBudget(10_000)
+    with shared.share(0.5):
+        with shared.share(0.5):
+            shared.charge(3_000)
+            assert shared.is_spent
+        assert not shared.can_pay(3_000)
+    assert shared.can_pay(6_000)
+
+
+@pytest.mark.search
+def test_a_run_of_ten_thousand_steps_is_repeated_only_four_times() -> None:
+    runs: list[None] = []
+
+    def scenario(sim: Simulation) -> bool:
+        runs.append(None)
+        return in_every_order(sim, 10_000)
+
+    assert failure_of(scenario).is_cut_short
+    assert len(runs) == 1 + 4
+
+
+def test_only_the_beginning_of_a_long_run_is_traced(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(watching, "_LONG_RUN", 250)
+    allow_steps(monkeypatch, 0)
+    failure = failure_of(lambda sim: in_every_order(sim, 300))
+    assert failure.observe is not None
+    assert not failure.observe(failure.token).observer.is_complete
+
+
+def test_long_runs_are_freed_during_a_search(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(trials, "_LONG_RUN", 1)
+    monkeypatch.setattr(trials, "_STEPS_BETWEEN_COLLECTIONS", 1)
+    worlds: list[ref[Any]] = []
+
+    def scenario(sim: Simulation) -> None:
+        worlds.append(ref(current_world.get()))
+        count(sim, 3)
+
+    with trials.without_gc():
+        assert explore(scenario, 4, strategy="random").ok
+        assert worlds[0]() is None
+
+
+@pytest.mark.parametrize("seed", range(3))
+def test_three_reruns_remove_the_random_choices_around_one_slow_reply(seed: int) -> None:
+    chance = random.Random(seed)
+
+    def choose(_position: int, options: Sequence[SimulatedEvent]) -> int:
+        others = [each for each in options if each.kind != "reply"]
+        on_time = [each for each in others if not (isinstance(each, Firing) and each.delay)]
+        return options.index(chance.choice(on_time or others[:1] or options))
+
+    scenario = as_test("explore", lambda sim: with_a_slow_reply(sim, 500))
+    unlimited = trials.Trials(scenario, 0, 10_000).with_conditions(max_delay=0.3)
+    with guarded():
+        failing = unlimited.run_once(choose, 0)
+    assert failing.error is not None
+    assert len(failing.deviations) > 200
+    limited = replace(unlimited, budget=budget.RerunBudget(3 * failing.steps))
+    assert len(limited.shrink_failure(failing, 0).run.deviations) == 1
