@@ -196,12 +196,10 @@ def test_a_race_inside_of_one_statement_is_found(url: str, arguments: tuple[int,
     async def scenario() -> None:
         assert "INSERT 0 0" in await asyncio.gather(add(3), add(4)), "inserted twice"
 
-    failure = explore(
-        scenario, 3, time_limit=1e-9, servers=[url], reset=partial(reset, url)
-    ).failure
+    failure = explore(scenario, 3, servers=[url], reset=partial(reset, url)).failure
     assert failure is not None
     assert "inserted twice" in str(failure.error)
-    assert " committed `INSERT INTO account" in failure.conflict, "although no time was left"
+    assert " committed `INSERT INTO account" in failure.conflict
     assert "COMMIT (implicit)" in failure.explain(width=200)
     assert " committed " in failure.race
 

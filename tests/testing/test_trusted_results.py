@@ -9,6 +9,7 @@ import pytest
 from plugin_sessions import AUTO, FEW, kept
 
 # The inner sessions forget what they have imported; these are to stay the same modules.
+from effactor_interpreters.simulation.exploration import trials
 from effactor_interpreters.testing import explore_marker
 
 if TYPE_CHECKING:
@@ -244,16 +245,9 @@ def test_next(): ...
     result.stdout.fnmatch_lines(["E *Failed: Timeout (>100*"])
 
 
-WITHOUT_STEPS = """
-@pytest.fixture(autouse=True)
-def no_steps(monkeypatch):
-    from effactor_interpreters.simulation.exploration import trials
+def test_the_limit_of_pytest_timeout_does_not_lift_the_budget_of_steps(
+    session: Session, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(trials, "steps_to_analyze", lambda _: 0)
-
-@pytest.mark.timeout(3600)
-async def test_race(sim): await race()
-"""
-
-
-def test_the_limit_of_pytest_timeout_does_not_lift_the_budget_of_steps(session: Session) -> None:
-    assert "the analysis was cut short" in session(PRELUDE + WITHOUT_STEPS).stdout.str()
+    body = f"{PRELUDE}\nasync def test_race(sim): await race()"
+    assert "the analysis was cut short" in session(body, "-ptimeout", "--timeout=3600").stdout.str()

@@ -194,7 +194,7 @@ class World:
         if self._settings.unused is not None:
             self._settings.unused.cancel()
         source = self._settings.source
-        with _outside_the_deadline(), _quitting_as_interrupt():
+        with _outside_the_deadline(), _guarded_example():
             run = self._search(scenario, Numbers(source)) if source else self._replay(scenario)
         record_hits(run.hits)
         report_warnings(run.recorded.warnings, run.recorded.refuted_warnings)
@@ -216,12 +216,12 @@ class World:
         trials = self._trials(scenario).with_step_budget(run)
         if final and source is not None:
             # The other half of the budget is for finding the cause.
-            with trials.budget.share(0.5), _quitting_as_interrupt():
+            with trials.budget.share(0.5), _guarded_example():
                 run = trials.shrink_failure(run, run.seed).run
             error = run.error or error
         self._ran.append(run.token)
         if final:
-            with _outside_the_deadline(), _quitting_as_interrupt():
+            with _outside_the_deadline(), _guarded_example():
                 note(f"\n{self._failure_report(trials, run)}\n")
         raise error
 
@@ -258,16 +258,16 @@ class World:
         return self._trials(scenario).in_default_order()
 
     def _search(self, scenario: Any, numbers: Numbers) -> SimulatedRun[Any]:
+        """Return a failing run, or else the first run. Call this within `guarded()`."""
         trials = self._trials(scenario, numbers.below(_SEEDS))
-        with guarded():
-            first = trials.run_once(chooser_of(self._settings.strategy, numbers), 0)
-            if first.error is not None:
-                return first
-            # Try more schedules, for which Hypothesis draws only the seed. This helps shrinking:
-            # smaller data may fail only under a different schedule, and Hypothesis is bad at
-            # changing the data and the schedule together.
-            plan = trials.plan("portfolio")
-            found = search(plan, trials, self._settings.schedules - 1)
+        first = trials.run_once(chooser_of(self._settings.strategy, numbers), 0)
+        if first.error is not None:
+            return first
+        # Try more schedules, for which Hypothesis draws only the seed. This helps shrinking:
+        # smaller data may fail only under a different schedule, and Hypothesis is bad at
+        # changing the data and the schedule together.
+        plan = trials.plan("portfolio")
+        found = search(plan, trials, self._settings.schedules - 1)
         record_hits(found.hits)
         report_warnings(found.warnings, found.warnings.refuted)
         return first if found.failing is None else found.failing
@@ -293,8 +293,8 @@ class World:
 
 
 @contextmanager
-def _quitting_as_interrupt() -> Generator[None]:
-    """Raise a `KeyboardInterrupt` if the user quits the debugger within the block.
+def _guarded_example() -> Generator[None]:
+    """Like `guarded()`, but raise a `KeyboardInterrupt` if the user quits the debugger.
 
     Hypothesis would take the debugger's own exception for a failure, and shrink the example.
     """
