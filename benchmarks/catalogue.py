@@ -23,11 +23,8 @@ MODULES: Final = {
     "streams": "streams",
     "topics": "topics",
     "simulator": "simulator",
-<<<<<<< HEAD
     "heartbeats": "heartbeats.figures",
-=======
     "long-runs": "long_runs",
->>>>>>> 4dce8b60e (One budget limits the analysis of a failure, and q in the debugger ends the search)
     "starting": "starting",
     "neighbors": "neighbors",
     "processes": "processes",
