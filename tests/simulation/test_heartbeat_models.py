@@ -27,6 +27,12 @@ def test_the_bug_does_not_show_in_the_default_order(bug: Bug) -> None:
 
 @pytest.mark.search
 @each
+def test_the_default_search_finds_the_bug(bug: Bug) -> None:
+    assert isinstance(first_failure(bug, 1000, 0).error, AssertionError)
+
+
+@pytest.mark.search
+@each
 def test_the_twin_passes(bug: Bug) -> None:
     verdict = explore(bug.fixed, scaled(10), SEED, **bug.conditions)
     assert verdict.ok, str(verdict)
