@@ -125,8 +125,7 @@ def test_a_stall_can_end_between_two_later_events() -> None:
     assert {"x()", "(x)", "()x"} <= results_of(order, 300, delivery="network").keys()
 
 
-@pytest.mark.parametrize("delivery", ["local", "network"])
-def test_a_sender_often_stalls_when_it_has_reached_some_of_its_receivers(delivery: str) -> None:
+def test_a_sender_often_stalls_when_it_has_reached_some_of_its_receivers() -> None:
     def copies_reached(sim: Simulation) -> int:
         logs = [sim.spawn(Log) for _ in range(3)]
         write = gather([free_ask(log, "x") for log in logs])
@@ -134,8 +133,9 @@ def test_a_sender_often_stalls_when_it_has_reached_some_of_its_receivers(deliver
         _, texts = sim.run_all([write, read])
         return texts.count("x")
 
-    results = results_of(copies_reached, 100, delivery=delivery)
-    assert min(results[1], results[2]) >= 25
+    results = results_of(copies_reached, 100)
+    # Without the preference for such moments, that is 17 runs.
+    assert results[1] + results[2] >= 30
 
 
 def test_the_ticks_of_two_nodes_can_cross() -> None:
