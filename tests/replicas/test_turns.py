@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from contextlib import suppress
 from functools import partial
-from typing import Any
+from typing import TYPE_CHECKING, Any
 from unittest.mock import Mock
 
 import pytest
@@ -41,6 +41,9 @@ from effactor_interpreters.runtime.system.actor_system import system_of
 from effactor_interpreters.storage import actor_leases
 from effactor_interpreters.storage.actor_leases import LeaseStatus
 from effactor_interpreters.storage.store import StoredName
+
+if TYPE_CHECKING:
+    from pathlib import Path
 
 HOLDERS = "SELECT holder FROM effactor_actors WHERE holder <> ''"
 
@@ -172,9 +175,15 @@ async def test_waiters_get_their_turns_in_order_and_without_delay() -> None:
 
 
 @simulated
-async def test_each_read_wakes_the_next_of_many_waiters() -> None:
+async def test_each_read_wakes_the_next_of_many_waiters(monkeypatch: pytest.MonkeyPatch) -> None:
+    async def take_late(*arguments: Any) -> object:
+        await asyncio.sleep(0.0001)  # so that taking clears the wishes of the other waiters
+        return await take(*arguments)
+
     async with replicas(5) as systems:
         await systems[0].ask(ADA, "stored")
+        take = store_of(systems[1]).take
+        monkeypatch.setattr(store_of(systems[1]), "take", take_late)
         async with asyncio.timeout(0.051), asyncio.TaskGroup() as group:
             for system in systems:
                 group.create_task(system.ask(ADA, lambda _: asyncio.sleep(0.01)))
@@ -385,6 +394,31 @@ async def test_each_nested_ask_has_its_own_thirty_seconds_and_then_leaves_the_ma
         queue: Any = system_of(second).cells[ADA.path].queue
         assert len(queue) == 0
         await slow.end()
+
+
+@pytest.mark.process
+async def test_a_nested_ask_that_was_answered_does_not_limit_the_next_ask_to_its_target(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async def ask_and_stay_busy(_diary: Diary) -> None:
+        await second.ask(ADA, read)
+        is_answered.set()
+        await may_end.wait()
+
+    monkeypatch.setattr(leases, "LONGEST_NESTED_WAIT", 0)
+    is_answered = asyncio.Event()
+    may_end = asyncio.Event()
+    async with replicas(2, str(tmp_path / "shop.db")) as (first, second):
+        await second.ask(ADA, read)  # an active actor gets the ask on the sender's stack
+        await second.tell(BOB, ask_and_stay_busy)
+        await is_answered.wait()
+        slow = SlowHandler()
+        await slow.begin(first)
+        reading = asyncio.ensure_future(second.ask(ADA, read))
+        await until_wanted(first)
+        await slow.end()
+        may_end.set()
+        assert await reading == ["slow"]
 
 
 # ---------------------------------------------------------------- unusual ends of a message
