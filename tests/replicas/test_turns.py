@@ -180,6 +180,7 @@ async def test_each_read_wakes_the_next_of_many_waiters(monkeypatch: pytest.Monk
         await asyncio.sleep(0.0001)  # so that taking clears the wishes of the other waiters
         return await take(*arguments)
 
+    monkeypatch.setattr(leases, "_SHORTEST_POLL", 1)
     async with replicas(5) as systems:
         await systems[0].ask(ADA, "stored")
         take = store_of(systems[1]).take
