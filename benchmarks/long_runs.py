@@ -66,8 +66,8 @@ def in_every_order(sim: Simulation, steps: int) -> bool:
     return _text_of_two_writers(sim, steps) == ""
 
 
-def in_a_random_order(sim: Simulation, steps: int) -> bool:
-    return _text_of_two_writers(sim, steps).count("abba") < steps // 100
+def in_another_order(sim: Simulation, steps: int) -> bool:
+    return _text_of_two_writers(sim, steps).count("ab") < steps // 5
 
 
 def _beat(sim: Simulation, steps: int) -> ActorRef[str]:
@@ -108,11 +108,18 @@ async def with_tasks(_sim: Simulation, steps: int) -> bool:
 
 
 def in_a_livelock(sim: Simulation, _steps: int) -> None:
-    if not in_a_random_order(sim, 100):
+    if not in_another_order(sim, 100):
         _text_of_two_writers(sim, sys.maxsize)
 
 
-TESTS: Final = (in_every_order, in_a_random_order, with_heartbeats, with_tasks, in_a_livelock)
+TESTS: Final = (
+    in_every_order,
+    in_another_order,
+    with_heartbeats,
+    with_a_slow_reply,
+    with_tasks,
+    in_a_livelock,
+)
 
 
 class Cost(NamedTuple):

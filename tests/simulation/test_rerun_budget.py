@@ -6,6 +6,7 @@ import asyncio
 import random
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any
+from unittest.mock import Mock
 from weakref import ref
 
 import pytest
@@ -13,6 +14,7 @@ from races import count
 
 from benchmarks.long_runs import in_every_order, with_a_slow_reply
 from effactor.interpreters import explore, replay
+from effactor_interpreters.simulation.choices import script
 from effactor_interpreters.simulation.events.events import Firing
 from effactor_interpreters.simulation.exploration import trials, watching
 from effactor_interpreters.simulation.sandbox.guard import guarded
@@ -170,3 +172,12 @@ def test_three_reruns_remove_the_random_choices_around_one_slow_reply(seed: int)
     assert len(failing.deviations) > 200
     limited = replace(unlimited, budget=budget.RerunBudget(3 * failing.steps))
     assert len(limited.shrink_failure(failing, 0).run.deviations) == 1
+
+
+def test_a_rerun_takes_the_recorded_option_if_two_events_have_the_same_hash(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr(script, "identity", lambda _: 7)
+    deviation = script.Deviation(position=0, index=2, event=7, default=7, at=0)
+    chooser = script.ScriptChooser(script.Script((deviation,)), "places")
+    assert chooser(0, [Mock(), Mock(), Mock()]) == 2
