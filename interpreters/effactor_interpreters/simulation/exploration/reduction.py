@@ -112,6 +112,7 @@ def _search_again(best: _Candidate, trials: Trials, schedules: int) -> SearchOut
     """
     known = best.reduced.run
     with trials.budget.share(_SHARE_OF_RETRY), suppress(BudgetSpent):
+        trials.budget.check(known.steps)  # the first rerun only prepares the second
         run = best.trials.in_order_of(known, best.draw, trials)
         if run is not None and same_finding(run.error, known.error):
             return SearchOutcome(runs=1, failing=run, draw=best.draw)
