@@ -122,7 +122,7 @@ def test_a_stage_spends_only_its_share_and_leaves_the_rest() -> None:
 
 
 @pytest.mark.search
-def test_a_run_of_ten_thousand_steps_is_repeated_only_four_times() -> None:
+def test_a_run_of_ten_thousand_steps_is_repeated_only_three_times() -> None:
     runs: list[None] = []
 
     def scenario(sim: Simulation) -> bool:
@@ -130,7 +130,7 @@ def test_a_run_of_ten_thousand_steps_is_repeated_only_four_times() -> None:
         return in_every_order(sim, 10_000)
 
     assert failure_of(scenario).is_cut_short
-    assert len(runs) == 1 + 4
+    assert len(runs) == 1 + 3
 
 
 def test_only_the_beginning_of_a_long_run_is_traced(monkeypatch: pytest.MonkeyPatch) -> None:

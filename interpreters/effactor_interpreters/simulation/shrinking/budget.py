@@ -28,7 +28,7 @@ if TYPE_CHECKING:
 MOST_STEPS: Final = 800_000
 """The budget for a failing run of up to `_LONG_RUN` steps."""
 
-FEWEST_STEPS: Final = 40_000
+FEWEST_STEPS: Final = 30_000
 """The budget for the longest runs."""
 
 _LONG_RUN: Final = 2_500
