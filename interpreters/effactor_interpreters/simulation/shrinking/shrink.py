@@ -260,9 +260,9 @@ class _Shrinker:
             self.attempt(replace(self.script, faults=()))
         for coarse_pass in (
             self.outline,
-            self.cut_tail,
             self.free_yield_points,
             self.hold_back_each,
+            self.cut_tail,
         ):
             if len(self.script.deviations) > _MANY_DEVIATIONS:
                 coarse_pass()
