@@ -263,7 +263,7 @@ def test_the_trace_has_the_message_and_its_sender() -> None:
     told = [(r.kind, r.source, r.target, r.subject) for r in records if r.subject == Tick(1)]
     assert told == [("tell", "/clock", "/other", Tick(1))] * 2
     fired = [(r.source, r.subject, r.time) for r in records if r.kind == "timer"]
-    assert fired == [("/clock", "every of Tick to /other", 5.0 * n) for n in (1, 2)]
+    assert fired == [("/clock", "periodic Tick timer for /other", 5.0 * n) for n in (1, 2)]
 
 
 def test_whoever_was_busy_for_long_gets_one_tick_for_all_that_were_due() -> None:

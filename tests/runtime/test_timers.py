@@ -266,7 +266,7 @@ def test_the_trace_names_the_timer_and_its_sender() -> None:
     records = simulated.trace.records
     fired = [r for r in records if r.kind == "timer"]
     assert [(r.source, r.subject, r.time) for r in fired] == [
-        ("/other", "schedule_once of Tick to /clock", 5.0)
+        ("/other", "Tick timer for /clock", 5.0)
     ]
     told = [r for r in records if r.subject == Tick(1)]
     assert [(r.kind, r.source, r.target) for r in told] == [("tell", "/other", "/clock")]

@@ -347,7 +347,7 @@ def test_heartbeats_are_folded_if_no_race_explains_the_failure() -> None:
     failure = failure_among_heartbeats(workflows=1)
     assert len(failure.trace) > 300
     drawn = rows(failure)
-    assert sum("every of Get to /monitor fires" in row for row in drawn) == 1
+    assert sum("periodic Get timer of /monitor fires" in row for row in drawn) == 1
     assert re.search(r"<- the last 4 events repeated \d+ times", drawn[-2])
     diagram, page = failure.diagram(), failure.html()
     assert len(re.findall(r"Note over p\d: timer", diagram)) == 1

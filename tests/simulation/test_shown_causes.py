@@ -146,7 +146,7 @@ async def borrower(desk: DeskRef) -> None:
 def test_a_workflow_and_a_scheduled_message_can_be_the_culprits(seed: int) -> None:
     failure = failure_of(among_visitors(borrower), seed)
     assert re.fullmatch(
-        r"the schedule_once .* fires before .*'renew' from borrower#1", failure.race
+        r"the 'recall' timer of /desk fires before .*'renew' from borrower#1", failure.race
     )
     assert_names_no_visitor(failure)
     assert replay(among_visitors(borrower), failure.passing_token).ok
@@ -160,7 +160,7 @@ def test_a_timer_is_named_although_the_sleeps_of_others_carry_the_clock_past_it(
 
     failure = failure_of(among_visitors(borrower, visit=visitor))
     assert re.fullmatch(
-        r"the schedule_once .* fires before .*'renew' from borrower#1", failure.race
+        r"the 'recall' timer of /desk fires before .*'renew' from borrower#1", failure.race
     )
     assert_names_no_visitor(failure)
 
@@ -176,7 +176,9 @@ def test_a_workflow_and_a_heartbeat_can_be_the_culprits() -> None:
         assert (await desk.ask("end"))[-2:] == ["begin", "end"]
 
     failure = failure_of(among_visitors(writer, cls=SweptDesk))
-    assert re.fullmatch(r"the every .* fires before .*'end' from writer#1", failure.race)
+    assert re.fullmatch(
+        r"the periodic 'sweep' timer of /desk fires before .*'end' from writer#1", failure.race
+    )
     assert_names_no_visitor(failure)
 
 
@@ -195,7 +197,7 @@ def test_a_heartbeat_is_named_if_an_async_test_has_called_sim_spawn() -> None:
 
     failure = failure_of(test)
     assert failure.race == (
-        "the every of str to /desk fires before desk receives 'end' from writer#1"
+        "the periodic 'sweep' timer of /desk fires before desk receives 'end' from writer#1"
     )
     assert_names_no_visitor(failure)
 

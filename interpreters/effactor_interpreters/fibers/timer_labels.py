@@ -7,9 +7,14 @@ that needs no special treatment has a plain `str` as its label.
 
 from __future__ import annotations
 
-from typing import final
+import re
+from enum import Enum
+from typing import Final, cast, final
 
 from effactor._internal.annotated_text import AnnotatedText
+
+_WORDS: Final = re.compile(r"[A-Za-z][A-Za-z_ -]{0,29}")
+"""A string message that reads as a name. Any other string is data, and stays out of labels."""
 
 
 class TimeoutLabel(AnnotatedText):
@@ -46,6 +51,51 @@ class RunTimerLabel(AnnotatedText):
     __slots__ = ("run",)
 
     run: str
+
+
+@final
+class MessageTimerLabel(AnnotatedText):
+    """The label of a timer of `every` or `schedule_once`.
+
+    Attributes:
+        stable: What `stable_label` returns. Tokens hold its hash, so its wording must not change.
+    """
+
+    __slots__ = ("recurs", "stable")
+
+    recurs: bool
+    stable: str
+
+
+def message_timer_label(
+    message: object, name: str | None, owner: str, target: str, *, recurs: bool
+) -> MessageTimerLabel:
+    """Return a label such as `periodic Tick timer of /node`, or `'expiry' timer for /leases`."""
+    title = _title_of(message) if name is None else repr(name)
+    text = f"{title} timer {'of' if owner == target else 'for'} {target}"
+    label = MessageTimerLabel(f"periodic {text}" if recurs else text)
+    label.recurs = recurs
+    method = "every" if recurs else "schedule_once"
+    label.stable = f"{method} of {type(message).__name__} to {target}"
+    return label
+
+
+def _title_of(message: object) -> str:
+    """Return the leading word of a message such as `("put", 3)`, or else its class's name."""
+    title = type(message).__name__
+    first = message
+    if type(message) is tuple:
+        first = next(iter(cast("tuple[object, ...]", message)), None)
+    if isinstance(first, Enum):
+        return f"{type(first).__name__}.{first.name}"
+    if type(first) is str and _WORDS.fullmatch(first):
+        return repr(first)
+    return title
+
+
+def stable_label(label: str) -> str:
+    """Return the text that identifies a timer across runs, without the user's names and values."""
+    return label.stable if type(label) is MessageTimerLabel else label
 
 
 def ask_timeout_label(message_name: str, target: str) -> TimeoutLabel:

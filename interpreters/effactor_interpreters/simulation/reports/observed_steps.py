@@ -288,7 +288,7 @@ class _StepMaker:
             return
         # Shorten a receiver's path as the lanes do. The label has no field for that path, because
         # asks and tells would pay for it outside of simulations too.
-        step.label = snapshot_of_text(describe_firing(what).replace(" to /", " to "))
+        step.label = snapshot_of_text(describe_firing(what).replace(" /", " "))
         if is_timeout(what):
             step.detail = "timeout"
 

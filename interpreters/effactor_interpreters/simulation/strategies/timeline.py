@@ -19,6 +19,7 @@ from functools import cached_property
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from effactor_interpreters.fibers.synchronous import SECOND
+from effactor_interpreters.fibers.timer_labels import stable_label
 from effactor_interpreters.simulation.choices.script import unnumbered, without_digits
 from effactor_interpreters.simulation.events.events import Firing, Return
 from effactor_interpreters.simulation.events.replica_paths import unique_path
@@ -52,7 +53,7 @@ class Series(NamedTuple):
     @staticmethod
     def of(event: SimulatedEvent) -> Series:
         if type(event) is Firing:
-            what = without_digits(event.subject)
+            what = without_digits(stable_label(event.subject))
         elif type(event) is Turn and event.begins_branch:
             what = "branch"
         else:

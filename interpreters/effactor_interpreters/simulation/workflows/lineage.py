@@ -24,6 +24,7 @@ from functools import cached_property
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeAlias, cast
 
 from effactor_interpreters.fibers.source_lines import frames_of
+from effactor_interpreters.fibers.timer_labels import stable_label
 from effactor_interpreters.simulation.choices.script import unnumbered
 from effactor_interpreters.simulation.events.events import (
     SCENARIO,
@@ -247,7 +248,7 @@ class Lineages:
         return Origin(sender)
 
     def _of_actors_timer(self, event: Firing, setter: Lineage) -> Lineage:
-        name = unnumbered(event.timer.what)
+        name = unnumbered(stable_label(event.timer.what))
         if event.timer.recurs:
             # Whose message has started the actor, and so its idle timer, depends on the order.
             lineage: Lineage = (name,)
