@@ -120,8 +120,8 @@ def trace_html(records: Sequence[TraceRecord]) -> str:
 
 def runs_html(runs: Sequence[DrawnRun]) -> str:
     """Draw a failing run, next to a passing run if given. Less important steps are collapsed."""
-    failing = runs[0].steps
-    passing = runs[-1].steps
+    failing = {key: step for key, step in runs[0].steps.items() if not step.is_routine}
+    passing = {key: step for key, step in runs[-1].steps.items() if not step.is_routine}
     steps = passing | failing
     shown = {key for key, step in failing.items() if step.number or step.kind == "crash"}
     limit = len(shown) + _ROWS

@@ -90,6 +90,8 @@ class DiagramStep:
         is_late: Whether the message was still in transit when a timer fired.
         number: The step's number in the explanation of a failure, or 0 if it is not part of it.
         point: The yield point that led to the step, if the simulator knows which workflows race.
+        follows: For a variable access, the number of the latest trace record before it.
+        is_routine: Whether the step is part of a heartbeat's tick that the diagram collapses.
     """
 
     kind: StepKind
@@ -113,6 +115,8 @@ class DiagramStep:
     number: int = 0
     remark: str = ""
     point: Hashable = None
+    follows: int = 0
+    is_routine: bool = False
 
     def shares_resource(self, other: DiagramStep) -> bool:
         """Return whether *other*, a step of the same run, uses the same actor or variable."""

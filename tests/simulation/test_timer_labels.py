@@ -4,14 +4,15 @@ from __future__ import annotations
 
 import asyncio
 import pickle
-from dataclasses import replace
+from dataclasses import dataclass, replace
+from enum import Enum
 
 import pytest
 
-from effactor import free_sleep, pure
+from effactor import Actor, free_sleep, pure
 from effactor.agents import AgentActor, AgentSystem
 from effactor.errors import Deadlock
-from effactor.interpreters import Simulation, simulate
+from effactor.interpreters import Simulation, replay, simulate
 from effactor.traces import Trace
 from effactor.traces._digest import digest
 from effactor_interpreters.fibers.timer_labels import SleepLabel, TimeoutLabel, run_timer_label
@@ -65,3 +66,68 @@ def test_a_deadlock_has_plain_strings_because_it_may_be_stored() -> None:
     error = simulate(scenario).error
     assert isinstance(error, Deadlock)
     assert set(map(type, error.waiting)) == {str}
+
+
+@dataclass(frozen=True)
+class Beat:
+    number: int
+
+
+class Signal(Enum):
+    PING = 1
+
+
+@pytest.mark.parametrize(
+    ("message", "name", "title"),
+    [
+        ("check", None, "'check'"),
+        (("beat", 3), None, "'beat'"),
+        (Beat(3), None, "Beat"),
+        (Signal.PING, None, "Signal.PING"),
+        ("key=4711", None, "str"),
+        ((), None, "tuple"),
+        (Beat(3), "lease", "'lease'"),
+    ],
+)
+def test_a_timer_is_called_after_its_name_or_its_message(
+    message: object, name: str | None, title: str
+) -> None:
+    class Clock(Actor[object]):
+        def on_started(self) -> None:
+            self.context.schedule_once(1, message, name=name)
+
+        def on_receive(self, message: object) -> None:
+            self.context.every(1, message, name=name)
+
+    def scenario(sim: Simulation) -> None:
+        sim.spawn(Clock, "clock")
+        sim.advance(2.5)
+
+    labels = [each.subject for each in simulate(scenario).trace if each.kind == "timer"]
+    assert labels == [f"{title} timer of /clock", f"periodic {title} timer of /clock"]
+
+
+class TwoTimers(Actor[str]):
+    def __init__(self) -> None:
+        self.log: list[str] = []
+
+    def on_started(self) -> None:
+        self.context.every(1, "tick")
+        self.context.schedule_once(1, "alarm", name="wake")
+
+    def on_receive(self, message: str) -> None:
+        self.log.append(message)
+
+
+def tick_comes_first(sim: Simulation) -> None:
+    clock = sim.spawn(TwoTimers, "clock")
+    sim.advance(1.5)
+    assert sim.actor(clock).log[0] == "tick"
+
+
+def test_a_token_from_before_timers_had_readable_names_still_replays() -> None:
+    run = replay(tick_comes_first, "ef6:AGQBMOIDcwUBAQABAvzwAJgCJvzwANQB5QDRmQ")
+    assert isinstance(run.error, AssertionError)
+    assert run.deviations == (
+        "the 'wake' timer of /clock fired before the periodic 'tick' timer of /clock fired",
+    )

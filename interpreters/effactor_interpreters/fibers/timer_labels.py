@@ -71,7 +71,7 @@ def message_timer_label(
     message: object, name: str | None, owner: str, target: str, *, recurs: bool
 ) -> MessageTimerLabel:
     """Return a label such as `periodic Tick timer of /node`, or `'expiry' timer for /leases`."""
-    title = _title_of(message) if name is None else repr(name)
+    title = title_of_message(message) if name is None else repr(name)
     text = f"{title} timer {'of' if owner == target else 'for'} {target}"
     label = MessageTimerLabel(f"periodic {text}" if recurs else text)
     label.recurs = recurs
@@ -80,7 +80,7 @@ def message_timer_label(
     return label
 
 
-def _title_of(message: object) -> str:
+def title_of_message(message: object) -> str:
     """Return the leading word of a message such as `("put", 3)`, or else its class's name."""
     title = type(message).__name__
     first = message

@@ -31,6 +31,7 @@ from effactor_interpreters.simulation.events.replica_paths import ReplicaPath, w
 from effactor_interpreters.simulation.events.timers import describe_firing
 from effactor_interpreters.simulation.reports.facts import with_annotations
 from effactor_interpreters.simulation.reports.readable_names import render
+from effactor_interpreters.simulation.reports.ticks import Heartbeat
 from effactor_interpreters.simulation.servers.requests import DatabaseRequest
 
 if TYPE_CHECKING:
@@ -196,7 +197,7 @@ def with_untraced(failure: FailureFacts, drawn: Iterable[TraceRecord]) -> tuple[
             subject = record.subject
             words = _Words(subject.label if isinstance(subject, DatabaseRequest) else str(subject))
             found[-1] = replace(record, target=record.source, subject=words)
-        if record.step in beaten:
+        if record.step in beaten and failure.details.draws_overtaken_messages:
             added += 1
             message = beaten[record.step]
             words = _Words(f"late {brief(message.subject)}")
@@ -279,6 +280,10 @@ def with_readable_names(failure: FailureFacts) -> FailureFacts:
         waiting = named(phrases_of(error))
         error = copy(error)
         error.waiting = waiting
+    heartbeats = tuple(
+        Heartbeat([list(renamed(tick, names)) for tick in each.ticks])
+        for each in failure.details.heartbeats
+    )
     return replace(
         failure,
         error=error,
@@ -288,7 +293,9 @@ def with_readable_names(failure: FailureFacts) -> FailureFacts:
         trace=Trace(renamed(map(reworded, failure.trace), names)),
         dead_letters=renamed(failure.dead_letters, names),
         late=renamed(failure.late, names),
-        details=replace(failure.details, waits=tuple(map(located, failure.details.waits))),
+        details=replace(
+            failure.details, waits=tuple(map(located, failure.details.waits)), heartbeats=heartbeats
+        ),
     )
 
 
@@ -318,6 +325,11 @@ CAUSE: Final = "cause"
 """The margin note on the messages or statements that race."""
 ARROWS: Final = frozenset({"ask", "tell", "reply", "failure", "start", "started", "stop"})
 SHOWN: Final = ARROWS | {"stash", "unstashed", "timer", "wake", "io", "crash", "restart", "fault"}
+
+
+def fits(records: Iterable[TraceRecord], marks: Collection[int]) -> bool:
+    """Return whether `sequence` has a row for each of *records*, or for its first repetition."""
+    return len(fold([each for each in records if each.kind in SHOWN], marks).records) <= _ROWS
 
 
 def sequence(
@@ -522,7 +534,8 @@ def label(record: TraceRecord) -> str:
     if record.kind == "stop":
         return f"stop ({record.subject})"
     if record.kind in {"start", "started"}:
-        return record.kind
+        is_late = isinstance(record.subject, _Words)  # see `with_untraced`
+        return f"late {record.kind}" if is_late else record.kind
     mark = "! " if record.kind == "failure" else ""
     return mark + brief(record.subject)
 

@@ -34,12 +34,13 @@ from effactor_interpreters.simulation.reports.story import (
     story_of,
     story_of_crash,
 )
+from effactor_interpreters.simulation.reports.ticks import FoldedTicks
 from effactor_interpreters.simulation.sandbox.call_sites import raising_line
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
-    from effactor.traces._steps import DiagramStep, KeyedSteps
+    from effactor.traces._steps import DiagramStep, KeyedSteps, StepKey
     from effactor_interpreters.simulation.reports.facts import FailureFacts
 
 _MAX_TITLE_LENGTH: Final = 100  # the maximum length of the page title
@@ -88,7 +89,10 @@ def compare_runs(failure: FailureFacts, observe: Callable[[str], ObservedRun]) -
     if not again.is_swept:
         failure = replace(failure, died=again.run.died, trace=again.run.recorded.trace)
     failure = with_readable_names(failure)
-    failing, *others = steps_of_runs(runs)
+    steps = steps_of_runs(runs)
+    if not failure.details.draws_overtaken_messages:
+        steps = [{key: step for key, step in each.items() if not step.is_late} for each in steps]
+    failing, *others = steps
     passing = others[0] if others else {}
     if again.is_swept:
         story = story_of_crash(list(failing.values()), again.repeated)
@@ -117,6 +121,10 @@ def failure_element(runs: ComparedRuns) -> str:
         if (twin := twins[step]) is not None:
             twin.number = number
     _add_remarks(twins, runs.deaths)
+    # The records of a crash sweep, or of a rerun that went otherwise, have other numbers.
+    is_same_trace = runs.is_repeated and failure.strategy != explain.SWEEP
+    ticks = explain.folded_ticks(failure) if is_same_trace else FoldedTicks()
+    _mark_routine(runs, ticks)
     sentence = "".join(map(_part, _capitalized(story)))
     rows = "".join(_story_row(step, twins[step]) for step in story.steps)
     trace = replace(failure.trace, records=failure.trace.records[:_MAX_RECORDS])
@@ -129,6 +137,7 @@ def failure_element(runs: ComparedRuns) -> str:
         f'<p class="cause">{sentence}.</p>',
         f'<ol class="story">{rows}</ol>' if rows else "",
         diagram,
+        f'<p class="key">{ticks.remark()} into the other steps.</p>' if ticks.ticks else "",
         _other_workflows(failure),
         f'<p class="key">Time runs downwards.{key}</p>' if runs.passing else "",
         f'<h2>Replay</h2><pre class="command">{safe_html(explain.command(failure))}</pre>',
@@ -136,6 +145,18 @@ def failure_element(runs: ComparedRuns) -> str:
         _details(f"{count} {len(trace):,} events", to_text(trace.records)),
     ]
     return element("".join(parts))
+
+
+def _mark_routine(runs: ComparedRuns, ticks: FoldedTicks) -> None:
+    """Mark the steps of the folded ticks, and the like steps of the passing run."""
+    routine: set[StepKey] = set()
+    for key, step in runs.failing.items():
+        step.is_routine = not step.number and (step.record or step.follows) in ticks.records
+        if step.is_routine:
+            routine.add(key._replace(occurrence=0))
+    for key, step in runs.passing.items():
+        twin = runs.failing.get(key)
+        step.is_routine = twin.is_routine if twin else key._replace(occurrence=0) in routine
 
 
 def _other_workflows(failure: FailureFacts) -> str:

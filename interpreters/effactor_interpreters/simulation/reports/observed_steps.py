@@ -209,6 +209,7 @@ class _StepMaker:
         self._list = StepList(self._lane)
         self._calls: dict[str, DiagramStep] = {}  # each program's latest `free_call` step, by path
         self._time = 0.0
+        self._latest_record = 0
         self._has_waited = False  # whether an event has happened since the last variable access
         self._uses = {id(use) for use in uses}
         named = {_identity(use): use.place.text for use in uses if use.place.text in shared}
@@ -229,6 +230,7 @@ class _StepMaker:
                 continue
             entry = entries.get(record.step) or ObservedEntry()
             self._time = record.time
+            self._latest_record = record.step
             self._has_waited = True
             if entry.names is not None:
                 self._names = entry.names
@@ -387,6 +389,7 @@ class _StepMaker:
         step.line = use.line
         step.stack = use.stack
         step.point = use.point
+        step.follows = self._latest_record
         step.reply = None if use.place.writes else use.old
         step.changes = list(changes_between(use.old, use.new, name))
         # Merge a read with the next access on the same line, so that `x += 1` is a single step.

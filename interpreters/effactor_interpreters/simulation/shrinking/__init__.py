@@ -4,6 +4,7 @@
 * `outlines`: guesses that remove most deviations of a random run at once
 * `budget`: the limit on the steps or the time of all reruns
 * `racers`: experiments that show which workflows a failure needs, and which of their steps race
+* `overtaking`: experiments with single events, for the runs that have heartbeats
 * `causes`: which steps a failure depends on (the causal slice), and the nearest run that passes
 
 Does not belong here: how a failure is shown to people (that is in `reports`); where failing tokens

@@ -16,6 +16,9 @@ in other orders.
 If that shows neither a timeout nor a swap, we try the next depth of the task tree. If no depth
 shows one, or the budget of reruns ends, the result only says which workflows are still suspected.
 
+A heartbeat cannot be moved as a whole. So in a run with heartbeats, the experiments of `overtaking`
+come first. Those above only add to them if the race has nothing to do with time or with a tick.
+
 Invariants:
 
 * The experiments run under the search's conditions, so they use only orders that the user allows.
@@ -28,7 +31,7 @@ Invariants:
 from __future__ import annotations
 
 import gc
-from collections import Counter
+from collections import Counter, defaultdict
 from contextlib import suppress
 from dataclasses import replace
 from itertools import chain, islice, permutations, takewhile
@@ -39,22 +42,37 @@ from effactor.programs._names import brief
 from effactor.traces._record import TraceRecord, on_replica
 from effactor_interpreters.fibers.parallel import branch_in
 from effactor_interpreters.fibers.phrases import phrase
+from effactor_interpreters.fibers.synchronous import SECOND
 from effactor_interpreters.simulation.events.events import SCENARIO, mention, short
 from effactor_interpreters.simulation.events.replica_paths import shown_replica, unique_path
-from effactor_interpreters.simulation.reports.explain import describe_order
-from effactor_interpreters.simulation.reports.facts import RacingPoints, RacingWorkflows
-from effactor_interpreters.simulation.sandbox.call_sites import place
+from effactor_interpreters.simulation.events.timers import is_timeout
+from effactor_interpreters.simulation.reports.explain import describe_event, describe_order
+from effactor_interpreters.simulation.reports.facts import LateEvent, RacingPoints, RacingWorkflows
+from effactor_interpreters.simulation.reports.ticks import (
+    Heartbeat,
+    heartbeats_of,
+    records_in_ticks,
+)
 from effactor_interpreters.simulation.scenario.run import has_passed
 from effactor_interpreters.simulation.shrinking.budget import BudgetSpent
 from effactor_interpreters.simulation.shrinking.causes import NO_CONTRAST, Contrast, other_reply
-from effactor_interpreters.simulation.shrinking.shrink import same_finding, track_workflows
+from effactor_interpreters.simulation.shrinking.overtaking import (
+    EventPair,
+    Overtaking,
+    TimedEvent,
+    find_overtaking,
+)
+from effactor_interpreters.simulation.shrinking.shrink import (
+    same_failure,
+    track_workflows,
+)
 from effactor_interpreters.simulation.workflows.lineage import TEST
 from effactor_interpreters.simulation.workflows.steering import OrderChooser
 from effactor_interpreters.simulation.workflows.swaps import Swap, deciding_swap
 from effactor_interpreters.simulation.workflows.tracking import routes_of
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Collection, Container, Iterator, Sequence
+    from collections.abc import Callable, Collection, Container, Iterable, Iterator, Sequence
 
     from effactor_interpreters.simulation.choices.script import Chooser
     from effactor_interpreters.simulation.scenario.run import SimulatedRun
@@ -117,6 +135,12 @@ class _TrackedRun(NamedTuple):
         names = (_name_of(each, self) for each in self.workflows() if each in workflows)
         return tuple(dict.fromkeys(names))
 
+    def names_of_code(self, workflows: Container[Workflow]) -> dict[Workflow, str]:
+        """Return the name of each of *workflows* that is a program, a task or a thread."""
+        runs_code = self.tracker.lineages.runs_code
+        named = (each for each in self.workflows() if each in workflows and runs_code(each))
+        return {each: _name_of(each, self) for each in named}
+
     def with_relatives(self, workflows: Collection[Workflow]) -> frozenset[Workflow]:
         """Return *workflows* with their ancestors and their descendants."""
         related = (one for one in self.workflows() if any(_is_related(one, w) for w in workflows))
@@ -166,6 +190,32 @@ def find_racers(
             search's.
         run: Runs the scenario under the search's conditions.
     """
+    heartbeats = heartbeats_of(failing.recorded)
+    tracker = None
+    found = None
+    with suppress(BudgetSpent):
+        if heartbeats and (tracker := next(track_workflows(failing, repeat), None)):
+            found = find_overtaking(failing, repeat)
+    if tracker is None or found is None:
+        return _explain_by_workflows(failing, repeat, run)
+    by_events = _explain_by_events(found, _TrackedRun(failing, tracker), heartbeats)
+    in_ticks = records_in_ticks(heartbeats)
+    causes = (cause.record.step for event in found.pair for cause in event.with_causes())
+    if failing.recorded.has_delayed or not in_ticks.isdisjoint(causes):
+        return by_events
+    by_workflows = _explain_by_workflows(failing, repeat, run)
+    if by_workflows is None or not by_workflows.racers.has_cause:
+        return by_events
+    racers = by_workflows.racers
+    named = chain(racers.timeouts, *(pair.events for pair in racers.pairs))
+    return by_events if any(record.step in in_ticks for record in named) else by_workflows
+
+
+def _explain_by_workflows(
+    failing: SimulatedRun[Any],
+    repeat: Callable[[Chooser], SimulatedRun[Any]],
+    run: Callable[[Chooser], SimulatedRun[Any]],
+) -> Explanation | None:
     inconclusive: list[Explanation] = []
     with suppress(BudgetSpent):
         for tracker in track_workflows(failing, repeat):
@@ -176,6 +226,97 @@ def find_racers(
                 return explanation
             inconclusive.append(explanation)
     return min(inconclusive, key=lambda each: len(each.records), default=None)
+
+
+def _explain_by_events(
+    found: Overtaking, original: _TrackedRun, heartbeats: Sequence[Heartbeat]
+) -> Explanation:
+    tracker = original.tracker
+    pair = _racing_points(found.messages or [found.pair], tracker)
+    racing = {point.workflow for point in (*pair.earlier, *pair.later)} - {TEST}
+    hidden = _left_out(original, racing, heartbeats)
+    overtaker = found.pair.earlier.record
+    has_expired = found.is_avoided and overtaker.kind == "timer" and is_timeout(overtaker.subject)
+    slowest = found.slowest
+    late = LateEvent(
+        slowest.record,
+        slowest.due / SECOND,
+        slowest.lateness / SECOND,
+        slowest.has_happened,
+        has_rival=has_expired or not found.may_be_any_timer,
+    )
+    racers = RacingWorkflows(
+        depth=tracker.depth,
+        workflows=frozenset((TEST, *original.workflows())) - hidden,
+        timeouts=(overtaker,) if has_expired else (),
+        pairs=() if has_expired else (pair,),
+        opening=_opening_of(found.messages[0], tracker) if found.messages else None,
+        suspects=original.names_of(racing),
+        names=original.names_of_code(racing),
+        timers=frozenset(each for each in racing if each[:1] in tracker.lineages.timers),
+        undecided=len(hidden),
+        late=late if slowest.lateness > 0 else None,
+        is_by_events=True,
+    )
+    if late.has_rival:
+        earlier, later = next(iter(found.messages), found.pair)
+        passes = phrase("if ", describe_order(later.record, earlier.record))
+    else:
+        passes = phrase("if ", describe_event(found.pair.later.record), " sooner")
+    passing = Contrast((passes,), found.passing.token)
+    return Explanation(racers, original.records_of(racers.workflows), passing)
+
+
+def _left_out(
+    original: _TrackedRun, racing: set[Workflow], heartbeats: Sequence[Heartbeat]
+) -> set[Workflow]:
+    """Return the workflows that a report does not draw, although no experiment has cleared them.
+
+    Timers and loops stay, because the diagram chooses among their ticks. A small test also has
+    room for the workflows that use the same actors as the *racing* ones.
+    """
+    tracker = original.tracker
+    ticking = {tracker.point_of_record(each).workflow for each in records_in_ticks(heartbeats)}
+    shown = original.with_relatives((racing | ticking | tracker.lineages.timers) - {TEST})
+    others = set(original.workflows()) - shown
+    if len(others) >= _MIN_WORKFLOWS:
+        return others
+    receivers: defaultdict[Workflow, set[str]] = defaultdict(set)
+    for point, records in original.records().items():
+        receivers[point.workflow].update(each.target for each in records if each.kind in _MESSAGES)
+    used = {path for workflow in racing for path in receivers[workflow]}
+    return {workflow for workflow in others if used.isdisjoint(receivers[workflow])}
+
+
+def _racing_points(pairs: Sequence[EventPair], tracker: WorkflowTracker) -> RacingPoints:
+    """Return the two sides of a race, from the pairs of events whose order may decide it."""
+
+    def points_of(events: Iterable[TimedEvent]) -> tuple[YieldPoint, ...]:
+        # An event that has never happened belongs to the yield point of its cause.
+        happened = (event if event.has_happened else event.cause for event in events)
+        steps = (event.step for event in happened if event is not None)
+        # If the scenario is nondeterministic, the tracked run may have been shorter.
+        return tuple(tracker.steps[step].point for step in steps if step < len(tracker.steps))
+
+    first, second = pairs[0]
+    is_own_tick = first.record.kind == "tell" and first.record.source == first.record.target
+    if is_own_tick and first.cause is not None and first.cause.record.kind == "timer":
+        first = first.cause  # the timer's name says more than "from" the actor itself
+    return RacingPoints(
+        points_of(pair.earlier for pair in pairs),
+        points_of(pair.later for pair in pairs),
+        (first.record, second.record),
+    )
+
+
+def _opening_of(messages: EventPair, tracker: WorkflowTracker) -> RacingPoints | None:
+    """Return the check of a check-then-act race: the ask whose reply has led to the act."""
+    between, act = messages
+    for check in act.with_causes():
+        is_same_actor = check.record.kind == "ask" and check.record.target == act.record.target
+        if is_same_actor and check.step < between.step:
+            return _racing_points([EventPair(check, between)], tracker)
+    return None
 
 
 def _explain_at_depth(
@@ -346,12 +487,7 @@ class _Experiments:
         return _TrackedRun(run, steering.tracker)
 
     def _fails(self, experiment: _TrackedRun) -> bool:
-        """Return whether a rerun failed in the same way and on the same line as the original."""
-        error = experiment.run.error
-        original = self._original.run.error
-        if error is None or original is None:
-            return False
-        return same_finding(error, original) and place(error) == place(original)
+        return same_failure(experiment.run, self._original.run)
 
     def _run_alone(self, workflow: Workflow) -> None:
         """Find out whether the failure depends on when *workflow* runs.
@@ -522,11 +658,7 @@ class _Experiments:
             pairs=pairs,
             opening=None if opening is None else self._racing(opening),
             suspects=original.names_of(racing),
-            names={
-                each: _name_of(each, original)
-                for each in original.workflows()
-                if each in racing and original.tracker.lineages.runs_code(each)
-            },
+            names=original.names_of_code(racing),
             timers=frozenset(each for each in racing if each[:1] in timers),
             needed_first=self._names("first", shown),
             needed_last=self._names("last", shown),

@@ -35,6 +35,7 @@ from effactor_interpreters.simulation.choices.script import (
     StepChoice,
 )
 from effactor_interpreters.simulation.errors import Violation
+from effactor_interpreters.simulation.sandbox.call_sites import place
 from effactor_interpreters.simulation.shrinking.budget import BudgetSpent
 from effactor_interpreters.simulation.shrinking.outlines import outlines_of
 from effactor_interpreters.simulation.strategies.deviations import Deviations
@@ -181,6 +182,13 @@ def can_be_reordered(failing: SimulatedRun[Any]) -> bool:
     """
     made = failing.recorded
     return not (made.script.faults or made.cancelled_at or isinstance(failing.error, Livelock))
+
+
+def same_failure(one: SimulatedRun[Any], other: SimulatedRun[Any]) -> bool:
+    """Return whether two runs have failed in the same way and on the same line."""
+    if one.error is None or other.error is None:
+        return False
+    return same_finding(one.error, other.error) and place(one.error) == place(other.error)
 
 
 def track_workflows(

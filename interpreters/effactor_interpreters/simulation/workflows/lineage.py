@@ -34,7 +34,7 @@ from effactor_interpreters.simulation.events.events import (
     MessageArrival,
     ReplyProxy,
     Return,
-    TakingFromInbox,
+    creation_number,
 )
 from effactor_interpreters.simulation.events.replica_paths import unique_path
 from effactor_interpreters.simulation.events.turns import Turn
@@ -225,10 +225,7 @@ class Lineages:
 
     def step_that_created(self, event: SimulatedEvent) -> int:
         """Return the number of the step that created an event, or 0 if it predates all steps."""
-        # Add 1 for a message in an inbox. Such a message has no sequence number of its own, and
-        # carries the number of the event just before it.
-        number = event.order[1] + (type(event) is TakingFromInbox)
-        return bisect_left(self._events_before, number) - 1
+        return bisect_left(self._events_before, creation_number(event)) - 1
 
     def _new_child(self, parent: Lineage, path: str) -> Lineage:
         if len(parent) == _MAX_DEPTH:

@@ -1,0 +1,283 @@
+"""Among heartbeats, a report names only those that race, and folds the ticks that do not matter."""
+
+from __future__ import annotations
+
+import asyncio
+import re
+import time
+from dataclasses import replace
+from functools import cache, partial
+from typing import TYPE_CHECKING, Any
+
+import pytest
+
+from benchmarks.heartbeats.catalogue import BESIDE_HEARTBEATS, MODELS
+from effactor import Actor, ActorRef, Do, free_sleep, free_tell, program
+from effactor.interpreters import Simulation, SimulationFailure, explore, replay, simulate
+from effactor_interpreters.simulation.reports.facts import RacingPoints
+from effactor_interpreters.simulation.reports.failure_page import compare_runs
+from effactor_interpreters.simulation.reports.ticks import heartbeats_of
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from benchmarks.actorbugs import Bug
+
+pytestmark = pytest.mark.search
+
+in_each_way = pytest.mark.parametrize("way", ["every", "once", "program", "task"])
+
+
+@program
+def beat_in_program(node: ActorRef[str], period: float) -> Do[None, Any]:
+    while True:
+        yield from free_sleep(period)
+        yield from free_tell(node, "tick")
+
+
+async def beat_in_task(node: ActorRef[str], period: float) -> None:
+    while True:
+        await asyncio.sleep(period)
+        await node.tell("tick")
+
+
+class Node(Actor[str]):
+    """Tells the manager at each tick that it is alive, until it leaves."""
+
+    has_left = False
+
+    def __init__(self, way: str, period: float) -> None:
+        self.way = way
+        self.period = period
+
+    def on_started(self) -> None:
+        me = self.context.self_ref
+        if self.way == "every":
+            self.context.every(self.period, "tick")
+        elif self.way == "once":
+            self.context.schedule_once(self.period, "tick")
+        elif self.way == "task":
+            self.loop = asyncio.create_task(beat_in_task(me, self.period))
+        else:
+            beating = self.context.system.run_free(beat_in_program(me, self.period))
+            self.loop = asyncio.create_task(beating)
+
+    async def on_receive(self, message: str) -> None:
+        self.has_left |= message == "leave"
+        if not self.has_left:
+            await self.tell(MANAGER, ("alive", self.context.self_ref.name))
+            if self.way == "once":
+                self.context.schedule_once(self.period, "tick")
+
+
+MANAGER = ActorRef[tuple[str, str]].at("/manager")
+
+
+class Manager(Actor[tuple[str, str]]):
+    def __init__(self) -> None:
+        self.states: dict[str, str] = {}
+        self.heard_at: dict[str, float] = {}
+
+    def on_receive(self, message: tuple[str, str]) -> None:
+        state, node = message
+        self.states[node] = state
+        self.heard_at[node] = time.monotonic()
+
+
+def removal(way: str, at: float) -> Callable[[Simulation], None]:
+    def remove_a_node(sim: Simulation) -> None:
+        manager = sim.spawn(Manager, "manager")
+        node = sim.spawn(partial(Node, way, 1), "node")
+        sim.spawn(partial(Node, way, 0.8), "bystander")
+        remove = free_tell(node, "leave").then(free_tell(manager, ("gone", "node")))
+        sim.run(remove.delayed(at).named("remove"))
+        sim.advance(0.1)
+        assert sim.actor(manager).states["node"] == "gone"
+
+    return remove_a_node
+
+
+def failure_of(scenario: Any, **conditions: Any) -> SimulationFailure:
+    failure = explore(scenario, 2000, **conditions).failure
+    assert failure is not None
+    return failure
+
+
+@cache
+def late_report(way: str) -> SimulationFailure:
+    return failure_of(removal(way, 3.4), max_delay=0.4)
+
+
+def unfolded_part_of_page(failure: SimulationFailure) -> str:
+    return re.sub(r"(?s)<details.*?</details>", "", failure.html())
+
+
+@in_each_way
+def test_the_cause_is_the_late_report_and_nothing_else(way: str) -> None:
+    cause = r"\('gone', 'node'\) from remove#1 came before \('alive', 'node'\) from [^;]*node[^;]*"
+    assert re.fullmatch(cause, late_report(way).race)
+
+
+@in_each_way
+def test_the_passing_run_has_the_two_messages_in_the_other_order(way: str) -> None:
+    passing = replay(removal(way, 3.4), late_report(way).passing_token)
+    assert passing.ok
+    received = [
+        each.subject for each in passing.trace if each.kind == "tell" and each.target == "/manager"
+    ]
+    assert [state for state, node in received if node == "node"] == [*["alive"] * 3, "gone"]
+
+
+@in_each_way
+def test_the_report_says_what_was_late(way: str) -> None:
+    assert re.search(r"\n  late: .*(node|beat_in).*, 0\.\d s late\n", late_report(way).explain(200))
+
+
+@in_each_way
+def test_each_diagram_folds_the_routine_ticks_and_says_so(way: str) -> None:
+    failure = late_report(way)
+    for report in (failure.explain(200), failure.diagram(), unfolded_part_of_page(failure)):
+        assert "6 routine ticks of timers and loops are folded" in report
+        assert "bystander" not in report
+
+
+@in_each_way
+def test_the_tick_that_the_cause_names_is_drawn_from_its_timer_on(way: str) -> None:
+    text = late_report(way).explain(200)
+    assert re.search(r"\n +3 s .*\* .*(fires|ends)", text)
+    assert re.search(r"'alive', 'node'.*<- cause", text)
+
+
+@in_each_way
+def test_a_race_with_a_tick_at_the_same_time_names_no_bystander(way: str) -> None:
+    failure = failure_of(removal(way, 4), max_delay=0)
+    assert "remove#1" in failure.race
+    assert "; and " not in failure.race
+    assert "bystander" not in failure.explain(200)
+
+
+def test_a_race_with_a_tick_is_explained_if_the_default_order_fails() -> None:
+    def report_before_leaving(sim: Simulation) -> None:
+        manager = sim.spawn(Manager, "manager")
+        node = sim.spawn(partial(Node, "every", 1), "node")
+        sim.spawn(partial(Node, "every", 0.8), "bystander")
+        sim.run(free_tell(node, "leave").delayed(4).named("remove"))
+        sim.advance(0.1)
+        assert time.monotonic() - sim.actor(manager).heard_at["node"] < 1
+
+    failure = failure_of(report_before_leaving)
+    assert failure.deviations == ()
+    assert failure.race == "node receives 'leave' from remove#1 before 'tick' from node"
+
+
+def test_moving_whole_workflows_blames_no_tick_of_another_actor() -> None:
+    failure = late_report("every")
+    racers = failure.details.racers
+    assert racers is not None
+    assert failure.observe is not None
+    firings = {each.source: each for each in failure.trace if each.kind == "timer"}
+    pair = RacingPoints((), (), (firings["/bystander"], firings["/remove#1"]))
+    racers = replace(
+        racers, pairs=(*racers.pairs, pair), is_by_events=False, late=None, unrelated=1
+    )
+    changed = replace(failure, details=replace(failure.details, racers=racers))
+    story = compare_runs(changed, failure.observe).story
+    assert story is not None
+    assert story.sentence() == failure.race
+
+
+def test_a_timer_that_only_lets_time_pass_is_not_blamed() -> None:
+    def hear_in_time(sim: Simulation) -> None:
+        manager = sim.spawn(Manager, "manager")
+        sim.spawn(partial(Node, "every", 1), "node")
+        start = time.monotonic()
+        sim.spawn(partial(Node, "every", 0.8), "bystander")
+        sim.advance(3.5)
+        assert sim.actor(manager).heard_at["node"] - start < 3.1
+
+    failure = failure_of(hear_in_time, max_delay=0.2)
+    assert re.fullmatch(r"\w+ receives .* from node, 0.2 s late", failure.race)
+    assert "bystander" not in failure.explain(200)
+
+
+def test_a_clause_is_printed_once() -> None:
+    failure = late_report("every")
+    racers = failure.details.racers
+    assert racers is not None
+    assert failure.observe is not None
+    details = replace(failure.details, racers=replace(racers, pairs=racers.pairs * 2))
+    story = compare_runs(replace(failure, details=details), failure.observe).story
+    assert story is not None
+    assert story.sentence() == failure.race
+
+
+def test_without_a_cause_the_last_tick_of_each_heartbeat_is_drawn() -> None:
+    def always_fails(sim: Simulation) -> None:
+        sim.spawn(Manager, "manager")
+        sim.spawn(partial(Node, "every", 1), "node")
+        sim.spawn(partial(Node, "every", 0.7), "other")
+        sim.advance(4.5)
+        raise ValueError
+
+    text = failure_of(always_fails, max_delay=0).explain(200)
+    assert re.findall(r"([\d.]+) s .*timer of /(\w+) fires", text) == [
+        ("4", "node"),
+        ("4.2", "other"),
+    ]
+    assert "(8 routine ticks" in text
+
+
+def test_sleeps_that_stand_for_latency_are_no_heartbeat() -> None:
+    class Database(Actor[str]):
+        async def on_receive(self, message: str) -> None:
+            await asyncio.sleep(1)
+
+    async def client(database: ActorRef[str]) -> None:
+        for _ in range(4):
+            await database.ask("query")
+        for _ in range(4):
+            await asyncio.sleep(0.01)
+
+    async def scenario(sim: Simulation) -> None:
+        await asyncio.create_task(client(await sim.system.spawn(Database, "database")))
+
+    run = simulate(scenario)
+    assert run.ok
+    assert heartbeats_of(run.recorded) == ()
+
+
+BYSTANDERS = {
+    "late_report": "west|CountCopies",
+    "renewed_session": "desktop|stay_connected",
+    **{bug.name: "dashboard|beacon|beat_in|alive" for bug in BESIDE_HEARTBEATS},
+}
+IN_THE_GATE = {
+    "late_report",
+    "unfenced_lease",
+    "abort_after_vote",
+    "renewed_session",
+    "lost_update_beside_heartbeats",
+    "double_charge_beside_heartbeats",
+}
+
+
+@pytest.mark.parametrize(
+    "bug",
+    [
+        pytest.param(
+            bug, id=bug.name, marks=() if bug.name in IN_THE_GATE else pytest.mark.campaign
+        )
+        for bug in (*MODELS, *BESIDE_HEARTBEATS)
+    ],
+)
+def test_the_report_of_a_model_can_be_read(bug: Bug) -> None:
+    failure = failure_of(bug.scenario, **bug.conditions)
+    text = failure.explain(200)
+    assert failure.race
+    clauses = failure.race.split("; and ")
+    assert len(clauses) == len(set(clauses))
+    if bug.name in BYSTANDERS:
+        assert not re.search(BYSTANDERS[bug.name], " ".join((failure.race, *failure.passing)))
+    assert replay(bug.scenario, failure.passing_token).ok
+    assert text.count("<- cause") == len(failure.cause_steps) > 0
+    assert re.search("routine ticks|unrelated events", text)
