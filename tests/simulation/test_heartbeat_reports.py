@@ -235,7 +235,7 @@ def test_sleeps_that_stand_for_latency_are_no_heartbeat() -> None:
     async def client(database: ActorRef[str]) -> None:
         for _ in range(4):
             await database.ask("query")
-        for _ in range(4):
+        for _ in range(12):
             await asyncio.sleep(0.01)
 
     async def scenario(sim: Simulation) -> None:

@@ -43,6 +43,9 @@ _MIN_QUICK_TICKS: Final = 8
 A few short sleeps more likely stand for the latency of calls than for a loop.
 """
 
+_SHORTEST_PERIOD: Final = 0.02
+"""Sleeps that are at most this many seconds apart stand for latency, however many there are."""
+
 _MESSAGES: Final = frozenset(("ask", "tell", "reply", "failure", "stop"))
 _STARTS: Final = frozenset(("spawn", "start", "started"))
 
@@ -119,14 +122,14 @@ def _continues(firing: TraceRecord, cause: Tick) -> bool:
 
 
 def _is_periodic(series: Heartbeat) -> bool:
-    count = len(series.ticks)
-    first = series.ticks[0][0]
-    if _recurs(first) or count >= _MIN_QUICK_TICKS:
+    if _recurs(series.ticks[0][0]):
         return True
-    if count < _MIN_TICKS:
-        return False
     times = [tick[0].time for tick in series.ticks]
-    return all(round(later - earlier, 6) > _LONGEST_LATENCY for earlier, later in pairwise(times))
+    gaps = [round(later - earlier, 6) for earlier, later in pairwise(times)]
+    if len(times) >= _MIN_QUICK_TICKS:
+        # Not all gaps need to be long, because a loop may wait for a call in each round.
+        return sum(gap > _SHORTEST_PERIOD for gap in gaps) >= len(gaps) // 2
+    return len(times) >= _MIN_TICKS and min(gaps) > _LONGEST_LATENCY
 
 
 class FoldedTicks(NamedTuple):
