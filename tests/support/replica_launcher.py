@@ -52,9 +52,10 @@ class LogToNotes(logging.Handler):
         is_expected |= "has raised KeyError" in record.getMessage()  # the bug of some orders
         is_expected |= "has failed: KeyError" in record.getMessage()  # after an operator's `fail`
         is_expected |= record.levelno == logging.WARNING and " has failed: " in record.getMessage()
-        # Some steps of `progress_writers` fail on purpose. If such a step is cancelled at the same
-        # moment, nobody can receive its exception, so effactor logs it.
+        # Some steps fail on purpose. If such a step is cancelled at the same moment, as by the
+        # loss of a lease, nobody can receive its exception, so effactor logs it.
         is_planted = "progress_writers.py" in text and "\nConnectionError\n" in text
+        is_planted |= "in work\n    raise KeyError(name)" in text
         is_expected |= is_planted and "was replaced by an interrupt" in record.getMessage()
         note("logged" if is_expected else "crashed", text)
 
