@@ -30,13 +30,15 @@ if TYPE_CHECKING:
 pytestmark = pytest.mark.search
 
 
-def turns_of(test: Any) -> Counter[str]:
-    """Count how many of the first ten runs pause the workflows, stall a sender or walk randomly."""
-    trials = Trials(as_scenario("explore", test), 0, 10_000)
+def turns_of(test: Any, after: int = 0, **conditions: Any) -> Counter[str]:
+    """Count how many of ten runs pause, stall or walk randomly, *after* so many other runs."""
+    trials = Trials(as_scenario("explore", test), 0, 10_000).with_conditions(**conditions)
     portfolio = trials.plan("portfolio")
     turns: Counter[str] = Counter()
     with guarded():
-        for _ in range(10):
+        for number in range(after + 10):
+            if number == after:
+                turns.clear()
             chooser, draw = portfolio.propose()
             run = trials.run_once(chooser, draw)
             assert run.ok, run.error
@@ -102,6 +104,7 @@ def test_a_loop_that_ends_is_a_heartbeat_only_if_no_pause_can_outlast_it(
         await asyncio.gather(*(work() for _ in range(4)))
 
     assert turns_of(test) == turns
+    assert turns_of(test, max_delay=60) == {"stall": 1, "pause": 7}
 
 
 def test_a_large_test_stays_large_beside_a_heartbeat() -> None:
@@ -115,11 +118,23 @@ def test_a_large_test_stays_large_beside_a_heartbeat() -> None:
 
 
 def test_only_a_test_without_messages_has_random_walks() -> None:
+    async def beat() -> None:
+        for _ in range(20):
+            await asyncio.sleep(1)
+
     async def without_messages() -> None:
-        await asyncio.gather(*(asyncio.sleep(0) for _ in range(4)))
+        await asyncio.gather(*(beat() for _ in range(4)))
 
     assert turns_of(without_messages) == {"walk": 2, "pause": 5}
     assert turns_of(two_askers) == {"stall": 2, "pause": 5}
+
+
+def test_a_small_test_that_is_not_tiny_gets_more_stalls_once_its_pauses_are_tried() -> None:
+    def test(sim: Simulation) -> None:
+        node = sim.spawn(Node)
+        sim.run_all([free_ask(node, "step") for _ in range(4)])
+
+    assert turns_of(test, after=200) == {"stall": 4, "pause": 1}
 
 
 # ------------------------------------------------------------ tiny tests
@@ -179,7 +194,7 @@ def test_an_enumerated_test_is_still_checked_for_nondeterminism() -> None:
 
     def test(sim: Simulation) -> int:
         two_askers(sim)
-        return max(60, next(runs))
+        return min(max(30, next(runs)), 60)
 
     failure = explore(test).failure
     assert failure is not None

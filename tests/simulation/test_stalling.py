@@ -208,3 +208,64 @@ def test_a_sender_that_polls_starves_nobody() -> None:
         sim.run_all([free_ask(log, "x"), poll(log)])
 
     assert stalling(test, 8).steps < 8 * 1000
+
+
+@pytest.mark.parametrize("winner", ["a", "b"])
+def test_stalls_reach_a_path_that_only_some_orders_take(winner: str) -> None:
+    def missed_ping(sim: Simulation) -> int | None:
+        log = sim.spawn(Log)
+        sim.run_all([free_ask(log, "a"), free_ask(log, "b")])
+        sim.run(free_ask(log, sim.actor(log).text))
+        if sim.actor(log).text[0] != winner:
+            return None
+        for number in range(4):
+            try:
+                sim.run(free_ask(log, "ping", timeout=0.1))
+            except AskTimeout:
+                return number
+        return None
+
+    assert results_of(missed_ping, 150).keys() == {None, 0, 1, 2, 3}
+
+
+def test_a_stall_holds_back_all_of_a_broadcast() -> None:
+    def timeouts(sim: Simulation) -> int:
+        asks = [free_ask(sim.spawn(Log), "x", timeout=0.1).exit() for _ in range(3)]
+        return sum("AskTimeout" in repr(ended) for ended in sim.run(gather(asks)))
+
+    assert 3 in results_of(timeouts, 60)
+
+
+def test_a_stall_can_outlast_many_ticks_of_a_long_run() -> None:
+    def has_timed_out(sim: Simulation) -> bool:
+        sim.spawn(partial(Beacon, sim.spawn(Log), "a"))
+        ended = sim.run(free_ask(sim.spawn(Log), "x", timeout=200).exit())
+        sim.advance(250)
+        return "AskTimeout" in repr(ended)
+
+    assert True in results_of(has_timed_out, 25, max_delay=201)
+
+
+def test_the_work_of_each_timer_can_be_late_while_the_test_settles() -> None:
+    class Countdown(Actor[int]):
+        has_timed_out = False
+
+        def __init__(self, log: ActorRef[str]) -> None:
+            self.log = log
+
+        async def on_receive(self, left: int) -> None:
+            if left:
+                self.context.schedule_once(1, left - 1)
+                return
+            try:
+                await self.log.ask("x", timeout=0.3)
+            except AskTimeout:
+                self.has_timed_out = True
+
+    def has_timed_out(sim: Simulation) -> bool:
+        countdown = sim.spawn(partial(Countdown, sim.spawn(Log)))
+        sim.run(free_ask(countdown, 2))
+        sim.settle()
+        return sim.actor(countdown).has_timed_out
+
+    assert True in results_of(has_timed_out, 15)

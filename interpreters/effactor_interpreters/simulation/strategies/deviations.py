@@ -34,7 +34,7 @@ class Deviations(Strategy):
         # For each finished run, an iterator over the schedules that add one deviation to it.
         # Storing those schedules in a list would take too much memory.
         self._queue: deque[Iterator[dict[int, int]]] = deque()
-        # The numbers of options in each schedule to leave out, by the schedule's deviations.
+        # The numbers of options in each schedule to skip, by the schedule's deviations.
         self._tried_by_others: dict[tuple[tuple[int, int], ...], Sequence[int]] = {}
 
     @property
@@ -54,7 +54,7 @@ class Deviations(Strategy):
         self._advance(run.widths)
         self._skip_tried()
 
-    def leave_out(self, run: RecordedChoices) -> None:
+    def count_as_tried(self, run: RecordedChoices) -> None:
         """Count the schedule of *run* as tried, although another strategy has proposed it."""
         self._tried_by_others[tuple(run.logged_deviations.items())] = run.widths
         self._skip_tried()

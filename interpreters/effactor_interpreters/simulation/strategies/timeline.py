@@ -143,7 +143,7 @@ class Timeline:
         world = running_world()
         if not self.entries:
             self.max_delay = world.conditions.max_delay * SECOND
-            self._timers_set = world.timers.counts
+            self._timers_set = world.timers.counts  # the run goes on counting in it
         series = Series.of(event)
         name = EventName(series, self._counts[series])
         self._counts[series] += 1
@@ -151,7 +151,8 @@ class Timeline:
         if type(event) is Firing:
             time = max(time, event.timer.when)
             self._firings[event.timer.kind].append(time)
-        cause = bisect_left(self._events_before, event.order[1])
+        _, sequence_number = event.order
+        cause = bisect_left(self._events_before, sequence_number)
         self._events_before.append(world.counters.events)
         entry = TimelineEntry(name, sender_of(event), time, cause, is_choice, can_be_slow(event))
         self.entries.append(entry)
