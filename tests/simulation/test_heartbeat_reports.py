@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from benchmarks.heartbeats.catalogue import BESIDE_HEARTBEATS, MODELS
-from effactor import Actor, ActorRef, Do, free_sleep, free_tell, program
+from effactor import Actor, ActorRef, ActorSystem, Do, free_sleep, free_tell, program, virtual
 from effactor.interpreters import Simulation, SimulationFailure, explore, replay, simulate
 from effactor_interpreters.simulation.reports.facts import RacingPoints
 from effactor_interpreters.simulation.reports.failure_page import compare_runs
@@ -225,6 +225,78 @@ def test_without_a_cause_the_last_tick_of_each_heartbeat_is_drawn() -> None:
         ("4.2", "other"),
     ]
     assert "(8 routine ticks" in text
+
+
+def report_without_analysis(scenario: Any) -> str:
+    return failure_of(scenario, time_limit=1e-9).explain(200)
+
+
+def test_the_first_tick_in_which_an_actor_fails_is_drawn() -> None:
+    class Fragile(Manager):
+        reports = 0
+
+        def on_receive(self, message: tuple[str, str]) -> None:
+            self.reports += message == ("alive", "node")
+            if self.reports == 3:
+                raise ValueError
+
+    def fails_twice(sim: Simulation) -> None:
+        sim.spawn(Fragile, "manager")
+        sim.spawn(partial(Node, "every", 1), "node")
+        sim.spawn(partial(Node, "every", 0.7), "other")
+        sim.advance(7.5)
+
+    text = report_without_analysis(fails_twice)
+    assert re.findall(r"([\d.]+) s .*timer of /node fires", text) == ["3", "7"]
+    assert text.count("* fails with ValueError") == 1
+
+
+class Reminder(Actor[str], persistent="heartbeat-reminder"):
+    def on_receive(self, message: str) -> None:
+        if message == "begin":
+            self.context.every(1, "remind", name="reminders")
+
+    def save_state(self) -> int:
+        return 0
+
+    def load_state(self, state: int) -> None:
+        pass
+
+
+def test_the_ticks_of_a_stored_timer_are_folded() -> None:
+    async def always_fails() -> None:
+        async with ActorSystem(store="sqlite:///reminders.db") as system:
+            await system.spawn(Manager, "manager")
+            await system.spawn(partial(Node, "every", 0.7), "node")
+            await system.ask(virtual(Reminder, "ada"), "begin")
+            await asyncio.sleep(6.5)
+            raise ValueError
+
+    text = report_without_analysis(always_fails)
+    assert text.count("'remind'") == 1
+    assert "(13 routine ticks" in text
+
+
+def test_a_heartbeat_counts_as_one_workflow_however_often_it_ticks() -> None:
+    async def lose_an_update() -> None:
+        total = [0]
+
+        async def add() -> None:
+            seen = total[0]
+            await asyncio.sleep(0)
+            total[0] = seen + 1
+
+        await asyncio.gather(add(), add(), add())
+        assert total == [3]
+
+    async def scenario(sim: Simulation) -> None:
+        await sim.system.spawn(Manager, "manager")
+        await sim.system.spawn(partial(Node, "every", 1), "node")
+        await asyncio.sleep(4.5)
+        await asyncio.create_task(lose_an_update())
+
+    text = failure_of(scenario, max_delay=0).explain(200)
+    assert "the timing of 2 more workflows does not matter" in text  # add#3 and the heartbeat
 
 
 def test_sleeps_that_stand_for_latency_are_no_heartbeat() -> None:

@@ -5,7 +5,8 @@ a program or task that sleeps in a loop. A *tick* is one firing with all that it
 next timer. A workflow that merely sleeps often can pass for a heartbeat. That costs rows of its
 diagram, but makes no statement of a report false.
 
-Invariant: a tick with a marked record, such as a step that the cause names, is never folded.
+Invariant: a tick with a marked record, such as a step that the cause names, is never folded. Nor is
+the first tick in which an actor fails with an error that no sender receives.
 
 Rejected: folding only rounds that repeat, as `diagram.fold` does. Heartbeats with different periods
 interleave differently in each round.
@@ -208,6 +209,7 @@ class _Focus:
         overtaking = (record for record in drawn if record.time > late_since)
         self._start = min((record.step for record in chain(records, overtaking)), default=0)
         self._end = max(marked, default=0)
+        self._errors = _first_errors(drawn)
 
     def _is_marked(self, tick: Tick) -> bool:
         return any(record.step in self._marked for record in tick)
@@ -232,9 +234,19 @@ class _Focus:
                 is_telling = is_unusual or self._start <= tick[0].step <= self._end
             else:
                 is_telling = is_unusual and has_routine and bool(self.parties & _parties(tick))
-            if is_telling or self._is_marked(tick):
+            has_error = any(record.step in self._errors for record in tick)
+            if is_telling or has_error or self._is_marked(tick):
                 kept.add(index)
         return kept
+
+
+def _first_errors(records: Iterable[TraceRecord]) -> set[int]:
+    """Return the number of each actor's first error of each class that no sender has received."""
+    first: dict[tuple[str, str], int] = {}
+    for record in records:
+        if record.kind == "failure" and record.source == record.target:
+            first.setdefault((record.target, type(record.subject).__name__), record.step)
+    return set(first.values())
 
 
 def _parties(records: Iterable[TraceRecord]) -> set[str]:

@@ -141,6 +141,13 @@ class _TrackedRun(NamedTuple):
         named = (each for each in self.workflows() if each in workflows and runs_code(each))
         return {each: _name_of(each, self) for each in named}
 
+    def count_of(self, workflows: Collection[Workflow]) -> int:
+        """Count *workflows*, taking a heartbeat and the tells of its ticks for one."""
+        in_ticks = records_in_ticks(heartbeats_of(self.run.recorded))
+        ticking = {self.tracker.point_of_record(each).workflow for each in in_ticks}
+        tells = {each for each in ticking if not self.tracker.lineages.runs_code(each)}
+        return sum(each not in tells or each[:-1] not in workflows for each in workflows)
+
     def with_relatives(self, workflows: Collection[Workflow]) -> frozenset[Workflow]:
         """Return *workflows* with their ancestors and their descendants."""
         related = (one for one in self.workflows() if any(_is_related(one, w) for w in workflows))
@@ -346,7 +353,7 @@ def _only_suspects(original: _TrackedRun, suspects: Container[Workflow]) -> Expl
         depth=original.tracker.depth,
         workflows=shown,
         suspects=original.names_of(suspected),
-        unrelated=len(set(workflows) - shown),
+        unrelated=original.count_of(set(workflows) - shown),
     )
     return Explanation(found, original.records_of(shown), NO_CONTRAST)
 
@@ -662,7 +669,7 @@ class _Experiments:
             timers=frozenset(each for each in racing if each[:1] in timers),
             needed_first=self._names("first", shown),
             needed_last=self._names("last", shown),
-            unrelated=len(self._unrelated - shown),
+            unrelated=original.count_of(self._unrelated - shown),
             undecided=len(self._names("unknown", shown)),
         )
         if timeouts:
