@@ -251,6 +251,25 @@ def test_the_first_tick_in_which_an_actor_fails_is_drawn() -> None:
     assert text.count("* fails with ValueError") == 1
 
 
+def test_a_tick_that_sends_an_unusual_message_is_drawn() -> None:
+    class Complaining(Node):
+        ticks = 0
+
+        async def on_receive(self, message: str) -> None:
+            self.ticks += 1
+            await self.tell(MANAGER, ("full" if self.ticks == 3 else "alive", "node"))
+
+    def always_fails(sim: Simulation) -> None:
+        sim.spawn(Manager, "manager")
+        sim.spawn(partial(Complaining, "every", 1), "node")
+        sim.spawn(partial(Node, "every", 0.7), "other")
+        sim.advance(6.5)
+        raise ValueError
+
+    text = report_without_analysis(always_fails)
+    assert re.findall(r"([\d.]+) s .*timer of /node fires", text) == ["3", "6"]
+
+
 class Reminder(Actor[str], persistent="heartbeat-reminder"):
     def on_receive(self, message: str) -> None:
         if message == "begin":

@@ -17,6 +17,7 @@ from effactor.interpreters import explore, replay
 from effactor_interpreters.simulation.choices import script
 from effactor_interpreters.simulation.events.events import Firing
 from effactor_interpreters.simulation.exploration import trials, watching
+from effactor_interpreters.simulation.exploration.explore import failure_with_racers
 from effactor_interpreters.simulation.sandbox.guard import guarded
 from effactor_interpreters.simulation.scenario.arguments import as_test
 from effactor_interpreters.simulation.shrinking import budget
@@ -119,6 +120,28 @@ def test_a_stage_spends_only_its_share_and_leaves_the_rest() -> None:
             assert shared.is_spent
         assert not shared.can_pay(3_000)
     assert shared.can_pay(6_000)
+
+
+def test_a_stage_gets_only_its_share_of_the_time(monkeypatch: pytest.MonkeyPatch) -> None:
+    clock = Mock(return_value=0)
+    monkeypatch.setattr(budget, "perf_counter", clock)
+    shared = budget.RerunBudget(seconds=10)
+    with shared.share(0.5):
+        clock.return_value = 6
+        assert shared.is_spent
+    assert not shared.is_spent
+
+
+@pytest.mark.parametrize("stage", ["find_racers", "statement_cause"])
+def test_a_saved_token_has_a_report_if_the_budget_ends_in_a_stage(
+    stage: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    run = replay(lost_update, failure_of(lost_update).token)
+    allowed = trials.Trials(as_test("explore", lost_update), 0, 10_000).with_step_budget(run)
+    monkeypatch.setattr(trials, stage, lambda *_: allowed.budget.check(budget.MOST_STEPS + 1))
+    failure = failure_with_racers(run, allowed)
+    assert CUT_SHORT in failure.explain()
+    assert bool(failure.race) == (stage == "statement_cause")
 
 
 @pytest.mark.search
