@@ -282,7 +282,7 @@ class Reminder(Actor[str], persistent="heartbeat-reminder"):
         pass
 
 
-def test_the_ticks_of_a_stored_timer_are_folded() -> None:
+def test_the_ticks_of_a_stored_timer_are_named_and_folded() -> None:
     async def always_fails() -> None:
         async with ActorSystem(store="sqlite:///reminders.db") as system:
             await system.spawn(Manager, "manager")
@@ -294,6 +294,7 @@ def test_the_ticks_of_a_stored_timer_are_folded() -> None:
     text = report_without_analysis(always_fails)
     assert text.count("'remind'") == 1
     assert "(13 routine ticks" in text
+    assert "periodic 'reminders' timer of heartbeat-reminder/ada fires" in text
 
 
 def test_a_heartbeat_counts_as_one_workflow_however_often_it_ticks() -> None:

@@ -13,6 +13,8 @@ from typing import Final, cast, final
 
 from effactor._internal.annotated_text import AnnotatedText
 
+OUTBOX_POLL: Final = "poll of the outbox"
+
 _WORDS: Final = re.compile(r"[A-Za-z][A-Za-z_ -]{0,29}")
 """A string message that reads as a name. Any other string is data, and stays out of labels."""
 
@@ -77,6 +79,15 @@ def message_timer_label(
     label.recurs = recurs
     method = "every" if recurs else "schedule_once"
     label.stable = f"{method} of {type(message).__name__} to {target}"
+    return label
+
+
+def stored_timer_label(owner: str, name: str | None, *, recurs: bool) -> MessageTimerLabel:
+    """Return the label of the outbox's poll for a stored timer, which is named after that timer."""
+    text = f"{'stored' if name is None else repr(name)} timer of {owner}"
+    label = MessageTimerLabel(f"periodic {text}" if recurs else text)
+    label.recurs = recurs
+    label.stable = OUTBOX_POLL
     return label
 
 

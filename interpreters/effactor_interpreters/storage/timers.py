@@ -49,6 +49,10 @@ _MOVE_TO_NEXT_TICK: Final = """
     WHERE sender = $1 AND receiver = $2 AND id = $3 AND state = 'waiting' RETURNING needs
 """
 _LAST_DUE: Final = "SELECT max(expires) FROM effactor_channels WHERE receiver LIKE $1"
+_DUE_BETWEEN: Final = """
+    SELECT sender, receiver, id FROM effactor_channels JOIN effactor_outbox USING (sender, receiver)
+    WHERE receiver LIKE $1 AND expires BETWEEN $2 AND $3 ORDER BY sender, receiver LIMIT 1
+"""
 _FIND_ENTRY: Final = "SELECT 1 FROM effactor_outbox WHERE id = $1 AND sender = $2"
 
 
@@ -153,3 +157,23 @@ def last_due() -> Transaction[float | None]:
     rows = yield from execute(_LAST_DUE, f"{TIMER_PREFIX}%")
     due: float | None = rows[0][0]
     return due
+
+
+class DueTimer(NamedTuple):
+    """What a report says about a stored timer. *name* is None if the user has given it none."""
+
+    actor: str
+    name: str | None
+    recurs: bool
+
+
+def one_due_between(start: float, end: float) -> Transaction[DueTimer | None]:
+    """Return a timer that is due between two Unix times, or None. Only the simulator needs it."""
+    rows = yield from execute(_DUE_BETWEEN, f"{TIMER_PREFIX}%", start, end)
+    if not rows:
+        return None
+    actor, receiver, message_id = rows[0]
+    timer_id = TimerId.parse(message_id)
+    assert timer_id is not None
+    name = receiver.removeprefix(TIMER_PREFIX)
+    return DueTimer(actor, None if name == timer_id.tick else name, bool(timer_id.schedule))

@@ -21,9 +21,11 @@ from itertools import chain, pairwise
 from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias
 
 from effactor_interpreters.fibers.timer_labels import (
+    OUTBOX_POLL,
     MessageTimerLabel,
     SleepLabel,
     TimeoutLabel,
+    stable_label,
     title_of_message,
 )
 from effactor_interpreters.simulation.choices.conditions import plural
@@ -119,6 +121,8 @@ def _continues(firing: TraceRecord, cause: Tick) -> bool:
     if isinstance(firing.subject, SleepLabel) and isinstance(previous.subject, SleepLabel):
         # The lengths may be random. But a handler that sleeps for each request is no loop.
         return not any(each.kind == "ask" and each.target == firing.source for each in cause)
+    if stable_label(firing.subject) == stable_label(previous.subject) == OUTBOX_POLL:
+        return True  # one series of polls serves all stored timers
     return bool(firing.subject == previous.subject)
 
 

@@ -21,7 +21,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from effactor_interpreters.fibers.synchronous import SECOND
 from effactor_interpreters.fibers.timer_labels import stable_label
 from effactor_interpreters.simulation.choices.script import unnumbered, without_digits
-from effactor_interpreters.simulation.events.events import Firing, Return
+from effactor_interpreters.simulation.events.events import Firing, Return, creation_number
 from effactor_interpreters.simulation.events.replica_paths import unique_path
 from effactor_interpreters.simulation.events.turns import Turn
 from effactor_interpreters.simulation.stepping.simulated_world import current_world
@@ -151,8 +151,7 @@ class Timeline:
         if type(event) is Firing:
             time = max(time, event.timer.when)
             self._firings[event.timer.kind].append(time)
-        _, sequence_number = event.order
-        cause = bisect_left(self._events_before, sequence_number)
+        cause = bisect_left(self._events_before, creation_number(event))
         self._events_before.append(world.counters.events)
         entry = TimelineEntry(name, sender_of(event), time, cause, is_choice, can_be_slow(event))
         self.entries.append(entry)
