@@ -117,6 +117,15 @@ def test_a_large_test_stays_large_beside_a_heartbeat() -> None:
     assert turns_of(test) == {"stall": 3, "pause": 5}
 
 
+def eight_askers(sim: Simulation) -> None:
+    node = sim.spawn(Node)
+    sim.run_all([free_ask(node, "step") for _ in range(8)])
+
+
+def test_pos_gets_the_turn_after_a_stall_that_has_repeated_a_schedule() -> None:
+    assert turns_of(two_askers) == {"stall": 1, "pause": 5}
+
+
 def test_only_a_test_without_messages_has_random_walks() -> None:
     async def beat() -> None:
         for _ in range(20):
@@ -126,15 +135,11 @@ def test_only_a_test_without_messages_has_random_walks() -> None:
         await asyncio.gather(*(beat() for _ in range(4)))
 
     assert turns_of(without_messages) == {"walk": 2, "pause": 5}
-    assert turns_of(two_askers) == {"stall": 2, "pause": 5}
+    assert turns_of(eight_askers) == {"stall": 2, "pause": 5}
 
 
 def test_a_small_test_that_is_not_tiny_gets_more_stalls_once_its_pauses_are_tried() -> None:
-    def test(sim: Simulation) -> None:
-        node = sim.spawn(Node)
-        sim.run_all([free_ask(node, "step") for _ in range(4)])
-
-    assert turns_of(test, after=200) == {"stall": 4, "pause": 1}
+    assert turns_of(eight_askers, after=200) == {"stall": 4, "pause": 1}
 
 
 # ------------------------------------------------------------ tiny tests
