@@ -317,7 +317,7 @@ class _StepMaker:
     def _add_closing_wait(self) -> None:
         """Add the wait that completed a database deadlock between two transactions.
 
-        The server breaks the deadlock before we can observe that wait, so we infer it. With more
+        The server mostly breaks the deadlock before we see that wait, so we infer it. With more
         than two waiting transactions we add nothing, because we can't know which of them the last
         statement waited for.
         """
@@ -327,6 +327,8 @@ class _StepMaker:
             return
         last = statements[-1]
         index = steps.index(last)
+        if any(step.kind == "wait" and step.source == last.source for step in steps[index:]):
+            return  # we have observed it after all, as while the victim was being rolled back
         latest = {step.source: step for step in steps[:index] if step.kind in {"statement", "wait"}}
         waits = [step for step in latest.values() if step.kind == "wait"]
         behind = [step.source for step in waits if step.target == last.source]
