@@ -143,7 +143,7 @@ class Timeline:
         world = running_world()
         if not self.entries:
             self.max_delay = world.conditions.max_delay * SECOND
-            self._timers_set = world.timers.counts  # the run goes on counting in it
+            self._timers_set = world.timers.counts  # the run continues to update it
         series = Series.of(event)
         name = EventName(series, self._counts[series])
         self._counts[series] += 1
