@@ -135,6 +135,9 @@ class _Jobs(Executor):
     @override
     def shutdown(self, wait: bool = True, *, cancel_futures: bool = False) -> None:
         self._is_shut_down = True
+        # `sync_to_async` waits for its job even after a cancellation, so the job must end.
+        for job in self._queue:
+            job.future.cancel()
 
     def are_waiting(self) -> bool:
         while self._queue and self._queue[0].future.cancelled():
@@ -292,7 +295,10 @@ class EagerEngine:
         job = self._jobs.take()
         # Through `async_to_sync`, the job of an `async def` step may wait for a timer of this loop.
         with self._loop.passing_time(passes=job.is_of_async_step):
-            await asyncio.wrap_future(caller.perform(job))
+            try:
+                await asyncio.wrap_future(caller.perform(job))
+            finally:
+                job.future.cancel()  # after Ctrl-C, the caller may not have begun it
 
     # ------------------------------------------------------------ what the runs wait for
 

@@ -30,9 +30,11 @@ from effactor import (
     free_wait_for_signal,
     gather,
     program,
+    race,
     run_free,
 )
 from effactor.django import _eager_engine, atomic, durable, worker
+from effactor.django._eager import EagerWorker
 from effactor.errors import NotStored, RunStuck, Undecodable, Unencodable
 from effactor.interpreters import crash_sweep
 from effactor.programs import Call, Sleep, every, free_now
@@ -601,6 +603,40 @@ def test_a_query_of_an_interrupted_async_step_does_not_delay_the_end_of_the_test
     with pytest.raises(pytest.fail.Exception), worker(eager=True):
         start(lambda: gather([free_call(interrupted), free_thread(step)]))
     assert events == ["ended"]
+
+
+def cancelled_step_with_a_query() -> Program[Any]:
+    """Return a step that is cancelled after one blocking step, and then queries in its cleanup."""
+
+    async def loser() -> None:
+        try:
+            await asyncio.Event().wait()
+        finally:
+            await count_orders()
+
+    return race(free_call(loser), free_thread(int))
+
+
+def test_a_query_that_waits_for_its_turn_does_not_delay_the_end_of_the_test() -> None:
+    def step() -> None:
+        pytest.fail("in a step")
+
+    failing_later = free_thread(int).then(free_thread(step))
+    with pytest.raises(pytest.fail.Exception), worker(eager=True):
+        start(lambda: gather([failing_later, cancelled_step_with_a_query()]))
+
+
+def test_ctrl_c_just_before_a_query_ends_the_test(monkeypatch: pytest.MonkeyPatch) -> None:
+    perform = EagerWorker._perform
+
+    def interrupted(self: EagerWorker, job: _eager_engine.Job) -> None:
+        if job.is_of_async_step:
+            raise KeyboardInterrupt
+        perform(self, job)
+
+    monkeypatch.setattr(EagerWorker, "_perform", interrupted)
+    with pytest.raises(KeyboardInterrupt), worker(eager=True):
+        start(cancelled_step_with_a_query)
 
 
 def test_a_result_that_a_worker_could_not_store_is_refused() -> None:
