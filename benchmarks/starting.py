@@ -1,6 +1,6 @@
-"""Starting: the processor time of `import effactor`, and of the command that prints its help.
+"""Starting: the processor time of `import effactor`, of the command's help, and of `@program`.
 
-Each sample is a process of its own, which finds the modules compiled.
+Each sample of the first two is a process of its own, which finds the modules compiled.
 """
 
 from __future__ import annotations
@@ -8,12 +8,25 @@ from __future__ import annotations
 import asyncio
 import os
 import sys
+from pathlib import Path
 from resource import RUSAGE_CHILDREN, getrusage
 from statistics import median
+from tempfile import TemporaryDirectory
+from time import process_time
+from typing import Any
 
 from benchmarks.measuring import Effort, Row
+from effactor import program
 
 TOPIC = "starting"
+
+_FIVE_LINES = """
+    left = yield from free_ask(stock, order.item)
+    if left == 0:
+        return "too late"
+    payment = free_call(order.card.charge, order.price)
+    yield from payment.timeout(5)"""
+_WORKFLOW = "from effactor import free_ask, free_call\ndef buy(stock, order):" + 10 * _FIVE_LINES
 
 
 async def rows(effort: Effort) -> list[Row]:
@@ -23,10 +36,24 @@ async def rows(effort: Effort) -> list[Row]:
     what = "import effactor, beyond import asyncio"
     more = median(sample[1] - sample[0] for sample in samples)
     detail = f"{ours:.0f} ms against {bare:.0f} ms"
+    defined = median(_definition() for _ in range(10 * effort.repetitions))
     return [
         Row(TOPIC, what, more, "ms", detail, 60, at_least=False),
         Row(TOPIC, "effactor --help", printed, "ms", "all of the process", 250, at_least=False),
+        Row(TOPIC, "@program on 50 lines", defined, "ms", "with its check", 2, at_least=False),
     ]
+
+
+def _definition() -> float:
+    """Return the milliseconds in which `@program` looks for a forgotten `yield from`."""
+    with TemporaryDirectory() as folder:
+        file = Path(folder, "shop.py")
+        file.write_text(_WORKFLOW, encoding="utf-8")
+        names: dict[str, Any] = {"__name__": "shop"}
+        exec(compile(_WORKFLOW, file, "exec"), names)  # noqa: S102
+        began = process_time()
+        program(names["buy"])
+        return 1e3 * (process_time() - began)
 
 
 async def _sample() -> tuple[float, float, float]:

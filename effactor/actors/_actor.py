@@ -21,6 +21,7 @@ from typing_extensions import TypeVar, Unpack, override
 from effactor._internal import defaults
 from effactor._internal.arguments import Duration, check_type
 from effactor._internal.typevars import A, E, In, M, Out, R
+from effactor._internal.user_code import add_application
 from effactor.actors._behavior import Behavior
 from effactor.actors._behavior_builder import behavior_of
 from effactor.actors._checks import is_name
@@ -32,6 +33,7 @@ from effactor.actors._ref import ActorRef
 from effactor.actors._spawn_options import DEFAULT, Props, SpawnOptions, props
 from effactor.actors._subscribed import SubscriptionLike, TopicLike
 from effactor.actors._supervision import StopMode, StopPolicy, SupervisorStrategy
+from effactor.programs._forgotten import warn_of_forgotten_steps
 from effactor.programs._program import Program
 
 if TYPE_CHECKING:
@@ -279,6 +281,8 @@ class Actor(Generic[M_contra]):
         if cls.__effactor_persistent__ is not None:
             _check_persistent(cls)
         cls.__effactor_behavior__ = behavior_of(cls)
+        add_application(cls.__module__)
+        _check_methods(cls)
 
     @property
     def context(self) -> ActorContext:
@@ -522,6 +526,14 @@ class Actor(Generic[M_contra]):
 
 Target: TypeAlias = Callable[[], Actor[M]] | ActorRef[M]
 """The receiver of a message: an existing actor's ref, or a class or factory for a new actor."""
+
+
+def _check_methods(cls: type[Any]) -> None:
+    """Look for a forgotten `yield from` in the methods of an actor and of its mixins."""
+    for base in cls.__mro__:
+        if base is cls or not (issubclass(base, Actor) or base in Actor.__mro__):
+            for member in vars(base).values():
+                warn_of_forgotten_steps(member, cls)
 
 
 def _check_persistent(cls: type[Actor[Any]]) -> None:

@@ -132,7 +132,7 @@ class Behavior:
             no methods at all. Otherwise empty.
         catch_all: The class's `on_receive` override, or None.
         catch_all_is_coroutine: Whether `catch_all` is an `async def`.
-        names: The names of the handled message types, for error messages.
+        handled: The handled message types, for error messages.
         has_started: Whether the class overrides `on_started`, or has a state to load.
         has_stopped: Whether the class overrides `on_stopped`.
         reads_envelopes: Whether a method of the class reads `self.context.message`.
@@ -186,7 +186,7 @@ class Behavior:
         self.generators: dict[type[Any], Method] = {}
         self.catch_all: Method | None = catch_all
         self.catch_all_is_coroutine: bool = inspect.iscoroutinefunction(catch_all)
-        self.names: tuple[str, ...] = tuple(message_type.__name__ for message_type in rules)
+        self.handled: tuple[type[Any], ...] = tuple(rules)
         for message_type in rules:
             self.resolve(message_type)
 

@@ -111,6 +111,8 @@ class Unhandled(AskFailed):
         handled: Names of the message types that the actor handles.
     """
 
+    _has_namesake = False
+
     def __init__(self, target: str, message: object, handled: tuple[str, ...] = ()) -> None:
         super().__init__(target, message, handled)
         self.target = target
@@ -125,7 +127,23 @@ class Unhandled(AskFailed):
             hint = "it has no handlers; mark a method with @handler, or define on_receive"
         if isinstance(self.message, type):
             hint += f" (the message is a class: send an instance, {self.message.__name__}(...))"
-        return f"{self.target} has no handler for {type(self.message).__name__}; {hint}"
+        name = type(self.message).__name__
+        if self._has_namesake:
+            hint = (
+                f"it handles another class with that name; if {name} was defined again, as by a "
+                "notebook's cell, define the actor's class again too, and create a new actor and a "
+                "new message"
+            )
+        return f"{self.target} has no handler for {name}; {hint}"
+
+
+def unhandled_by(target: str, message: object, handled: tuple[type[Any], ...]) -> Unhandled:
+    """Return the error for a message that an actor with handlers for these classes has refused."""
+    error = Unhandled(target, message, tuple(each.__name__ for each in handled))
+    # If the class itself is among them, then a guard has refused the message.
+    if type(message).__name__ in error.handled and type(message) not in handled:
+        error._has_namesake = True  # noqa: SLF001  # pyright: ignore[reportPrivateUsage]
+    return error
 
 
 class MailboxFull(AskFailed):

@@ -13,8 +13,8 @@ from typing import Final
 import click
 
 from effactor._internal.shown_errors import without_secrets
+from effactor._internal.user_code import OWN_FOLDERS, is_user_file
 from effactor.errors import EffactorError
-from effactor_interpreters.fibers.source_lines import OWN_FOLDERS, is_user_file
 
 _LIBRARY_PATHS: Final = (
     *OWN_FOLDERS,

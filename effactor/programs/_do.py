@@ -16,6 +16,8 @@ from typing_extensions import ParamSpec, TypeAliasType, TypeVar, override
 
 from effactor._internal.quoting import quoted
 from effactor._internal.typevars import A1, A, E, F
+from effactor._internal.user_code import add_application
+from effactor.programs._forgotten import warn_of_forgotten_steps
 from effactor.programs._program import Block, Program, Step
 
 if TYPE_CHECKING:
@@ -37,6 +39,9 @@ def program(function: Callable[P, Do[A, E, F]]) -> Callable[P, Program[A, E, F]]
     yield from program` runs another program. All other code in the body must be deterministic. For
     clocks, randomness and I/O use `free_now`, `free_random` and `free_call`.
 
+    A line of the body that builds a program and lacks its `yield from` gives a `RuntimeWarning`
+    when the function is defined.
+
     Args:
         function: A generator function annotated `-> Do[A, E, F]`.
 
@@ -55,6 +60,8 @@ def program(function: Callable[P, Do[A, E, F]]) -> Callable[P, Program[A, E, F]]
             f'@program: {name} is not a generator function: it needs at least one "yield from"; '
             'in place of "return free_call(...)", write "return (yield from free_call(...))"'
         )
+    add_application(function.__module__)
+    warn_of_forgotten_steps(function)
     body = _BlockFunction(generator_function)
 
     @functools.wraps(function)

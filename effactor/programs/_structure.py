@@ -180,15 +180,18 @@ def function_behind(function: Any) -> Any:
     return function
 
 
+def is_program_function(function: FunctionType) -> bool:
+    """Return whether the outermost decorator of *function* is `@program`."""
+    # `functools.wraps` copies the mark of `@program` to a further wrapper, which may well run the
+    # program. So check that this function wraps the generator function itself.
+    body = vars(function).get("__effactor_program__")
+    return body is not None and body.function is vars(function).get("__wrapped__")
+
+
 def refuse_program_function(where: str, function: object, advice: str) -> None:
     """Raise `TypeError` if *function* has `@program`, because *where* would not run its program."""
     source = function_behind(function)
-    if type(source) is not FunctionType:
-        return
-    # `functools.wraps` copies the mark of `@program` to a further wrapper, which may well run the
-    # program. So check that this function wraps the generator function itself.
-    body = vars(source).get("__effactor_program__")
-    if body is not None and body.function is vars(source).get("__wrapped__"):
+    if type(source) is FunctionType and is_program_function(source):
         raise TypeError(
             f"{where}: {function_name(source)} has @program, so it returns a program, which "
             f"{where} does not run; {advice}"

@@ -2,6 +2,7 @@
 
 Each package imports only from the packages listed before it:
 
+* `current_test`: passes warnings and results on to the running pytest test
 * `fibers`: the loop that runs a program
 * `storage`: SQLite and Postgres, and how values are stored
 * `brokers`: transports for the messages of topics, in memory or on Kafka
@@ -9,7 +10,6 @@ Each package imports only from the packages listed before it:
 * `redis`: a mailbox and a registry store on Redis
 * `hosts`: runs actor objects in other processes
 * `django_steps`: closes Django's connections after steps, and limits the thread pool under Django
-* `current_test`: passes warnings and results on to the running pytest test
 * The four interpreters, none of which imports another: `live` takes time, randomness and delivery
   from asyncio and the machine; `simulation` does the same on virtual time, in orders that a seed
   determines; `dry_run` records what a program would do; `durable` resumes a program after a crash

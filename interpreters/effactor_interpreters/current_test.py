@@ -16,6 +16,25 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Generator, Iterable, Iterator
 
 
+class UnusedFake(str):
+    """The warning that no run has used an answer or a signal that the test has provided.
+
+    Tests share their fakes, so only a whole session of pytest can tell whether that is a mistake.
+
+    Attributes:
+        fake: Identifies the fake in all tests and processes.
+    """
+
+    __slots__ = ("fake",)
+    fake: str
+
+    @staticmethod
+    def of(fake: str, text: str) -> UnusedFake:
+        warning = UnusedFake(text)
+        warning.fake = fake
+        return warning
+
+
 class Warnings:
     """The warnings of several runs, each once.
 

@@ -97,7 +97,7 @@ def test_a_guarded_type_has_one_plain_entry_and_an_unguarded_one_stays_its_handl
     assert set(behavior.plain) == {Deposit, Cancel}
     assert not behavior.coroutine
     assert behavior.plain[Cancel] is Mixed.cancel
-    assert behavior.names == ("Deposit", "Cancel")
+    assert behavior.handled == (Deposit, Cancel)
     assert asyncio.run(send(Mixed(), Deposit(11))) == "waited"
     assert send(Mixed(), Deposit(6)) == pure("run")
     assert send(Mixed(), Deposit(1)) == "plain"

@@ -110,7 +110,7 @@ def test_handlers_are_sorted_by_how_they_run() -> None:
     assert set(behavior.plain) == {Inc, Name}
     assert set(behavior.coroutine) == {Get}
     assert set(behavior.every) == {Inc, Get, Name}
-    assert behavior.names == ("Inc", "Get", "Name")
+    assert behavior.handled == (Inc, Get, Name)
 
 
 def test_a_union_is_handled_member_by_member() -> None:

@@ -9,6 +9,7 @@ from itertools import count
 from typing import Any
 
 import pytest
+from provoked import warns_in_summary
 from redis_servers import free_port
 
 from effactor import free_now
@@ -125,7 +126,8 @@ def test_a_failure_of_the_run_that_warms_up_is_not_hidden() -> None:
         if errors:
             raise errors.pop()
 
-    verdict = explore(scenario, reset=nothing)
+    with warns_in_summary("only warms up"):
+        verdict = explore(scenario, reset=nothing)
     assert verdict.ok
     assert "warning: the first run, which only warms up, failed with KeyError" in str(verdict)
 

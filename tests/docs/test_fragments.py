@@ -116,7 +116,8 @@ def test_a_race_of_payments_charges_both_cards(code: str, expected: list[str]) -
     assert simulate(evaluate(code, visa="visa", **names)).ok
     assert sorted(log) == expected
     log.clear()
-    simulate(evaluate(code, visa="expired", **names))
+    run = simulate(evaluate(code, visa="expired", **names))
+    assert isinstance(run.error, Refused) == ("race(" in code)
     assert sorted(log) == ["expired", "mastercard"]
 
 

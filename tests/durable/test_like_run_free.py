@@ -270,7 +270,8 @@ async def test_a_program_that_is_discarded_just_before_the_end_is_noticed() -> N
     @program
     def buy() -> Do[str]:
         yield from free_sleep(1)
-        free_call(charge, 1)  # type: ignore[unused-awaitable]
+        build = free_call  # so that the source does not show the mistake
+        build(charge, 1)  # type: ignore[unused-awaitable]
         return "paid"
 
     with pytest.raises(RunStuck, match=r"builds the program `call charge\(1\)`"):

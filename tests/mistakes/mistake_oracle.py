@@ -10,6 +10,9 @@ prints a table by kind, and each mistake that is silent or misleading. The outco
 * misleading: pytest fails, warns or hangs, but its output names neither the mistake nor its line.
 * explained: its output names one of them.
 
+With `--installed`, each mistake and a seeded bug of an application is also tested after the
+application was installed from a wheel. The verdict and the source lines must be the same.
+
 Each session of pytest and each live run is a fork of this process, which has imported all that they
 need. So run this module as a script, and not inside another session.
 """
@@ -37,6 +40,7 @@ from typing import Final, Literal, NamedTuple, get_args
 
 import pytest
 from hypothesis import Phase, settings
+from installed_wheels import install_wheel, source_lines_in
 from mistake_kinds import KINDS, Mutant, in_tests, mutants_of
 from mistaken_applications import APPLICATIONS, Application, Bug, Files
 
@@ -52,6 +56,7 @@ OPTIONS: Final = (
     *("-p", "effactor", "-p", "hypothesispytest", "-p", "no:cacheprovider"),
     "-Wignore::pytest.PytestAssertRewriteWarning",  # we have imported the plugins before
 )
+_ALL_FAILURES: Final = "--maxfail=0"
 
 
 class Result(NamedTuple):
@@ -123,6 +128,26 @@ def _test_files(files: Files) -> list[str]:
 def run_pytest(files: Files, *tests: str) -> Process:
     arguments = [*OPTIONS, *(tests or _test_files(files))]
     return _in_fork(files, partial(pytest.main, arguments), PYTEST_SECONDS)
+
+
+def run_pytest_on_wheel(files: Files) -> Process:
+    tests = {name: files[name] for name in _test_files(files)}
+
+    def run() -> int:
+        application = {name: text for name, text in files.items() if name not in tests}
+        sys.path.append(str(install_wheel(application, Path.cwd())))
+        return pytest.main([*OPTIONS, _ALL_FAILURES, *tests])
+
+    return _in_fork(tests, run, PYTEST_SECONDS)
+
+
+def require_same_verdict_from_wheel(files: Files) -> None:
+    source = run_pytest(files, _ALL_FAILURES, *_test_files(files))
+    wheel = run_pytest_on_wheel(files)
+    both = f"{source.output}\nand from a wheel\n{wheel.output}"
+    assert wheel.status == source.status, both
+    assert wheel.is_green == source.is_green, both
+    assert source_lines_in(wheel.output, files) == source_lines_in(source.output, files), both
 
 
 def run_live(files: Files) -> Process:
@@ -243,6 +268,14 @@ def results_of(mutants: list[Mutant]) -> Iterator[Result]:
             yield from map(Oracle(application).result_of, own)
 
 
+def compare_with_wheels(mutants: list[Mutant]) -> None:
+    for application in APPLICATIONS:
+        if own := [mutant.files for mutant in mutants if mutant.application is application]:
+            Oracle(application)  # it imports all that the forks need
+            for files in *own, application.bugs[0].seeded_in(application.files):
+                require_same_verdict_from_wheel(files)
+
+
 def print_table(results: list[Result]) -> None:
     outcomes = get_args(Outcome)
     print(" " * 32, *(f"{outcome:>10}" for outcome in outcomes))
@@ -257,6 +290,7 @@ def main() -> None:
     parser.add_argument("--kind", default="", help="only kinds with this text in their name")
     parser.add_argument("--application", default="", help="the same for applications")
     parser.add_argument("--sample", action="store_true", help="only one mistake of each kind")
+    parser.add_argument("--installed", action="store_true", help="compare with a wheel")
     parser.add_argument("--output", action="store_true", help="also print what pytest has said")
     parser.add_argument("--json", type=Path, help="write all results to this file")
     options = parser.parse_args()
@@ -270,6 +304,10 @@ def main() -> None:
     mutants = [mutant for mutant in mutants if options.kind in mutant.kind.name]
     sources = {(each.application.name, each.source) for each in mutants}
     assert len(sources) == len(mutants), "a mistake would count twice"
+    if options.installed:
+        mutants = [mutant for mutant in mutants if not in_tests(mutant.place)]
+        compare_with_wheels(sample_of(mutants) if options.sample else mutants)
+        return
     results = []
     for result in results_of(sample_of(mutants) if options.sample else mutants):
         results.append(result)

@@ -15,6 +15,7 @@ from unittest.mock import AsyncMock, Mock
 
 import pytest
 from every_interpreter import Interpreter, dry, durable, in_every_interpreter, live, simulation
+from provoked import forgets_yield_from
 from worlds import Live
 
 from effactor import (
@@ -157,16 +158,20 @@ async def test_a_handler_may_reply_with_a_program_in_pure(system: ActorSystem) -
 # ------------------------------------------------------------ programs that the watcher sees
 
 
-@program
-def forgets() -> Do[None]:
-    ship(1)
-    yield from pure(None)
+with forgets_yield_from():
+
+    @program
+    def forgets() -> Do[None]:
+        ship(1)
+        yield from pure(None)
 
 
-@program
-def forgets_at_the_end() -> Do[None]:
-    yield from pure(None)
-    ship(2)
+with forgets_yield_from():
+
+    @program
+    def forgets_at_the_end() -> Do[None]:
+        yield from pure(None)
+        ship(2)
 
 
 @program
@@ -254,11 +259,13 @@ def test_a_dry_run_that_is_abandoned_warns_and_stops_watching() -> None:
 
 
 def test_a_dry_run_notices_the_last_program_before_a_defect() -> None:
-    @program
-    def crashes() -> Do[None]:
-        yield from pure(None)
-        ship(1)
-        raise ValueError
+    with forgets_yield_from():
+
+        @program
+        def crashes() -> Do[None]:
+            yield from pure(None)
+            ship(1)
+            raise ValueError
 
     with pytest.warns(RuntimeWarning, match="never run"):
         dry_run(crashes())

@@ -85,6 +85,11 @@ def test_a_line_without_an_owner_is_refused_with_its_replacement(line: str) -> N
         read_accepted(line)
 
 
+def test_a_pair_has_a_row_for_its_endpoint_and_one_for_a_middleware() -> None:
+    ledger = ledger_of([("/a", finding(VISITS)), ("/a", finding("POST /a t.x"))])
+    assert sum(line.text.startswith("data") for line in Summary(ledger, is_toml=False).lines()) == 2
+
+
 def test_a_line_without_a_symptom_is_refused() -> None:
     with pytest.raises(ValueError, match="got 'POST /a'"):
         read_accepted("POST /a")

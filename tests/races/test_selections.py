@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final
 import pytest
 from race_sessions import output_of, table_in
 
-from effactor_interpreters.testing.races.selection import is_selection
+from effactor_interpreters.testing.selection import is_selection
 
 if TYPE_CHECKING:
     from postgres_node import PostgresNode

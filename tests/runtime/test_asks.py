@@ -11,7 +11,8 @@ import attrs
 import pydantic
 import pytest
 from common import Add, NoStock
-from worlds import World, in_one_world
+from provoked import warns_in_summary
+from worlds import Simulated, World, in_one_world
 
 from effactor import (
     Actor,
@@ -357,7 +358,8 @@ def test_an_ask_to_nobody_fails_and_names_the_nearest(world: World) -> None:
         await system.run_free(free_tell(nobody, Add(1)))
         return str(failure), len(system.dead_letters)
 
-    text, dead_letters = world.run(body)
+    with warns_in_summary("does not exist", when=isinstance(world, Simulated)):
+        text, dead_letters = world.run(body)
     assert text.startswith("/sim/inventroy does not exist (did you mean /inventory?)")
     assert dead_letters == 1
 

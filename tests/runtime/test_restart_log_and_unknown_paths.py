@@ -9,6 +9,7 @@ from typing import Any
 
 import pytest
 from effort import SEED
+from provoked import warns_in_summary
 from worlds import Live, LiveQueued, World
 
 from effactor import Actor, ActorRef, ActorSystem, free_ask, free_stop, free_tell, gather, program
@@ -122,7 +123,8 @@ def test_a_path_that_never_existed_is_a_warning_with_its_line(way: str) -> None:
         await sim.system.spawn(Stock, "stock")
         await misspell(sim.system, way)
 
-    [warning] = explore(scenario, 3, seed=SEED).warnings
+    with warns_in_summary("/stok does not exist"):
+        [warning] = explore(scenario, 3, seed=SEED).warnings
     function = send.__wrapped__ if way.startswith("free") else misspell
     offset = {"tell": 2, "stop": 4}.get(way, 2)
     assert f"unknown_paths.py:{function.__code__.co_firstlineno + offset} " in warning
@@ -170,7 +172,8 @@ def test_the_warning_names_the_actor_that_has_sent_the_message(way: str) -> None
         sim.run(free_tell(sim.spawn(Clerk), "tea"))
         sim.settle()
 
-    [warning] = explore(scenario, 3, seed=SEED).warnings
+    with warns_in_summary("/stok does not exist"):
+        [warning] = explore(scenario, 3, seed=SEED).warnings
     assert warning.startswith("the tell from Clerk, at ")
 
 
@@ -186,6 +189,7 @@ def test_a_fallback_does_not_hide_a_typo_in_a_path(path: str, is_hidden: bool, w
         with suppress(ActorStopped):
             sim.run(ask.attempt() if is_hidden else ask)
 
-    verdict = explore(scenario, 3, seed=SEED)
+    with warns_in_summary("/stok does not exist", when=warns):
+        verdict = explore(scenario, 3, seed=SEED)
     assert verdict.ok
     assert ["did you mean /stock?" in each for each in verdict.warnings] == [True] * warns

@@ -9,15 +9,18 @@ import warnings
 from collections.abc import Callable
 from typing import Any
 
+from provoked import forgets_yield_from
+
 from effactor import Actor, ActorRef, Do, Program, free_ask, free_sleep, free_tell, program, pure
 from effactor.interpreters import Simulation, dry_run, explore
 from effactor.programs._structure import on_build
 
+with forgets_yield_from():
 
-class Bank(Actor[str]):
-    def on_receive(self, message: str) -> None:
-        if message == "forget":
-            free_sleep(1)
+    class Bank(Actor[str]):
+        def on_receive(self, message: str) -> None:
+            if message == "forget":
+                free_sleep(1)
 
 
 @program
@@ -41,17 +44,19 @@ def warned_lines(block: Callable[[ActorRef[str]], Program[Any, Any]]) -> list[st
 
 
 def test_each_line_that_discards_a_program_is_reported_once() -> None:
-    @program
-    def forgets(bank: ActorRef[str]) -> Do[None, Any]:
-        free_tell(bank, "refund")
-        for _ in range(2):
-            pay(bank)
-        try:
-            raise ValueError
-        except ValueError:
-            bank.free_tell("refund")
-        pay(bank).timeout(1)
-        yield from free_ask(bank, "forget")
+    with forgets_yield_from():
+
+        @program
+        def forgets(bank: ActorRef[str]) -> Do[None, Any]:
+            free_tell(bank, "refund")
+            for _ in range(2):
+                pay(bank)
+            try:
+                raise ValueError
+            except ValueError:
+                bank.free_tell("refund")
+            pay(bank).timeout(1)
+            yield from free_ask(bank, "forget")
 
     assert warned_lines(forgets) == [
         'free_tell(bank, "refund")',

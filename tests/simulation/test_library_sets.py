@@ -29,6 +29,7 @@ def annotation(): return set[int]
 @pytest.fixture
 def library(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Any]:
     (tmp_path / "a_pool-1.0.dist-info").mkdir()
+    (tmp_path / "a_pool-1.0.dist-info/RECORD").write_text("a_pool.py,,")
     (tmp_path / "a_pool.py").write_text(SOURCE)
     monkeypatch.setattr(sys, "path", [str(tmp_path), *sys.path])
     yield importlib.import_module("a_pool")
@@ -44,7 +45,7 @@ def test_objects_come_in_the_order_in_which_they_were_added(library: Any) -> Non
         with pytest.raises(KeyError):
             pool.pop()
 
-    simulate(scenario)
+    assert simulate(scenario).error is None
     assert "set" not in vars(library)
 
 
@@ -60,7 +61,7 @@ def test_all_else_is_as_with_a_real_set(library: Any) -> None:
         with pytest.raises(RuntimeError, match="changed size"):
             _ = [pool.discard(number) for number in pool]
 
-    simulate(scenario)
+    assert simulate(scenario).error is None
 
 
 @pytest.mark.search
@@ -88,7 +89,7 @@ def test_a_weak_set_keeps_its_order_too() -> None:
         events = [asyncio.Event() for _ in range(50)][::-1]
         assert list(WeakSet(events)) == events
 
-    simulate(scenario)
+    assert simulate(scenario).error is None
 
 
 @pytest.mark.search

@@ -36,6 +36,7 @@ def test_a_failure_and_its_run_have_plain_strings() -> None:
     failure = explore(two_threads).failure
     assert failure is not None
     run = replay(two_threads, failure.token)
+    assert not run.ok
     assert set(map(type, failure.deviations)) == {str}
     assert set(map(type, run.deviations)) == {str}
     assert set(map(type, failure.passing)) == {str}

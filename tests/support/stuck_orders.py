@@ -11,6 +11,7 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple
 
 from lives import DAY
+from provoked import forgets_yield_from
 
 from effactor import (
     Actor,
@@ -270,11 +271,13 @@ def two_steps_in_retry(run: str) -> AnyProgram:
     return first.then(second).retry(2) if is_broken() else first.retry(2).then(second)
 
 
-@program
-def discarding(run: str) -> Do[None]:
-    if is_broken():
-        free_call(pack, run)  # type: ignore[unused-awaitable]  # the mistake
-    yield from free_call(pack, run)
+with forgets_yield_from():
+
+    @program
+    def discarding(run: str) -> Do[None]:
+        if is_broken():
+            free_call(pack, run)  # type: ignore[unused-awaitable]  # the mistake
+        yield from free_call(pack, run)
 
 
 @program

@@ -149,10 +149,7 @@ class Simulated:
             sim.allow(BaseException)  # live, what actors raise on a tell fails no test either
             return await body(sim.system)
 
-        run = simulate(scenario, seed=self._seed, jitter=0)
-        if run.error is not None:
-            raise run.error
-        return cast("A", run.value)  # None only if there was an error
+        return simulate(scenario, seed=self._seed, jitter=0).value
 
 
 @cache

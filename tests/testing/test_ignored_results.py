@@ -115,9 +115,9 @@ def test_print(): print(simulate(broken))
 def test_passing(): simulate(nap())
 """
     failed, output = outcome_of(session, body)
-    assert not failed
+    assert failed == {"value"}
     warned = re.findall(r"::test_(\w+): \w+ at test_it.py:\d+ failed with KeyError", output)
-    assert warned == ["simulate", "value", "replay"]
+    assert warned == ["simulate", "replay"]
 
 
 def test_a_simulated_test_fails_if_it_returns_false(session: Session) -> None:
@@ -168,20 +168,20 @@ def test_example(world): assert world.run(lambda: False) is False
 
 def test_an_answer_that_no_example_and_no_schedule_uses_is_in_the_summary(session: Session) -> None:
     body = """
-def scenario(sim, calls):
-    sim.answer(broken, 1)
-    if calls: sim.run(free_call(broken))
+def scenario(sim, function, calls):
+    sim.answer(function, 1)
+    if calls: sim.run(free_call(function))
 
 @few
 @given(worlds(schedules=2), st.booleans())
-def test_some(world, calls): world.run(lambda sim: scenario(sim, calls))
+def test_some(world, calls): world.run(lambda sim: scenario(sim, min, calls))
 
 @few
 @given(worlds(schedules=2))
-def test_none(world): world.run(lambda sim: scenario(sim, False))
+def test_none(world): world.run(lambda sim: scenario(sim, max, False))
 
-def test_used(sim): scenario(sim, True)
-def test_unused(sim): scenario(sim, False)
+def test_used(sim): scenario(sim, abs, True)
+def test_unused(sim): scenario(sim, len, False)
 """
     failed, output = outcome_of(session, body)
     assert not failed
@@ -229,7 +229,7 @@ def test_a_verdict_of_a_shared_fixture_may_be_read_by_a_later_test(session: Sess
     body = """
 @pytest.fixture(scope="module")
 def verdicts():
-    explore(lambda sim: sim.answer(broken, 1))
+    explore(broken).ok
     return [explore(broken), explore(broken)]
 
 @pytest.mark.parametrize("index", [0, 1])
@@ -242,7 +242,7 @@ def test_own(verdict): pass
 """
     failed, output = outcome_of(session, body)
     assert failed == {"own"}
-    assert "test_shared[0]: no run has used" in output
+    assert "test_shared[0]: .ok is False" in output
 
 
 def test_a_marked_plain_test_that_simulates_fails_and_does_not_hang(session: Session) -> None:

@@ -29,7 +29,6 @@ def _fake_model(monkeypatch: pytest.MonkeyPatch) -> None:
 
 def ask(question: str) -> Answer:
     run = simulate(research.to_program(question))
-    assert run.value is not None, run.error
     return run.value
 
 

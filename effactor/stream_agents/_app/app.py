@@ -25,7 +25,9 @@ from effactor._internal.arguments import (
 )
 from effactor._internal.quoting import quoted
 from effactor._internal.typevars import R, V
+from effactor._internal.user_code import add_application
 from effactor.actors._errors import ActorStopped
+from effactor.programs._forgotten import warn_of_forgotten_steps
 from effactor.schedules._schedule import Schedule
 from effactor.stream_agents._app.agents import StreamAgent, is_generator_agent, types_of
 from effactor.stream_agents._app.streams import StreamT
@@ -330,6 +332,8 @@ class App:
         rules = {"max_attempts": max_attempts, "pause": pause}
 
         def define(function: Any) -> StreamAgent[Any, Any]:
+            add_application(getattr(function, "__module__", ""))
+            warn_of_forgotten_steps(function)
             own = name or self.name_of(function)
             if own in self.agents:
                 hint = "set another name with @app.agent(name=...)"

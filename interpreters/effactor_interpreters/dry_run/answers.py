@@ -18,6 +18,7 @@ from effactor.programs._structure import is_program
 from effactor_interpreters.current_test import Warnings
 from effactor_interpreters.fibers.outcomes import Abandoned, OperationFailed
 from effactor_interpreters.fibers.stub_keys import (
+    is_mock,
     name_of_key,
     refuse_exception_class,
     unused_answer,
@@ -95,12 +96,15 @@ class Answers:
         return stub
 
     def warnings(self, where: str) -> Warnings:
-        """Return a warning for each answer. Those of the used answers are refuted."""
+        """Return a warning for each unused answer, and refute those of the used answers."""
         advice = "use a key that matches one of the operations in print(trace)"
         warnings = Warnings()
-        for key in self._stubs:
-            warning = unused_answer(where, name_of_key(key), advice)
-            warnings.add([warning], refuted=[warning] if key in self._used else [])
+        for key, stub in self._stubs.items():
+            warning = unused_answer(where, key, advice)
+            if key in self._used:
+                warnings.refuted.add(warning)
+            elif not is_mock(stub):
+                warnings.add([warning])
         return warnings
 
 

@@ -15,6 +15,7 @@ from typing import Any, Final, Never
 from typing_extensions import override
 
 from effactor._internal.arguments import count
+from effactor._internal.user_code import is_user_file
 from effactor.actors._errors import Deadlock
 from effactor.programs._again import in_rounds
 from effactor.programs._effects import Effect
@@ -32,7 +33,7 @@ from effactor_interpreters.fibers.discarded_programs import DiscardWatcher, chec
 from effactor_interpreters.fibers.fiber import Fiber
 from effactor_interpreters.fibers.outcomes import FUEL, MAX_NAMES, Abandoned
 from effactor_interpreters.fibers.parallel import BranchGroup, group_of, number_of
-from effactor_interpreters.fibers.source_lines import is_user_file, line_of
+from effactor_interpreters.fibers.source_lines import line_of
 from effactor_interpreters.fibers.synchronous import VirtualOwner
 
 
@@ -66,8 +67,8 @@ def dry_run(
     ephemeral agent, the class of the agent comes first. A method of a class, such as
     `Payments.charge`, stands for that method of every instance, also of subclasses; a key for one
     instance comes first. A key that can match no operation is refused, such as a function with
-    `@program`, or the ref of an actor. An answer that is not used is a warning: in pytest's
-    summary, and outside of a test a `RuntimeWarning`.
+    `@program`, or the ref of an actor. An answer that is not used is a `RuntimeWarning`, unless it
+    is a mock. Under pytest, the summary names it if no test of the whole suite has used it.
 
     The values of *answers* can be:
 

@@ -6,7 +6,8 @@ once, at the start, and has only what the programs can put into a step:
 - what their code uses as a value: `charge` in `free_call(charge)`, `billing.charge`, or a function
   in a dict that it mentions. What it only calls, as `run` in `run(["ls"])`, is not listed;
 - the same for the user's functions and classes that this code mentions, and so on. The code of
-  `async def` functions and of installed libraries is not searched, as it builds no steps;
+  `async def` functions and of libraries is not searched, as it builds no steps. An installed
+  package that defines workflows or actors is no library: see `user_code`;
 - the public methods of shared objects.
 
 A function has the same name in all processes, also after a deployment: the name in its definition,
@@ -37,6 +38,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, final
 from effactor._internal.fields import fields
 from effactor._internal.module_names import importable_module, module_of
 from effactor._internal.quoting import class_of
+from effactor._internal.user_code import is_user_file
 from effactor.programs._structure import ProgramNode
 from effactor.topics._topic import Topic
 from effactor_interpreters.durable.global_reads import GlobalRead, global_reads
@@ -44,7 +46,6 @@ from effactor_interpreters.durable.global_reads import GlobalRead, global_reads
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Mapping
 
-_EFFACTOR: Final = frozenset({"effactor", "effactor_interpreters"})
 _ATOMS: Final = frozenset({str, bytes, int, float, bool, type(None)})
 _ABSENT: Final = object()
 # If an object in `shared=` has one of these types, we search it for more functions to allow.
@@ -82,7 +83,6 @@ class StepCatalog:
         *modules* maps the name of each program's module to its globals.
         """
         self._modules = set(modules)
-        self._packages = {name.partition(".")[0] for name in modules} - _EFFACTOR
         # The ids of the objects that the user passed in `shared=`, such as clients. We do not
         # search their attributes, and add only their public methods to the allowlist.
         self._opaque_ids = {
@@ -245,13 +245,10 @@ class StepCatalog:
         """Return whether the module named *module* is user code, as opposed to a library."""
         if type(module) is not str:
             return False
-        package = module.partition(".")[0]
-        if module == "__main__" or module in self._modules or package in self._packages:
+        if module == "__main__" or module in self._modules:
             return True
-        if package in _EFFACTOR or package in sys.stdlib_module_names:
-            return False
-        file = str(_variables(sys.modules.get(module)).get("__file__", "site-packages"))
-        return "site-packages" not in file and "dist-packages" not in file
+        file = _variables(sys.modules.get(module)).get("__file__")
+        return type(file) is str and is_user_file(file)
 
 
 def _identity(value: Any) -> object:

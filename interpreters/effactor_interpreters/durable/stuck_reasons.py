@@ -9,6 +9,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from effactor._internal.quoting import class_of, error_text
+from effactor._internal.user_code import OWN_FOLDERS
 from effactor.actors._errors import HandlerFailed
 from effactor.actors._ref import Tell
 from effactor.programs._errors import BranchesFailed, Failed
@@ -22,7 +23,6 @@ from effactor_interpreters.durable.uncaught import can_be_interrupted
 from effactor_interpreters.fibers import frames
 from effactor_interpreters.fibers.catching import fiber_and_ancestors, frames_of
 from effactor_interpreters.fibers.outcomes import WorkflowRefused
-from effactor_interpreters.fibers.source_lines import OWN_FOLDERS
 from effactor_interpreters.fibers.synchronous import error_of
 from effactor_interpreters.fibers.timeouts import TimeoutWait
 from effactor_interpreters.fibers.unretried import why_not_retried

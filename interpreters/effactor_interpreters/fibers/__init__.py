@@ -38,7 +38,7 @@ Errors and their texts:
 * `endless_waits`: who waits for what in a `Deadlock`, as records
 * `phrases`: texts that remember which tasks they mention, so that reports can rename the tasks
 * `stub_keys`: the keys of `answers=` and `sim.answer` that can never match a call
-* `source_lines`: the line at which code waits; which files are the user's
+* `source_lines`: the line at which code waits
 
 Context variables and OpenTelemetry:
 

@@ -3,7 +3,7 @@
 `free_call(charge)` without `yield from` does nothing, and the run would report success. A type
 checker finds that, but not everybody has one. So a durable run gets stuck, and the simulator and
 the dry run warn. Each of them sets `on_build` to a watcher. A live run has none, and checks only
-that its result is no program.
+that its result is no program. It relies on `programs/_forgotten.py`, which reads the source.
 
 The watcher is called for each new program node. The caller's next bytecode instruction shows what
 happens to the node: an expression statement pops its result immediately. If the caller returns the
@@ -18,8 +18,8 @@ step to a caller that does not need it. So this is only a warning in tests, and 
 durable run stuck.
 
 Rejected: `sys.setprofile`, which makes newer Pythons instrument all code again at each call;
-`__del__` on programs, which would slow down each step of each interpreter; and reading the source,
-which does not reveal what a function returns.
+`__del__` on programs, which would slow down each step of each interpreter; and only reading the
+source, which does not reveal what a function returns.
 
 `sys._getframe` is documented despite its underscore. We need it as long as we inspect the stack:
 https://docs.python.org/3/library/sys.html#sys._getframe
@@ -29,17 +29,15 @@ from __future__ import annotations
 
 import dis
 import sys
-import warnings
 from bisect import bisect_right
 from functools import lru_cache
-from inspect import CO_GENERATOR
-from os.path import basename
 from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, cast, final
 
 from returns.result import Success
 
 from effactor._internal.quoting import class_of
 from effactor.programs._exits import Succeeded
+from effactor.programs._forgotten import advice_for, warn_of_unrun_program
 from effactor.programs._names import name_of
 from effactor.programs._operation import Operation
 from effactor.programs._program import Always, Block, FlatMap, Map
@@ -70,11 +68,6 @@ _PASS_RESULT_ON: Final = frozenset(
     | {kinds.NAMED, kinds.EFFECTS, kinds.SPAN}
 )
 
-_IN_A_STATEMENT: Final = 'write "yield from" before it'
-_IN_A_FUNCTION: Final = (
-    'write "yield from" before it in a function with @program; elsewhere return it, or pass it to '
-    "sim.run or run_free"
-)
 _IN_A_RETURN: Final = 'write "return (yield from ...)"'
 _IN_MAP: Final = "write bind in place of map"
 _ON_PURPOSE: Final = 'to ignore that result on purpose, write "_ = yield from ..." in the caller'
@@ -87,13 +80,11 @@ class Discard(NamedTuple):
     file: str
     line: int
     function: str
-    advice: str = _IN_A_STATEMENT
+    advice: str
 
     def warn(self) -> None:
         """Emit a `RuntimeWarning` that points to the statement."""
-        place = f"{basename(self.file)}:{self.line}"  # noqa: PTH119 - pathlib loads slowly
-        text = f"{self.function} builds a program at {place} that is never run: {self.advice}"
-        warnings.warn_explicit(text, RuntimeWarning, self.file, self.line)
+        warn_of_unrun_program(self.function, self.file, self.line, self.advice)
 
 
 class _Usages(NamedTuple):
@@ -252,7 +243,7 @@ class DiscardWatcher:
         if not is_program(node) or (usage == "never read" and not self._checks_variables):
             return
         code = frame.f_code
-        advice = _IN_A_STATEMENT if code.co_flags & CO_GENERATOR else _IN_A_FUNCTION
+        advice = advice_for(code)
         self._candidate = Discard(node, code.co_filename, frame.f_lineno, code.co_name, advice)
         self._storing_frame = frame if usage == "never read" else None
 

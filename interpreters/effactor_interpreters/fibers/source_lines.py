@@ -1,34 +1,20 @@
-"""Find the source line at which code is waiting, and distinguish user code from libraries."""
+"""Find the source line at which the user's code is waiting."""
 
 from __future__ import annotations
 
 import os
 import sys
-import sysconfig
-from functools import cache
 from gc import get_referents
 from types import AsyncGeneratorType, CoroutineType, FrameType, GeneratorType
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
-import effactor._internal as a_package_of_effactor
-import effactor_interpreters
+from effactor._internal.user_code import is_user_file
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from effactor_interpreters.fibers.fiber import Fiber
     from effactor_interpreters.fibers.frames import Frame
-
-
-# One path inside each of our two packages. For `effactor`, we use a subpackage's path, because the
-# interpreters must not import the top-level package.
-_OWN_ENTRIES: Final = (a_package_of_effactor.__path__[0], effactor_interpreters.__file__)
-
-OWN_FOLDERS: Final = tuple(os.path.dirname(path) + os.sep for path in _OWN_ENTRIES)  # noqa: PTH120 - pathlib loads slowly
-"""The folders of effactor's own code. Reports hide stack frames from these folders."""
-
-
-_STDLIB: Final = sysconfig.get_paths()["stdlib"]
 
 
 class _FrameAttributes(NamedTuple):
@@ -67,20 +53,6 @@ def _wrapped_by(wrapper: object) -> object:
         if type(referent) in _FRAME_ATTRIBUTES:
             return referent
     return None
-
-
-@cache
-def is_stdlib_or_effactor(file: str) -> bool:
-    """Return whether a source file belongs to the standard library or to effactor."""
-    if file.startswith(OWN_FOLDERS):
-        return True
-    return file.startswith((_STDLIB, "<frozen")) and "site-packages" not in file
-
-
-@cache
-def is_user_file(file: str) -> bool:
-    """Return whether a file is outside of effactor, the standard library and installed packages."""
-    return "site-packages" not in file and not is_stdlib_or_effactor(file)
 
 
 def line_of(frame: FrameType) -> str:

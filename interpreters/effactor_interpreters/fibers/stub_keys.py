@@ -15,6 +15,7 @@ from types import FunctionType, MethodType
 from effactor._internal.quoting import quoted
 from effactor.actors._handler import handler_mark_of
 from effactor.programs._structure import function_name
+from effactor_interpreters.current_test import UnusedFake
 from effactor_interpreters.fibers.source_lines import line_of_operation
 
 
@@ -35,9 +36,19 @@ def refuse_exception_class(subject: str, stub: object) -> None:
         )
 
 
-def unused_answer(where: str, name: str, advice: str) -> str:
-    """Return the warning about an answer for the key *name*, which was given at *where*."""
-    return f"no run has used the answer for {name} of {where}; {advice}, or delete the answer"
+def unused_answer(where: str, key: object, advice: str) -> UnusedFake:
+    """Return the warning about an answer for *key*, which was given at *where*."""
+    name = name_of_key(key)
+    text = (
+        f"no run has used the answer for {name} of {where}; {advice}; if it only guards against a "
+        "real call, answer with a Mock"
+    )
+    return UnusedFake.of(name, text)
+
+
+def is_mock(stub: object) -> bool:
+    """Return whether the test can ask *stub* about its calls, so that it needs no warning."""
+    return inspect.getattr_static(stub, "assert_not_called", None) is not None
 
 
 def warnings_about_arguments(

@@ -26,6 +26,7 @@ from effactor_interpreters.testing.options import (
     races_urls,
 )
 from effactor_interpreters.testing.regressions import change
+from effactor_interpreters.testing.selection import is_selection
 from effactor_interpreters.testing.server_options import without_passwords
 from effactor_interpreters.testing.session_summary import Finding, collect_hits, finding_of
 from effactor_interpreters.testing.sim_fixture import (
@@ -266,12 +267,15 @@ def pytest_runtest_makereport(
     report = yield
     is_outcome = call.when == "call" or (call.when == "setup" and not report.passed)
     remarks = item.stash.get(_REMARKS, None)
-    if is_outcome and remarks is not None and any(remarks.warnings):
-        notes = item.stash.setdefault(_FINDING, Finding()).notes
-        notes += [f"{item.nodeid}: {warning}" for warning in remarks.warnings]
+    if is_outcome and remarks is not None and (any(remarks.warnings) or remarks.warnings.refuted):
+        item.stash.setdefault(_FINDING, Finding()).add_warnings(item.nodeid, remarks.warnings)
     finding = item.stash.get(_FINDING, None) if is_outcome else None
     if finding is not None and finding.story:
         report.sections.append(("effactor", finding.story))
+    if finding is not None and finding.unused_fakes and report.failed:
+        # That may be why the test has failed, even if other tests use the same fakes.
+        text = "\n".join(finding.unused_fakes.values())
+        report.sections.append(("effactor: fakes that this test has not reached", text))
     servers = item.stash.get(SERVER_OPTIONS, None)
     if servers is not None and servers.urls:
         report.longrepr = without_passwords(report.longrepr)
@@ -293,11 +297,16 @@ class FindingCollector:
         self._config = config
         self._hits = Counter[str]()
         self._notes: list[str] = []
+        self._has_skipped = False
         # Keyed by test id, so that a test with several subtest reports is stored only once.
         self._findings: dict[str, Finding] = {}
 
+    def pytest_collectreport(self, report: pytest.CollectReport) -> None:
+        self._has_skipped |= report.skipped
+
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
         """Record the finding attached to a test report, and update the saved replay tokens."""
+        self._has_skipped |= report.skipped
         data = vars(report).get("effactor_finding")
         if data is None:
             return
@@ -324,7 +333,12 @@ class FindingCollector:
             self._notes.append("to delete such tokens, run: pytest --effactor-forget-fixed")
 
     def pytest_sessionfinish(self, session: pytest.Session) -> None:
-        """Fail the session if a `sometimes(...)` condition was never true in any test."""
+        """Name the fakes that no test has used, and fail if a `sometimes` was never true."""
+        unused = session_summary.unused_fakes(self._findings)
+        # A test that has failed, was skipped or was not selected might have used them.
+        have_all_passed = session.exitstatus == pytest.ExitCode.OK and not self._has_skipped
+        if unused and have_all_passed and not is_selection(session):
+            self._notes += unused
         stopped = session.shouldstop or session.shouldfail
         never = [] if stopped else [name for name, count in self._hits.items() if not count]
         if never and session.exitstatus == pytest.ExitCode.OK:

@@ -180,8 +180,6 @@ class _Observed:
         # and different paths could make the two behaviors differ.
         recorded: Program[Any, Any] = handle(Operation)(record)(self.program.exit()).named("law")
         run = simulate(recorded, seed=0)
-        if run.error is not None:
-            raise run.error
         return _Behavior(operations, canonical(run.value))
 
     @override

@@ -13,6 +13,7 @@ from dataclasses import dataclass, field, replace
 from time import perf_counter
 from typing import TYPE_CHECKING, Any, Final
 
+from effactor_interpreters.current_test import UnusedFake, Warnings
 from effactor_interpreters.testing.regressions import SavedToken
 
 if TYPE_CHECKING:
@@ -33,6 +34,8 @@ class Finding:
         fixed: Saved tokens with which the test no longer fails.
         story: The failure report, or "" if the test passed.
         out_of_reach: The timers that were too long to fire in any run; see `Verdict`.
+        unused_fakes: The warning for each fake that the test has not used; see `UnusedFake`.
+        used_fakes: The fakes that it has used.
     """
 
     hits: dict[str, int] = field(default_factory=dict[str, int])
@@ -41,6 +44,17 @@ class Finding:
     fixed: list[SavedToken] = field(default_factory=list[SavedToken])
     story: str = ""
     out_of_reach: dict[str, float] = field(default_factory=dict[str, float])
+    unused_fakes: dict[str, str] = field(default_factory=dict[str, str])
+    used_fakes: list[str] = field(default_factory=list[str])
+
+    def add_warnings(self, test: str, warnings: Warnings) -> None:
+        """Take over the warnings of the test with the id *test*."""
+        self.used_fakes += [each.fake for each in warnings.refuted if isinstance(each, UnusedFake)]
+        for warning in warnings:
+            if isinstance(warning, UnusedFake):
+                self.unused_fakes.setdefault(warning.fake, f"{test}: {warning}")
+            else:
+                self.notes.append(f"{test}: {warning}")
 
 
 def finding_of(data: Mapping[str, Any]) -> Finding:
@@ -48,6 +62,16 @@ def finding_of(data: Mapping[str, Any]) -> Finding:
     failed = [SavedToken(**each) for each in data["failed"]]
     fixed = [SavedToken(**each) for each in data["fixed"]]
     return replace(Finding(**data), failed=failed, fixed=fixed)
+
+
+def unused_fakes(findings: Mapping[str, Finding]) -> list[str]:
+    """Return one warning for each fake that none of these tests has used."""
+    used = {fake for finding in findings.values() for fake in finding.used_fakes}
+    warnings: dict[str, str] = {}
+    for test in sorted(findings):  # with pytest-xdist, the tests end in any order
+        for fake, warning in findings[test].unused_fakes.items():
+            warnings.setdefault(fake, warning)
+    return [warning for fake, warning in warnings.items() if fake not in used]
 
 
 def out_of_reach(findings: Mapping[str, Finding]) -> Iterator[str]:

@@ -33,6 +33,7 @@ from typing import TYPE_CHECKING, Any, TypeAlias, final
 from typing_extensions import override
 
 from effactor._internal.quoting import quoted
+from effactor._internal.user_code import add_application
 from effactor.programs._call import builder_of_calls
 from effactor.programs._step_keys import (
     KeyScope,
@@ -105,6 +106,7 @@ class TransactionStep:
         # Pickle and Temporal can look up the function by name, but not the step itself.
         vars(make_step)["__effactor_step__"] = self
         self.__effactor_decorated__ = make_step
+        add_application(self._function.__module__)
         return make_step
 
     def _refuse_if_inner(self) -> None:

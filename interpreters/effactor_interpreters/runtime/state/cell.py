@@ -20,7 +20,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, Final
 
 from typing_extensions import override
 
-from effactor.actors._errors import Unhandled
+from effactor.actors._errors import unhandled_by
 from effactor.events import Started
 from effactor_interpreters.runtime.state.cell_extras import CellExtras
 from effactor_interpreters.runtime.state.dead_letters import (
@@ -331,7 +331,7 @@ class Cell(FiberOwner, TurnTaker["System"]):
 
     def unhandled(self, message: object, reply: Reply | None) -> None:
         """Reject *message* because the actor has no handler for it."""
-        error = Unhandled(self.full_path, message, self.behavior.names)
+        error = unhandled_by(self.full_path, message, self.behavior.handled)
         refuse(self, message, reply, Refusal(error))
 
     # ------------------------------------------------------------ handling queued messages

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from effactor._internal.quoting import quoted
 from effactor.actors._behavior import NoGuardHolds
-from effactor.actors._errors import HandlerFailed, Unhandled
+from effactor.actors._errors import HandlerFailed, Unhandled, unhandled_by
 from effactor.actors._message import is_declared
 from effactor.programs._errors import Failed
 from effactor.programs._names import brief
@@ -50,7 +50,7 @@ def error_for_sender(target: Cell, message: object, error: BaseException) -> Bas
     if isinstance(error, CancelledError):
         return HandlerFailed(target.full_path, message, error)
     if isinstance(error, NoGuardHolds):
-        return Unhandled(target.full_path, message, target.behavior.names)
+        return unhandled_by(target.full_path, message, target.behavior.handled)
     if isinstance(error, StopIteration | GeneratorExit):
         name = type(error).__name__
         wrapper = RuntimeError(f"a handler of {target.full_path} raised {name}")

@@ -111,8 +111,7 @@ def replay(
     Returns:
         The run. `SimulatedRun.error` is the exception of the scenario. If the code has changed and
         a strict replay is impossible, it is a `NonDeterminism` with the first difference. As in
-        `explore`, a scenario function that returns False fails; `SimulatedRun.value` is still
-        False.
+        `explore`, a scenario function that returns False fails.
 
     Raises:
         BadToken: If the token cannot be read, or a strict replay gets the token of another

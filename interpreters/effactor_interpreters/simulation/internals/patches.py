@@ -7,7 +7,7 @@ class attribute, a closure) is not replaced. The audit in `explore` detects whet
 
 Libraries keep connections, jobs and cancel scopes in sets, and close or cancel them in a loop. That
 order depends on memory addresses, so two runs of a schedule would differ, and no user could fix it.
-So while the patches are installed, the name `set` refers to `StableSet` in installed modules that
+So while the patches are installed, the name `set` refers to `StableSet` in library modules that
 import asyncio or anyio, and in `weakref.WeakSet`. A real set could have the same order.
 
 Rejected for sets:
@@ -24,14 +24,14 @@ from __future__ import annotations
 import ctypes
 import gc
 import sys
-from functools import cache
 from itertools import count
-from pathlib import Path
 from types import FunctionType, ModuleType
 from typing import TYPE_CHECKING, Any, Concatenate, Final, TypeVar
 from weakref import ref
 
 from typing_extensions import override
+
+from effactor._internal.user_code import add_if_web_application, is_user_file
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Container, Iterator
@@ -119,14 +119,11 @@ class StableSet(set[Any], metaclass=ProxyMeta):
 def needs_stable_set(module: dict[str, Any]) -> bool:
     """Return whether to replace `set` with `StableSet` in the module with these globals."""
     is_async = "asyncio" in module or "anyio" in module
-    folders = Path(str(module.get("__file__"))).parents if is_async else ()
-    return module.get("set", StableSet) is StableSet and any(map(_has_packages, folders))
+    return is_async and module.get("set", StableSet) is StableSet and not _is_own(module)
 
 
-@cache
-def _has_packages(folder: Path) -> bool:
-    # We cannot rely on the name "site-packages", because `pip --target` allows any folder.
-    return any(folder.glob("*.dist-info"))
+def _is_own(module: dict[str, Any]) -> bool:
+    return is_user_file(str(module.get("__file__", "")))
 
 
 def _set_in_c_class(cls: type, name: str, value: object) -> None:
@@ -203,7 +200,8 @@ class Patches:
             for name in names:
                 real = space.get(name)
                 found = self._functions.get(id(real))
-                if name == "set" and name not in space:
+                # Since the scan, the module may have turned out to be a part of the application.
+                if name == "set" and name not in space and needs_stable_set(space):
                     self.put(module, name, StableSet)
                 elif found is not None:
                     self._saved.append((module, name, real, True))
@@ -247,7 +245,8 @@ class _Holders:
             self._modules = len(sys.modules)
             for name in list(sys.modules):
                 self._scan_module(name, known, is_stdlib_or_effactor)
-            self._own = tuple(name for name in self._found if _is_own(sys.modules.get(name)))
+            found = (name for name in self._found if sys.modules.get(name) is not None)
+            self._own = tuple(name for name in found if _is_own(sys.modules[name].__dict__))
         else:
             for name in self._own:
                 self._scan_module(name, known, is_stdlib_or_effactor)
@@ -278,15 +277,12 @@ class _Holders:
         # Scan a module that has a file, unless `is_stdlib_or_effactor(file)` is true. Scan a module
         # without a file only if it is `__main__`, where a notebook keeps the user's code.
         if name == "__main__" if file is None else not is_stdlib_or_effactor(str(file)):
+            add_if_web_application(name, space)
             names = tuple(n for n, v in space.items() if id(v) in known)
             names += ("set",) if needs_stable_set(space) else ()
             self._found[name] = ref(module), len(space), names
         else:
             self._found.pop(name, None)
-
-
-def _is_own(module: ModuleType | None) -> bool:
-    return module is not None and "site-packages" not in (module.__dict__.get("__file__") or "")
 
 
 _holders: Final = _Holders()

@@ -22,14 +22,14 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast
 from uuid import UUID
 
 from effactor._internal.fields import names_of
-from effactor.actors._errors import ActorStopped, HandlerFailed, Unhandled
+from effactor._internal.user_code import OWN_FOLDERS
+from effactor.actors._errors import ActorStopped, HandlerFailed, unhandled_by
 from effactor.actors._message import Message, TaskMessage, reply_type_of
 from effactor.actors._ref import ActorRef
 from effactor.programs._errors import CleanupFailed, Failed, is_one_of
 from effactor.programs._names import brief
 from effactor.programs._type_hints import fits, format_type, unaliased
 from effactor_interpreters.fibers.exception_notes import note
-from effactor_interpreters.fibers.source_lines import OWN_FOLDERS
 from effactor_interpreters.runtime.lifecycle.supervision import strategy_covers_error
 from effactor_interpreters.runtime.state.system_messages import SystemMessage
 from effactor_interpreters.simulation.choices.conditions import MAX_DELAY
@@ -265,11 +265,16 @@ class UnreceivedErrors:
 
     def record_hook_error(self, cell: Cell, hook: str, error: BaseException) -> None:
         """Record an exception from a hook that no caller receives, such as `on_stopped`."""
-        advice = f"{hook} of {cell.full_path} raised this error, which production only logs: fix it"
+        cure = "fix it"
         if self.is_after_final_stop:
             if _is_only_actor_stopped(error) or self._record.escaped is not None:
                 return  # the simulator has caused it, and not the hook
-            advice += " (the simulator stopped the actor after the test had ended)"
+            cure = (
+                "the simulator stopped the actor after the test had ended, and so had the test's "
+                "with blocks and patches; if the hook needs one of them, move that into a fixture "
+                "without sim, or around the call of explore; otherwise fix the hook"
+            )
+        advice = f"{hook} of {cell.full_path} raised this error, which production only logs: {cure}"
         excuse = self._excuse_after_fault(error)
         if cell.system.closing and _is_only_actor_stopped(error):
             excuse = _IN_A_SHUTDOWN
@@ -296,7 +301,7 @@ class UnreceivedErrors:
     def record_unhandled(self, target: str, path: str, message: Any) -> None:
         """Record a message sent with `tell` for which the actor has no handler."""
         cell = self._participants.cell_at(path)
-        error = Unhandled(target, message, () if cell is None else cell.behavior.names)
+        error = unhandled_by(target, message, () if cell is None else cell.behavior.handled)
         advice = (
             f"{brief(message)} was sent with tell, so no sender received this error: add a handler"
         )

@@ -42,12 +42,22 @@ class Clients:
     Attributes:
         names: Maps each path to its display name, such as `/pay#1`.
         durable_steps: The paths of the programs that perform the steps of durable runs.
+        requests: The paths of the tasks that stand for a whole request; see `name_request`.
     """
 
     def __init__(self) -> None:
         self.names: dict[str, str] = {}
+        self.requests: set[str] = set()
         self.durable_steps: set[str] = set()
         self._counts: dict[str, int] = {}
+
+    def name_request(self, path: str) -> None:
+        """Show a task under its path, together with the tasks that libraries start for it.
+
+        A middleware of Starlette runs the rest of the request in such a task.
+        """
+        del self.names[path]
+        self.requests.add(path)
 
     def name_step(self, path: str, key: str) -> None:
         """Name a durable step after its run.

@@ -179,6 +179,11 @@ class Execution:
 
     # ------------------------------------------------------------ running the simulated processes
 
+    @property
+    def awaited_signals(self) -> set[str]:
+        """The names that the run which gets the sweep's signals has asked for."""
+        return self._world.awaited_signals.get(RUN, set())
+
     def run(self) -> SimulatedRun[Any]:
         """Run the trial. Call this within `guarded()`.
 

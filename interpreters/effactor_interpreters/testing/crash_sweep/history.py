@@ -8,7 +8,6 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, final
 from effactor._internal.quoting import quoted
 from effactor.programs._errors import RunStuck
 from effactor.programs._exits import Succeeded
-from effactor.programs._signals import Signal
 from effactor_interpreters.durable.child_ids import default_id
 from effactor_interpreters.durable.events import Reaction
 from effactor_interpreters.durable.metrics import function_of
@@ -97,14 +96,12 @@ class TrialHistory:
         fired_timers: The number of sleeps, pauses and timeouts that have ended.
         retried_answers: The successful steps inside a `retry`, in the order in which they returned.
         lost: The step whose answer was lost, or None.
-        awaited_signals: The names for which the run that gets the sweep's signals has waited.
     """
 
     def __init__(self, trial: Trial, outages: Outages, draw_delay: Callable[[], float]) -> None:
         """*draw_delay* returns the number of seconds by which to delay the next step."""
         self.retried_answers: list[RetriedAnswer] = []
         self.lost: DurableStep | None = None
-        self.awaited_signals: set[str] = set()
         self._trial = trial
         self._outages = outages
         # The ids of the child runs whose failure would trigger a cleanup in an ancestor.
@@ -169,9 +166,6 @@ class TrialHistory:
             ended = self._latest_round(run)
             if ended.number:
                 self._exits_of_rounds[ended] = machine.outcome
-        if run == RUN:
-            waits = machine.open_operations()
-            self.awaited_signals.update(each.name for each in waits if isinstance(each, Signal))
         self.fired_timers += event.kind in {"timer", "timeout"}
         for timer in machine.timers:
             if timer.is_timeout and timer.key not in generation.timeouts:

@@ -111,6 +111,7 @@ class SweptWorld(SimulatedWorld):
         disk: The database that stores the durable runs.
         durable: The latest process's `Durable`.
         observer: The trial's callbacks, or None while no faults may be injected.
+        awaited_signals: For each run, the signals that it has asked for, even if they were there.
     """
 
     durable: Durable
@@ -122,6 +123,12 @@ class SweptWorld(SimulatedWorld):
         self.disk: SweptDatabase = SweptDatabase(FILE)
         self.databases[FILE] = self.disk
         self.observer: ProcessObserver | None = None
+        self.awaited_signals: dict[str, set[str]] = {}
+
+    @override
+    def record_awaited_signal(self, run: str, name: str) -> None:
+        super().record_awaited_signal(run, name)
+        self.awaited_signals.setdefault(run, set()).add(name)
 
     @contextmanager
     def observed_by(self, observer: ProcessObserver) -> Generator[None]:

@@ -8,7 +8,6 @@ concurrently in the simulator, with many orders of their SQL statements.
 
 * `start`: runs before pytest is configured; turns off pytest-xdist's workers
 * `session`: the hooks; when child processes are forked and run; the default number of schedules
-* `selection`: whether the session runs the whole suite
 * `progress`: the progress bar, and the lines of progress for a log
 * `requests`, `routes`: record and resend ASGI and WSGI requests; find the route for a path
 * `recording`: which of a test's requests can be raced, and the database state before each request

@@ -188,7 +188,7 @@ def _resolve(path: str) -> Match | None:
         found = import_module("django.urls").resolve(path)
         # We cannot use `found.captured_kwargs`, which omits parameters captured by an `include()`.
         named = {name: v for name, v in found.kwargs.items() if name not in found.extra_kwargs}
-        return Match({"id": found.args[0]} if found.args else named, found.route)
+        return Match({"id": found.args[0]} if found.args else named, found.route, found.func)
     return None
 
 

@@ -29,6 +29,7 @@ from effactor_interpreters.testing.races.pairs import (
     twice,
 )
 from effactor_interpreters.testing.races.recording import RecordedRequest, SkipReason
+from effactor_interpreters.testing.races.routes import leads_to
 
 _ATTEMPTS: Final = 3
 """How many times we try to race a pair, each time with different recorded requests.
@@ -304,6 +305,8 @@ class Ledger:
                 yield Entry(PairResult(twice(operation), "nothing has tried it"), test)
         routes = {operation.route for operation in self.operations}
         for route, (reason, test) in self.skipped.items():
+            if any(leads_to(reason.redirect, each) for each in routes):
+                continue
             if route not in routes or not reason.is_unchanged:
                 yield Entry(PairResult(twice(Operation(route, ())), reason.text), test)
 

@@ -31,6 +31,7 @@ from functools import partial
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeAlias
 
+from effactor._internal.user_code import add_application
 from effactor.actors._errors import Deadlock
 from effactor_interpreters.simulation.choices.script import Chooser, default
 from effactor_interpreters.simulation.drivers.installation import patch_drivers
@@ -161,6 +162,9 @@ class PairRacer:
         if missing := missing_private_name():
             send(PairResult(assignment.pair.name, missing))
             return
+        for start in assignment.pair.starts:
+            for request in start:
+                add_application(request.sent.module)
         self._begin()
         result = self._race_from_first_start(assignment, partial(send, None))
         send(replace(result, problem=without_passwords(result.problem)))

@@ -354,7 +354,7 @@ def _report_of(setup: Setup, chooser: Chooser, scenario: RaceScenario) -> RunRep
     ]
     workers = RUN_STATE.workers
     return RunReport(
-        run.value,
+        run.value if run.error is None else None,
         run.error if isinstance(run.error, RaceFound | Deadlock | None) else _reason(run.error),
         [record for record in run.recorded.trace if isinstance(record.subject, DatabaseRequest)],
         run.clients,

@@ -60,6 +60,7 @@ from effactor_interpreters.testing.races.statements import uses_rows, written_ta
 
 _NO_CHANGE: Final = "it changed no row"
 _NAME_IT: Final = "if it should have, name its Postgres or Redis in --races"
+_REDIRECT: Final = "it was redirected, and no request to the new address has changed a row"
 _TWO_IN_MEMORY: Final = "it uses two in-memory SQLite databases; give one of them a file"
 _OVERLAPPING: Final = "the test has sent another request at the same time"
 _SERVER_ERROR: Final = "it has changed rows and answered 5xx in its test"
@@ -80,11 +81,13 @@ class SkipReason(NamedTuple):
         is_unchanged: Whether the only problem is that the request changed no row.
         may_write: False if the request only reads. A request that changed no row may still write,
             to a database that `--races` does not name.
+        redirect: As in `SentRequest`.
     """
 
     text: str
     is_unchanged: bool = False
     may_write: bool = True
+    redirect: str = ""
 
 
 class State(NamedTuple):
@@ -264,7 +267,7 @@ class Recorder:
         elif sent.route not in self._writing_routes:
             # Record the likely reason why the request changed no rows. A route that has changed
             # rows before needs no explanation, because it probably just rejected this input.
-            request.problem = self._why_no_change(request)
+            request.problem = self._why_no_change(request, sent)
         segments = sent.content.path.split("/")
         parameters = [segments[index] for index in sorted(sent.parameters)]
         request.on_recorded(
@@ -280,7 +283,9 @@ class Recorder:
             )
         )
 
-    def _why_no_change(self, request: _OpenRequest) -> SkipReason:
+    def _why_no_change(self, request: _OpenRequest, sent: SentRequest) -> SkipReason:
+        if sent.redirect:
+            return SkipReason(_REDIRECT, is_unchanged=True, may_write=False, redirect=sent.redirect)
         of_postgres = [db for db in self._databases.values() if isinstance(db, PostgresDatabase)]
         is_explained = self._test_transactions or self._shared.sqlalchemy_transactions()
         if not is_explained and any(each.has_uncommitted_rows() for each in of_postgres):

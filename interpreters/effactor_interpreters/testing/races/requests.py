@@ -53,6 +53,10 @@ Message: TypeAlias = dict[str, Any]
 _SAFE_METHODS: Final = frozenset(("GET", "HEAD", "OPTIONS", "TRACE"))
 _NUMBER: Final = re.compile(r"-?\d{1,9}(?:\.\d+)?")
 _MUTATION: Final = re.compile(r"\bmutation\b[^({]*(?:\([^)]*\))?\s*\{\s*(?:\w+\s*:\s*)?(\w+)")
+# 302 and 303 are the usual answers to a form that was handled.
+_MOVED: Final = frozenset(
+    (HTTPStatus.MOVED_PERMANENTLY, HTTPStatus.TEMPORARY_REDIRECT, HTTPStatus.PERMANENT_REDIRECT)
+)
 _WIDTH: Final = 100
 _NO_RESPONSE: Final = Response(int(HTTPStatus.INTERNAL_SERVER_ERROR))
 
@@ -91,17 +95,26 @@ class SentRequest(NamedTuple):
     Attributes:
         parameters: Maps the index of each variable path segment to its parameter name.
         client: The function that resends the request in a simulation.
+        module: The name of the module that defines the endpoint, or "" if it is unknown.
     """
 
     content: Content
     parameters: dict[int, str]
     response: Response
     client: Inherited[Client]
+    module: str = ""
 
     @property
     def route(self) -> str:
         """The method and path template, such as `POST /carts/{id}`, plus any GraphQL mutation."""
         return self._with_names(self.parameters)
+
+    @property
+    def redirect(self) -> str:
+        """Where the request has to go instead, such as `POST /carts/*/`, or ""."""
+        if self.response.status_code not in _MOVED:
+            return ""
+        return f"{self.content.method} {self.response.location}{_mutation_in(self.content.body)}"
 
     @property
     def shown(self) -> str:
@@ -150,7 +163,8 @@ class Exchange:
 
     def answered(self, match: Match | None) -> None:
         names = parameter_names(self.content.path, match)
-        self.sent = SentRequest(self.content, names, self.response, self._client)
+        module = "" if match is None else str(getattr(match.endpoint, "__module__", ""))
+        self.sent = SentRequest(self.content, names, self.response, self._client, module)
 
 
 def _mutation_in(body: bytes) -> str:

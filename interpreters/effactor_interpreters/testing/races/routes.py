@@ -6,7 +6,7 @@ import re
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from typing import Any, Final, NamedTuple, TypeAlias
-from urllib.parse import urlsplit
+from urllib.parse import unquote, urlsplit
 
 _PARAMETER: Final = re.compile(r"\{[^}]*\}|<[^>]*>|\(.*?\)")
 """Matches a parameter in a route template: `{id}`, `<id>`, or a regex group."""
@@ -21,10 +21,12 @@ class Match(NamedTuple):
     Attributes:
         template: The route's pattern in the framework's syntax, or "" if unknown. It may lack the
             prefix under which the application is mounted.
+        endpoint: The function or class that handles the request, or None if it is unknown.
     """
 
     parameters: Mapping[str, object]
     template: str
+    endpoint: object = None
 
 
 Router: TypeAlias = Callable[[Any, str, Mapping[str, Any]], Match | None]
@@ -35,7 +37,9 @@ def match_in_starlette(_app: object, _path: str, scope: Mapping[str, Any]) -> Ma
     """Return the route match that Starlette stored in the scope while handling the request."""
     if "path_params" not in scope:
         return None
-    return Match(scope["path_params"], getattr(scope.get("route"), "path", ""))
+    return Match(
+        scope["path_params"], getattr(scope.get("route"), "path", ""), scope.get("endpoint")
+    )
 
 
 def match_in_flask(app: Any, _path: str, environ: Mapping[str, Any]) -> Match | None:
@@ -45,7 +49,7 @@ def match_in_flask(app: Any, _path: str, environ: Mapping[str, Any]) -> Match | 
         given = {
             name: value for name, value in parameters.items() if name not in (rule.defaults or ())
         }
-        return Match(given, rule.rule)
+        return Match(given, rule.rule, app.view_functions.get(rule.endpoint))
     return None
 
 
@@ -85,3 +89,13 @@ def location_pattern(location: str) -> str:
     """Return the path of a `Location` header, with ids and tokens replaced by `*`."""
     segments = urlsplit(location).path.split("/")
     return "/".join("*" if _is_like_an_id(each) else each for each in segments)
+
+
+def leads_to(redirect: str, route: str) -> bool:
+    """Return whether a redirect such as `POST /carts/*/` fits a route like `POST /carts/{id}/`."""
+    segments = unquote(redirect).split("/")
+    parts = route.split("/")
+    return len(segments) == len(parts) and all(
+        part.startswith("{") or segment == ("*" if _is_like_an_id(part) else part)
+        for segment, part in zip(segments, parts, strict=True)
+    )

@@ -299,10 +299,8 @@ class RaceScenario:
         }
         participants = current_participants.get()
         assert participants is not None
-        # Remove the tasks' default labels, so that reports say "first" and "second" instead of the
-        # test's name.
         for index in group:
-            del participants.clients.names[f"/{NAMES[index]}"]
+            participants.clients.name_request(f"/{NAMES[index]}")
         return {index: await task for index, task in tasks.items()}
 
 

@@ -115,12 +115,11 @@ class RaceSearch:
                 if run.error is not None:
                     raise SerialRunFailed(run)
                 runs.append(run)
-                assert run.value is not None
                 outcomes.append(run.value[-1])
         variants = [
             beginning
             for runs in self._runs.values()
-            for beginning in zip(*(run.value or () for run in runs), strict=True)
+            for beginning in zip(*(run.value for run in runs), strict=True)
         ]
         try:
             for earlier, later in pairwise(outcomes):
@@ -136,7 +135,7 @@ class RaceSearch:
     def statement_orders(self) -> StatementOrders:
         """Create the strategy that reorders SQL statements. Call `run_serial_orders` first."""
         runs = [each[-1] for each in self._runs.values()]
-        tables = {name for run in runs for outcome in run.value or () for name in outcome.after}
+        tables = {name for run in runs for outcome in run.value for name in outcome.after}
         return StatementOrders(
             [run.recorded.trace for run in runs], tables, are_alike=self._scenario.are_alike
         )

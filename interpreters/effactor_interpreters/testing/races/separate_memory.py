@@ -25,7 +25,7 @@ from operator import is_
 from types import CellType, FunctionType, ModuleType, SimpleNamespace
 from typing import Any, Final, TypeAlias
 
-from effactor_interpreters.fibers.source_lines import is_user_file
+from effactor._internal.user_code import is_user_file
 from effactor_interpreters.simulation.exploration.trials import without_gc
 
 _Holder: TypeAlias = Any

@@ -82,7 +82,6 @@ from effactor_interpreters.testing.races.private_names import check_test_runners
 from effactor_interpreters.testing.races.progress import Progress
 from effactor_interpreters.testing.races.recording import OnRecorded, RecordedRequest, Recorder
 from effactor_interpreters.testing.races.report import ReportOptions, test_for
-from effactor_interpreters.testing.races.selection import is_selection
 from effactor_interpreters.testing.races.shared_connections import (
     OpenTransaction,
     SharedConnections,
@@ -90,6 +89,7 @@ from effactor_interpreters.testing.races.shared_connections import (
 from effactor_interpreters.testing.races.sqlite_copies import CONNECTOR
 from effactor_interpreters.testing.races.start import HAS_DROPPED_WORKERS
 from effactor_interpreters.testing.races.summary import NO_REQUEST, Summary
+from effactor_interpreters.testing.selection import is_selection
 from effactor_interpreters.testing.stash_keys import TIMEOUT_SETTINGS
 
 SCHEDULES: Final = 20

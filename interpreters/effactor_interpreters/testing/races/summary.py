@@ -92,6 +92,20 @@ def _in_words(found: Sequence[PairFinding], owners: frozenset[str]) -> str:
     return ", ".join([*dict.fromkeys(texts), *places])
 
 
+def _are_one_bug(one: Sequence[PairFinding], other: Sequence[PairFinding]) -> bool:
+    """Return whether two reports, each followed by its duplicates, belong into one row.
+
+    A test with the mark `effactor_races` can report the same symptoms again. And if a race has
+    several symptoms, each of its pairs may report another one.
+    """
+    if owners_of(one[0].finding.reported) != owners_of(other[0].finding.reported):
+        return False
+    if any(each.finding.reported == other[0].finding.reported for each in one):
+        return True
+    names = {each.entry.result.name for each in one}
+    return any(each.entry.result.name in names for each in other)
+
+
 class Summary:
     """Formats the session's results as lines for the terminal.
 
@@ -191,13 +205,18 @@ class Summary:
             is_in_middleware = routes.isdisjoint(owners_of(reported.finding.reported))
             return is_in_middleware, reported.finding.rank
 
-        # Group by symptoms, because a test with the `effactor_races` mark can report the same race
-        # a second time.
-        by_symptoms: dict[frozenset[Symptom], list[PairFinding]] = {}
+        bugs: list[list[PairFinding]] = []
         for reported in sorted(self._ledger.reported, key=rank):
-            found = by_symptoms.setdefault(reported.finding.reported, [])
-            found += [reported, *self._ledger.folded_into(reported)]
-        for found in by_symptoms.values():
+            found = [reported, *self._ledger.folded_into(reported)]
+            same = [bug for bug in bugs if _are_one_bug(bug, found)]
+            if not same:
+                bugs.append(found)
+                continue
+            for other in same[1:]:
+                bugs.remove(other)
+                same[0] += other
+            same[0] += found
+        for found in bugs:
             reported = found[0]
             detail = _in_words(found, owners_of(reported.finding.reported))
             yield from self._row(reported.finding.kind, reported.entry, detail, "red")

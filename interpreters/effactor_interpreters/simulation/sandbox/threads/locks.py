@@ -44,7 +44,7 @@ from typing import TYPE_CHECKING, Any, Final, TypeAlias
 from weakref import ref
 
 from effactor._internal.private_names import PYTHON, Defined, PrivateNames, Used
-from effactor_interpreters.fibers.source_lines import is_user_file
+from effactor._internal.user_code import is_user_file
 from effactor_interpreters.simulation.internals.patches import Patches
 from effactor_interpreters.simulation.sandbox.threads.calls import ThreadWait
 from effactor_interpreters.simulation.sandbox.threads.lock_holders import LOCK, RLOCK, kind_of

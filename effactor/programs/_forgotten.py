@@ -1,0 +1,322 @@
+"""Warn of a forgotten `yield from` when a function is defined, so that no step pays for the check.
+
+We read the function's source, so the check also covers production, and branches that no test takes.
+But source does not reveal what an arbitrary function returns. We know only effactor's own builders,
+and the functions with `@program`, `@transaction` or `@atomic`. `DiscardWatcher` covers all others,
+in tests and in durable runs.
+
+Invariants:
+
+* A call of an unknown function gets no warning, and neither does a function without source.
+* The check runs no code of the user, not even a property.
+* Each line gets at most one warning, however often its function is defined.
+"""
+
+from __future__ import annotations
+
+import ast
+import builtins
+import linecache
+import warnings
+from contextlib import nullcontext
+from functools import cache, cached_property
+from inspect import CO_GENERATOR, getattr_static
+from os.path import basename
+from types import CodeType, FunctionType, ModuleType
+from typing import TYPE_CHECKING, Final, final
+
+from effactor._internal.module_names import is_effactor_module
+from effactor.programs._program import Program
+from effactor.programs._structure import is_program, is_program_function
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+_UNKNOWN: Final = object()
+_METHODS_OF_REFS: Final = frozenset({"free_ask", "free_tell", "free_stop", "free_join"})
+_BLOCKS: Final = ("body", "orelse", "handlers", "finalbody", "cases")
+_DEFINITIONS: Final = (ast.FunctionDef, ast.AsyncFunctionDef, ast.ClassDef)
+_MAX_DECORATORS: Final = 20
+
+# A method with `@program` is checked twice, because only its class knows what `self.pay` is. The
+# key has the file, because equal code objects may come from different files.
+_checked: Final[set[tuple[str, CodeType, bool]]] = set()
+_warned: Final[set[tuple[str, CodeType, int]]] = set()
+
+
+def advice_for(code: CodeType) -> str:
+    """Say how the function with this code can run a program."""
+    if code.co_flags & CO_GENERATOR:
+        return 'write "yield from" before it'
+    return (
+        'write "yield from" before it in a function with @program; elsewhere return it, or pass it '
+        "to sim.run or run_free"
+    )
+
+
+def warn_of_unrun_program(function: str, file: str, line: int, advice: str) -> None:
+    """Emit a `RuntimeWarning` that points to the line which builds the program."""
+    place = f"{basename(file)}:{line}"  # noqa: PTH119 - pathlib loads slowly
+    text = f"{function} builds a program at {place} that is never run: {advice}"
+    warnings.warn_explicit(text, RuntimeWarning, file, line)
+
+
+def warn_of_forgotten_steps(definition: object, owner: type | None = None) -> None:
+    """Warn of each line of a function that builds a program which nothing can run.
+
+    Args:
+        definition: The function, which may be decorated. Any other value is ignored.
+        owner: The class of `self`, if the function is a method.
+    """
+    function = _undecorated(definition)
+    if function is None or is_effactor_module(str(function.__module__)):
+        return
+    code = function.__code__
+    file = code.co_filename
+    if (file, code, owner is None) in _checked:
+        return
+    _checked.add((file, code, owner is None))
+    lines = linecache.getlines(file, function.__globals__)
+    tree = _parse(code, lines)
+    if tree is None:
+        return
+    for program in _Body(function, owner, tree, lines).unrun_programs():
+        line = _offset_of_lines(code) + program.lineno
+        if (file, code, line) not in _warned:
+            _warned.add((file, code, line))
+            warn_of_unrun_program(code.co_name, file, line, advice_for(code))
+
+
+def _undecorated(function: object) -> FunctionType | None:
+    for _ in range(_MAX_DECORATORS):
+        if type(function) is not FunctionType:
+            break
+        if "__wrapped__" not in vars(function):
+            return function
+        function = vars(function)["__wrapped__"]
+    return None
+
+
+def _parse(code: CodeType, lines: list[str]) -> ast.FunctionDef | ast.AsyncFunctionDef | None:
+    """Return the definition of *code* in the *lines* of its file, or None if it is not there.
+
+    `inspect.getsource` finds the end with a tokenizer, which takes longer than our whole check.
+    """
+    end = max((last or 0 for _, last, _, _ in code.co_positions()), default=0)
+    if not 0 < code.co_firstlineno <= end <= len(lines):
+        return None
+    first = lines[code.co_firstlineno - 1]
+    margin = len(first) - len(first.lstrip())
+    # A closing bracket has no bytecode.
+    while end < len(lines) and lines[end][: margin + 1].isspace():
+        end += 1
+    source = ("if True:\n" if margin else "\n") + "".join(lines[code.co_firstlineno - 1 : end])
+    try:
+        # The compiler has already warned of each invalid escape sequence.
+        with warnings.catch_warnings(action="ignore") if "\\" in source else nullcontext():
+            module = ast.parse(source)
+    except (SyntaxError, ValueError, RecursionError):
+        return None
+    for node in ast.walk(module):
+        if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef):
+            return node if node.name == code.co_name else None
+    return None
+
+
+def _offset_of_lines(code: CodeType) -> int:
+    """Return what to add to a line number of the tree, in which the definition is on line 2."""
+    return code.co_firstlineno - 2
+
+
+def _is_builder(function: object) -> bool:
+    """Return whether a call of *function* does nothing but return a program."""
+    if type(function) is not FunctionType:
+        return False
+    if "__wrapped__" in vars(function):
+        step = vars(function).get("__effactor_step__")
+        is_step = getattr(step, "__effactor_decorated__", None) is function
+        return is_step or is_program_function(function)
+    if not is_effactor_module(str(function.__module__)):
+        return False
+    return str(function.__annotations__.get("return")).startswith("Program[")
+
+
+@final
+class _Body:
+    """The syntax tree of a function, and what its names mean when it is defined."""
+
+    def __init__(
+        self,
+        function: FunctionType,
+        owner: type | None,
+        tree: ast.FunctionDef | ast.AsyncFunctionDef,
+        lines_of_file: list[str],
+    ) -> None:
+        self._function = function
+        self._owner = owner
+        self._tree = tree
+        self._lines_of_file = lines_of_file
+        code = function.__code__
+        self._variables = {*code.co_varnames, *code.co_cellvars}
+        # Visiting each expression would take three times as long as parsing the function.
+        self._statements: list[ast.AST] = list(tree.body)
+        for node in self._statements:
+            if hasattr(node, "value") or isinstance(node, _DEFINITIONS):
+                continue
+            for block in _BLOCKS:
+                self._statements += getattr(node, block, ())
+
+    def unrun_programs(self) -> list[ast.expr]:
+        """Return the expressions whose programs are dropped or only compared, in order."""
+        found: list[ast.expr] = []
+        is_used = cache(self._is_used)
+        for node in self._statements:
+            found += filter(self._is_program, self._compared_in(node))
+            match node:
+                case ast.Expr(value):
+                    found += self._programs_in(value)
+                case ast.Assign([ast.Name(name)], value) | ast.AnnAssign(
+                    ast.Name(name), _, ast.expr() as value
+                ):
+                    found += [each for each in self._programs_in(value) if not is_used(name)]
+                case _:
+                    pass
+        return sorted(found, key=lambda each: each.lineno)
+
+    def _is_used(self, name: str) -> bool:
+        """Return whether a variable may be read for more than a comparison with a plain value."""
+        code = self._function.__code__
+        is_private_to_body = name in code.co_varnames and name not in code.co_cellvars
+        if name.startswith("_") or not is_private_to_body or "locals" in code.co_names:
+            return True
+        compared: set[ast.expr] = set()
+        for node in self._nodes_that_mention(name):
+            compared.update(self._compared_in(node))
+            match node:
+                case ast.Name(other, ast.Load() | ast.Del()) if other == name:
+                    if node not in compared:
+                        return True
+                case _:
+                    pass
+        return False
+
+    def _nodes_that_mention(self, name: str) -> Iterator[ast.AST]:
+        """Walk the tree from the top, and skip the statements whose lines lack *name*."""
+        offset = _offset_of_lines(self._function.__code__)
+        nodes: list[ast.AST] = list(self._tree.body)
+        for node in nodes:
+            if isinstance(node, ast.stmt) and not isinstance(node, _DEFINITIONS):
+                end = node.end_lineno or node.lineno
+                if name not in "".join(
+                    self._lines_of_file[offset + node.lineno - 1 : offset + end]
+                ):
+                    continue
+            yield node
+            nodes += ast.iter_child_nodes(node)
+
+    def _compared_in(self, node: ast.AST | None) -> Iterator[ast.expr]:
+        """Yield the operands that a statement or a condition compares with a plain value."""
+        match node:
+            case ast.Compare(left, _, [right]):
+                if self._is_plain(right):
+                    yield left
+                if self._is_plain(left):
+                    yield right
+            case ast.BoolOp(_, parts):
+                for part in parts:
+                    yield from self._compared_in(part)
+            case ast.If(part) | ast.While(part) | ast.Assert(part) | ast.IfExp(part):
+                yield from self._compared_in(part)
+            case ast.Return(value) | ast.Assign(_, value) | ast.UnaryOp(_, value):
+                yield from self._compared_in(value)
+            case _:
+                pass
+
+    def _is_plain(self, node: ast.expr) -> bool:
+        """Return whether nothing suggests that *node* is a program."""
+        parameters = [each.arg for each in self._tree.args.args if each.arg != "self"]
+        match node:
+            case ast.Name(name) if parameters == [name]:
+                return False  # a function in `handle` gets an operation, and may compare that
+            case ast.List(items) | ast.Tuple(items) | ast.Set(items):
+                return all(map(self._is_plain, items))
+            case _:
+                return not self._is_program(node) and not is_program(self._value_of(node))
+
+    def _programs_in(self, node: ast.expr) -> Iterator[ast.expr]:
+        """Yield the programs that get lost with the value of *node*."""
+        # Before Python 3.12, the function's code lacks the variables of its comprehensions.
+        for loop in getattr(node, "generators", ()):
+            self._variables.update(getattr(each, "id", "") for each in ast.walk(loop.target))
+        match node:
+            case ast.List(parts) | ast.Tuple(parts) | ast.Set(parts) | ast.Dict(_, parts):
+                pass
+            case ast.ListComp(item) | ast.SetComp(item) | ast.GeneratorExp(item):
+                parts = [item]
+            case ast.DictComp(_, item) | ast.BoolOp(_, [*_, item]):
+                parts = [item]
+            case ast.IfExp(_, one, other):
+                parts = [one, other]
+            case _:
+                if self._is_program(node):
+                    yield node
+                return
+        for part in parts:
+            yield from self._programs_in(part)
+
+    def _is_program(self, node: ast.expr) -> bool:
+        # Skip the methods in `free_call(charge).retry(3).timeout(5)`.
+        while isinstance(node, ast.Call):
+            callee = node.func
+            function = self._value_of(callee)
+            if function is not _UNKNOWN:
+                return _is_builder(function)
+            if isinstance(callee, ast.Name):
+                return self._is_workflow_further_down(callee.id)
+            if not isinstance(callee, ast.Attribute):
+                break
+            if callee.attr in _METHODS_OF_REFS:
+                return True
+            if not _is_builder(vars(Program).get(callee.attr)):
+                break
+            node = callee.value
+        return False
+
+    def _is_workflow_further_down(self, name: str) -> bool:
+        is_inner = name in self._variables or name in self._function.__code__.co_freevars
+        if is_inner or name in vars(builtins):
+            return False
+        before, found, _ = self._text_of_file.partition(f"\n@program\ndef {name}(")
+        # The line above must be no further decorator, which might run the program.
+        return bool(found) and before.rpartition("\n")[2][:1] in {"", "#"}
+
+    @cached_property
+    def _text_of_file(self) -> str:
+        return "".join(self._lines_of_file)
+
+    def _value_of(self, node: ast.expr) -> object:
+        """Return the value of a name such as `pay`, `shop.pay` or `self.pay`, or `_UNKNOWN`."""
+        match node:
+            case ast.Name(name) if name not in self._variables:
+                return self._outer_value(name)
+            case ast.Attribute(ast.Name("self"), name) if self._owner is not None:
+                return getattr_static(self._owner, name, _UNKNOWN)
+            case ast.Attribute(parent, name):
+                module = self._value_of(parent)
+                if type(module) is not ModuleType:
+                    return _UNKNOWN
+                if is_effactor_module(module.__name__):  # it imports its names on first use
+                    return getattr(module, name, _UNKNOWN)
+                return vars(module).get(name, _UNKNOWN)
+            case _:
+                return _UNKNOWN
+
+    def _outer_value(self, name: str) -> object:
+        function = self._function
+        cells = dict(zip(function.__code__.co_freevars, function.__closure__ or (), strict=True))
+        if name not in cells:
+            return function.__globals__.get(name, _UNKNOWN)
+        try:
+            return cells[name].cell_contents
+        except ValueError:  # the variable has no value yet
+            return _UNKNOWN

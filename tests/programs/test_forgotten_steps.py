@@ -1,0 +1,223 @@
+"""A definition that lacks a `yield from` warns at once, and a correct one never does."""
+
+from __future__ import annotations
+
+import linecache
+import warnings
+from itertools import count
+from textwrap import indent
+from unittest import mock
+
+import pytest
+
+HEAD = """
+import enum, functools
+import effactor
+from effactor import *
+from effactor.stream_agents import App
+
+EMPTY = 0
+NAP = free_sleep(1)
+State = enum.Enum("State", "OPEN")
+
+def free_seat(): ...
+
+def running(function):
+    return functools.wraps(function)(lambda *arguments: None)
+
+@program
+def earlier():
+    yield from NAP
+
+@running
+@program
+def earlier_and_run():
+    yield from NAP
+"""
+TAIL = """
+
+# A comment is no decorator.
+@program
+def later():
+    yield from NAP
+
+@running
+@program
+def later_and_run():
+    yield from NAP
+"""
+_cells = count()
+
+
+def warned_lines(source: str, *, has_source: bool = True) -> list[str]:
+    """Run *source* twice as a notebook's cell, and return each line that gets a warning."""
+    text = HEAD + source + TAIL
+    file = f"<cell-{next(_cells)}>"
+    lines = text.splitlines(keepends=True)
+    cached = {file: (len(text), None, lines, file)} if has_source else {}
+    with mock.patch.dict(linecache.cache, cached), warnings.catch_warnings(record=True) as seen:
+        warnings.simplefilter("always")
+        for _ in range(2):
+            exec(compile(text, file, "exec"), {"__name__": "__main__"})  # noqa: S102
+    for each in seen:
+        assert each.category is RuntimeWarning
+        assert f'{file}:{each.lineno} that is never run: write "yield from"' in str(each.message)
+    return [lines[each.lineno - 1].strip() for each in seen]
+
+
+def workflow(body: str) -> str:
+    header = "@program\ndef buy(ref, other, name, free_log):\n    yield from NAP\n"
+    return header + indent(body, "    ")
+
+
+@pytest.mark.parametrize(
+    "body",
+    [
+        "free_call(print)",
+        "free_call(print),",
+        "(free_call(\n    print\n)\n)",
+        "free_call(print).retry(3).timeout(1)",
+        "effactor.free_sleep(1)",
+        "effactor.programs.free_sleep(1)",
+        "gather([NAP])",
+        "fail(KeyError())",
+        "ref.free_tell(1)",
+        "earlier()",
+        "later()",
+        "other and free_stop(ref)",
+        "earlier() if other else later()",
+        "[free_tell(ref, each) for each in other]",
+        "(free_tell(ref, each) for each in other)",
+        "{each: earlier() for each in other}",
+        "[earlier(), later()]",
+        "steps = [earlier() for _ in other]",
+        "left = earlier()",
+        "left: int = earlier()\nreturn left == 0",
+        "left = earlier()\nreturn 0 != left",
+        "left = earlier()\nreturn left is None or left == -1",
+        "left = earlier()\nreturn left in (1, 2)",
+        "left = earlier()\nreturn left == EMPTY",
+        "left = earlier()\nreturn left is State.OPEN",
+        "left = earlier()\nreturn left == name",
+        "left = earlier()\nprint(left == other.quantity)",
+        "if free_ask(ref, 1) == 0: return",
+    ],
+)
+def test_a_mistake_is_reported_once_at_its_line(body: str) -> None:
+    assert warned_lines(workflow(body)) == body.splitlines()[:1]
+
+
+@pytest.mark.parametrize(
+    "body",
+    [
+        "free_seat()",
+        "ref.free_seat()",
+        "free_log('a parameter')",
+        "[earlier() for earlier in other]",
+        "earlier_and_run()",
+        "later_and_run()",
+        "earlier().pipe(other.append)",
+        "other.append(earlier())",
+        "other.step = earlier()",
+        "other.retry(3)",
+        "topic('news')",
+        "_ = earlier()",
+        "yield earlier()",
+        "global kept\nkept = earlier()",
+        "step = earlier()\nreturn locals()",
+        "step = earlier()\nreturn lambda: step",
+        "step = earlier()\nreturn lambda step=step: 1",
+        "undo = earlier() if other else None\nif undo is not None: yield from undo",
+        "step = earlier()\ntry: pass\nfinally:\n    yield from step",
+        "return earlier() in (NAP, None)",
+        "def inner(earlier): earlier()",
+    ],
+)
+def test_correct_code_gets_no_warning(body: str) -> None:
+    assert warned_lines(workflow(body)) == []
+
+
+@pytest.mark.parametrize(
+    "block",
+    [
+        "if ref: pass\nelse:",
+        "try: pass\nexcept OSError:",
+        "try: pass\nfinally:",
+        "match ref:\n case 1:",
+    ],
+)
+def test_each_kind_of_block_is_checked(block: str) -> None:
+    assert warned_lines(workflow(f"{block}\n    earlier()")) == ["earlier()"]
+
+
+def test_the_handler_of_an_operation_may_compare_it() -> None:
+    source = """
+@program
+def without_naps(operation):
+    nap = free_sleep(1)
+    if operation != nap and free_sleep(2) != operation:
+        yield from operation
+"""
+    assert warned_lines(source) == []
+
+
+def test_nothing_happens_without_source() -> None:
+    assert warned_lines(workflow("earlier()"), has_source=False) == []
+
+
+def test_the_methods_of_an_actor_and_of_its_mixins_are_checked() -> None:
+    source = """
+class Mixin:
+    def on_started(self):
+        free_sleep(1)
+
+class Shop(Mixin, Actor):
+    @handler
+    async def sell(self, message: int):
+        free_sleep(2)
+        self.plain()
+        self.free_stop()
+
+    @handler
+    @program
+    def count(self, message: str):
+        free_sleep(3)
+        self.count("again")
+        yield from NAP
+
+    def free_stop(self): ...
+
+    def plain(self):
+        return free_sleep(4)
+
+class Kiosk(Shop): ...
+"""
+    expected = ["free_sleep(1)", "free_sleep(2)", "free_sleep(3)", 'self.count("again")']
+    assert sorted(warned_lines(source)) == expected
+
+
+def test_a_stream_agent_is_checked() -> None:
+    source = """
+@App("shop").agent()
+async def sell(events):
+    async for event in events:
+        earlier()
+"""
+    assert warned_lines(source) == ["earlier()"]
+
+
+def test_a_variable_of_the_enclosing_function_hides_a_global() -> None:
+    source = """
+def define(step, earlier):
+    @program
+    def buy():
+        step()
+        earlier()
+        later()
+        yield from NAP
+
+    later = print
+
+define(earlier, print)
+"""
+    assert warned_lines(source) == ["step()"]
