@@ -58,7 +58,7 @@ assert_type(simulate(in_steps, 2), SimulatedRun[str])
 assert_type(simulate(silent), SimulatedRun[None])
 assert_type(simulate(without_actors), SimulatedRun[str])
 assert_type(simulate(partial(loads, rows=3)), SimulatedRun[int])
-assert_type(simulate(scenario).value, int | None)
+assert_type(simulate(scenario).value, int)
 assert_type(simulate(lambda sim: sim.run(count)), SimulatedRun[int])
 
 assert_type(replay(count, "ef6:"), SimulatedRun[int])

@@ -169,6 +169,9 @@ ONCE_MISSED: Final = {
     "the same child is a program": Scenario(
         (Work((Ask("a", Work((TellChild(Work(_CRASHES_AND_ASKS_A, "program")),), "async")),)),)
     ),
+    "a pool of threads stops after a choice that leaves no entry": scenario_of(
+        "handlers in threads", "any idle 50 114017"
+    ),
 } | {
     f"{family} {seed}": scenario_of(family, str(seed))
     for family, seeds_of_family in {
