@@ -170,7 +170,7 @@ def _is_from_local_folder(records: str, files: list[str]) -> bool:
         return False
     if "dir_info" in origin:
         return True
-    # tox builds an archive into `.tox`, and other tools into `dist`. The sources are above it.
+    # tox builds an archive into ".tox", and other tools into "dist". The sources are above it.
     archive = unquote(path.lstrip("/") if os.name == "nt" else path)
     return any(
         exists(os.path.join(project, layout, file))

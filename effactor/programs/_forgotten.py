@@ -38,7 +38,7 @@ _BLOCKS: Final = ("body", "orelse", "handlers", "finalbody", "cases")
 _DEFINITIONS: Final = (ast.FunctionDef, ast.AsyncFunctionDef, ast.ClassDef)
 _MAX_DECORATORS: Final = 20
 
-# A method with `@program` is checked twice, because only its class knows what `self.pay` is. The
+# A method with `@program` is checked twice, because only its class knows its other methods. The
 # key has the file, because equal code objects may come from different files.
 _checked: Final[set[tuple[str, CodeType, bool]]] = set()
 _warned: Final[set[tuple[str, CodeType, int]]] = set()
@@ -295,7 +295,7 @@ class _Body:
         return "".join(self._lines_of_file)
 
     def _value_of(self, node: ast.expr) -> object:
-        """Return the value of a name such as `pay`, `shop.pay` or `self.pay`, or `_UNKNOWN`."""
+        """Return the value of a name, or of an attribute of a module or `self`, or `_UNKNOWN`."""
         match node:
             case ast.Name(name) if name not in self._variables:
                 return self._outer_value(name)

@@ -1,6 +1,6 @@
 """`Timeline`: the events of one run, under names that are the same in other schedules.
 
-Similar events form a *series*, such as all `Ping` messages from one actor to another. An event is
+Similar events form a *series*, such as all pings from one actor to another. An event is
 named by its series and its number in it. The search learns two things from a timeline: where a slow
 sender could matter, and how much of the test is only the ticks of periodic timers.
 
@@ -61,7 +61,7 @@ class Series(NamedTuple):
         return Series(event.kind, what, unique_path(event.source), unique_path(event.target))
 
     def of_all_peers(self) -> Series:
-        """Return the series without the numbers that distinguish `node1` from `node2`."""
+        """Return the series without the numbers that distinguish "node1" from "node2"."""
         source = without_digits(unnumbered(self.source))
         target = without_digits(unnumbered(self.target))
         return Series(self.kind, self.what, source, target)
