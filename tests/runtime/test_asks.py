@@ -11,8 +11,7 @@ import attrs
 import pydantic
 import pytest
 from common import Add, NoStock
-from provoked import warns_in_summary
-from worlds import Simulated, World, in_one_world
+from worlds import World, in_one_world
 
 from effactor import (
     Actor,
@@ -350,6 +349,7 @@ async def test_only_the_latest_stopped_paths_are_remembered(system: ActorSystem)
         await system.ask(ActorRef.at("/1"), Add(1))
 
 
+@pytest.mark.usefixtures("unknown_recipient")
 def test_an_ask_to_nobody_fails_and_names_the_nearest(world: World) -> None:
     async def body(system: ActorSystem) -> Any:
         await system.spawn(Plain, "inventory")
@@ -358,8 +358,7 @@ def test_an_ask_to_nobody_fails_and_names_the_nearest(world: World) -> None:
         await system.run_free(free_tell(nobody, Add(1)))
         return str(failure), len(system.dead_letters)
 
-    with warns_in_summary("does not exist", when=isinstance(world, Simulated)):
-        text, dead_letters = world.run(body)
+    text, dead_letters = world.run(body)
     assert text.startswith("/sim/inventroy does not exist (did you mean /inventory?)")
     assert dead_letters == 1
 

@@ -135,6 +135,7 @@ async def test_an_ask_of_an_unknown_type_completes(system: ActorSystem) -> None:
     assert await worker.ask(Work()) == 0
 
 
+@pytest.mark.usefixtures("unknown_recipient")
 async def test_an_ask_of_an_unknown_recipient_completes(system: ActorSystem) -> None:
     await system.spawn(Worker, "worker")
     with pytest.raises(ActorNotFound, match="/worker"):
@@ -177,6 +178,7 @@ async def drained(system: ActorSystem) -> float:
     return now() - began
 
 
+@pytest.mark.usefixtures("unknown_recipient")
 async def test_a_drain_ends_after_messages_to_unknown_recipients(system: ActorSystem) -> None:
     await system.spawn(Worker, "worker")
     nobody: ActorRef[Any] = ActorRef.at("/nobody")

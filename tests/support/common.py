@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import asyncio
 import re
-from collections.abc import Awaitable
+from collections.abc import Awaitable, Iterator
 from dataclasses import dataclass
 from typing import Any, NamedTuple
 
 import pytest
-from worlds import World
+from provoked import warns_in_summary
+from worlds import Simulated, World
 
 from effactor import Actor, ActorSystem, Effect, Message, handler
 from effactor.errors import CleanupFailed
@@ -152,3 +153,10 @@ def timed(world: World, value: Any) -> tuple[Exit[Any, Any], float]:
 
     measured: tuple[Exit[Any, Any], float] = world.run(body)
     return measured
+
+
+@pytest.fixture
+def unknown_recipient(world: World) -> Iterator[None]:
+    """Expect the simulator's warning of a message to a path that no actor has ever had."""
+    with warns_in_summary("does not exist", when=isinstance(world, Simulated)):
+        yield
