@@ -60,11 +60,10 @@ def add_application(module: object) -> None:
 
 def add_if_web_application(module: str, variables: Mapping[str, object]) -> None:
     """Call `add_application` if a module holds a web application, or has Django's root URLs."""
-    classes = tuple(
-        getattr(sys.modules.get(home), name, ()) for home, name in _WEB_APPLICATIONS.items()
-    )
+    found = (getattr(sys.modules.get(home), name, None) for home, name in _WEB_APPLICATIONS.items())
+    classes = tuple(each for each in found if isinstance(each, type))  # a test may mock them
     # `isinstance` would evaluate lazy objects.
-    if any(classes) and any(issubclass(type(each), classes) for each in variables.values()):
+    if classes and any(issubclass(type(each), classes) for each in variables.values()):
         add_application(module)
     if type(urls := variables.get("ROOT_URLCONF")) is str:
         add_application(urls.partition(".")[0])  # Django imports the URLs only for a request
@@ -108,8 +107,8 @@ def _ancestors(path: str) -> Iterator[tuple[str, str]]:
         folder, entry = os.path.split(folder)
 
 
-# We read the installers' records ourselves. `importlib.metadata` takes seconds to list the files of
-# a large environment, and would use the `open` or `os.listdir` that a test may have mocked.
+# We read the installers' records ourselves, because `importlib.metadata` would use the `open` or
+# `os.listdir` that a test may have mocked.
 # https://packaging.python.org/en/latest/specifications/recording-installed-packages/
 
 

@@ -39,8 +39,8 @@ def program(function: Callable[P, Do[A, E, F]]) -> Callable[P, Program[A, E, F]]
     yield from program` runs another program. All other code in the body must be deterministic. For
     clocks, randomness and I/O use `free_now`, `free_random` and `free_call`.
 
-    A line of the body that builds a program and lacks its `yield from` gives a `RuntimeWarning`
-    when the function is defined.
+    If the source shows that a line lacks its `yield from`, you get a `RuntimeWarning` when the
+    function is defined.
 
     Args:
         function: A generator function annotated `-> Do[A, E, F]`.

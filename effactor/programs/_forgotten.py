@@ -7,7 +7,8 @@ in tests and in durable runs.
 
 Invariants:
 
-* A call of an unknown function gets no warning, and neither does a function without source.
+* A call of an unknown function gets no warning, unless it is a method with a name like `free_tell`.
+* A function without source gets no warning.
 * The check runs no code of the user, not even a property.
 * Each line gets at most one warning, however often its function is defined.
 """
@@ -100,7 +101,7 @@ def _undecorated(function: object) -> FunctionType | None:
 def _parse(code: CodeType, lines: list[str]) -> ast.FunctionDef | ast.AsyncFunctionDef | None:
     """Return the definition of *code* in the *lines* of its file, or None if it is not there.
 
-    `inspect.getsource` finds the end with a tokenizer, which takes longer than our whole check.
+    `inspect.getsource` finds the end with a tokenizer, and the bytecode tells it sooner.
     """
     end = max((last or 0 for _, last, _, _ in code.co_positions()), default=0)
     if not 0 < code.co_firstlineno <= end <= len(lines):
@@ -158,7 +159,7 @@ class _Body:
         self._lines_of_file = lines_of_file
         code = function.__code__
         self._variables = {*code.co_varnames, *code.co_cellvars}
-        # Visiting each expression would take three times as long as parsing the function.
+        # Visiting each expression would slow down the check of a long function.
         self._statements: list[ast.AST] = list(tree.body)
         for node in self._statements:
             if hasattr(node, "value") or isinstance(node, _DEFINITIONS):

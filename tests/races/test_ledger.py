@@ -26,6 +26,7 @@ from effactor_interpreters.testing.races.pairs import (
 )
 from effactor_interpreters.testing.races.recording import RecordedRequest, SkipReason, State
 from effactor_interpreters.testing.races.requests import Content, SentRequest
+from effactor_interpreters.testing.races.routes import leads_to
 from effactor_interpreters.testing.races.summary import Summary
 from effactor_interpreters.testing.races.users import Credentials
 
@@ -460,3 +461,8 @@ def test_two_logins_of_one_user_are_no_two_users() -> None:
     assert reasons_in(ledger.left_out()) == [
         ("POST /loans by two users", reasons.NO_SECOND_USER, "test")
     ]
+
+
+def test_a_trailing_slash_is_no_parameter_of_another_route() -> None:
+    assert leads_to("POST /notes/ann", "POST /notes/{name}")
+    assert not leads_to("POST /notes/", "POST /notes/{name}")

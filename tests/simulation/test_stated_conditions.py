@@ -8,6 +8,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any
 
 import pytest
+from provoked import warns_in_summary
 
 from effactor import Do, fail, free_call, free_sleep, free_thread, program, pure, race
 from effactor.errors import Violation
@@ -324,3 +325,8 @@ def test_a_signal_for_which_no_run_has_waited_is_a_warning(name: str, late_signa
         [warning] = verdict.warnings
         assert warning.startswith(f"no run has waited for 'aproved' of signals= at {HERE}")
         assert "waited for 'approved', 'submitted'" in warning
+
+
+def test_the_warning_of_an_unused_answer_shows_no_arguments_of_its_function() -> None:
+    with warns_in_summary("the answer for print of sim.answer"):
+        assert simulate(lambda sim: sim.answer(partial(print, "a token"), None)).ok

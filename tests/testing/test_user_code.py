@@ -153,3 +153,8 @@ def test_effactor_python_and_the_web_framework_are_never_the_users(
     assert not is_user_file(asyncio.__file__)
     assert not is_user_file(effactor.__file__)
     assert is_user_file(str(tmp_path / "flask_shop/app.py"))
+
+
+def test_a_web_framework_may_be_mocked(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setitem(sys.modules, "flask.app", mock.Mock())
+    add_if_web_application("shop", {"price": 1})

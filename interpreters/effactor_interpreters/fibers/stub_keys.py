@@ -14,7 +14,7 @@ from types import FunctionType, MethodType
 
 from effactor._internal.quoting import quoted
 from effactor.actors._handler import handler_mark_of
-from effactor.programs._structure import function_name
+from effactor.programs._structure import factory_name, function_name
 from effactor_interpreters.current_test import UnusedFake
 from effactor_interpreters.fibers.source_lines import line_of_operation
 
@@ -38,7 +38,8 @@ def refuse_exception_class(subject: str, stub: object) -> None:
 
 def unused_answer(where: str, key: object, advice: str) -> UnusedFake:
     """Return the warning about an answer for *key*, which was given at *where*."""
-    name = name_of_key(key)
+    # The fields of a callable object may be secrets, and may differ from run to run.
+    name = factory_name(key) if callable(key) else quoted(key)
     text = (
         f"no run has used the answer for {name} of {where}; {advice}; if it only guards against a "
         "real call, answer with a Mock"

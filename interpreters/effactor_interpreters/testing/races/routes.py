@@ -95,7 +95,10 @@ def leads_to(redirect: str, route: str) -> bool:
     """Return whether a redirect such as `POST /carts/*/` fits a route like `POST /carts/{id}/`."""
     segments = unquote(redirect).split("/")
     parts = route.split("/")
-    return len(segments) == len(parts) and all(
-        part.startswith("{") or segment == ("*" if _is_like_an_id(part) else part)
-        for segment, part in zip(segments, parts, strict=True)
-    )
+    return len(segments) == len(parts) and all(map(_fits, segments, parts))
+
+
+def _fits(segment: str, part_of_route: str) -> bool:
+    if part_of_route.startswith("{"):
+        return bool(segment)
+    return segment == ("*" if _is_like_an_id(part_of_route) else part_of_route)
