@@ -17,7 +17,7 @@
 * `subclasses`: how stores and topics encode subclasses of builtin types such as `str` and `int`
 * `typevars`: shared type variables
 * `module_names`: the public name under which a class or function is stored, even from `__main__`
-* `user_code`: which files are the user's, also if the application is installed
+* `applications`: the modules that define workflows, actors or a web application
 * `private_names`: checks that another library still has the private names that a module uses
 * `lazy`: names and modules that load on first use
 * `defaults`: the five calls that load a default interpreter when the user has not chosen one

@@ -14,9 +14,9 @@ from typing import TYPE_CHECKING, Any, Never, cast
 
 from typing_extensions import ParamSpec, TypeAliasType, TypeVar, override
 
+from effactor._internal.applications import add_application
 from effactor._internal.quoting import quoted
 from effactor._internal.typevars import A1, A, E, F
-from effactor._internal.user_code import add_application
 from effactor.programs._forgotten import warn_of_forgotten_steps
 from effactor.programs._program import Block, Program, Step
 

@@ -38,10 +38,10 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, final
 from effactor._internal.fields import fields
 from effactor._internal.module_names import importable_module, module_of
 from effactor._internal.quoting import class_of
-from effactor._internal.user_code import is_user_file
 from effactor.programs._structure import ProgramNode
 from effactor.topics._topic import Topic
 from effactor_interpreters.durable.global_reads import GlobalRead, global_reads
+from effactor_interpreters.fibers.user_code import is_user_file
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Mapping

@@ -9,7 +9,6 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from effactor._internal.quoting import class_of, error_text
-from effactor._internal.user_code import OWN_FOLDERS
 from effactor.actors._errors import HandlerFailed
 from effactor.actors._ref import Tell
 from effactor.programs._errors import BranchesFailed, Failed
@@ -26,6 +25,7 @@ from effactor_interpreters.fibers.outcomes import WorkflowRefused
 from effactor_interpreters.fibers.synchronous import error_of
 from effactor_interpreters.fibers.timeouts import TimeoutWait
 from effactor_interpreters.fibers.unretried import why_not_retried
+from effactor_interpreters.fibers.user_code import OWN_FOLDERS
 
 if TYPE_CHECKING:
     from types import FrameType

@@ -39,6 +39,7 @@ Errors and their texts:
 * `phrases`: texts that remember which tasks they mention, so that reports can rename the tasks
 * `stub_keys`: the keys of `answers=` and `sim.answer` that can never match a call
 * `source_lines`: the line at which code waits
+* `user_code`: which files are the user's, also if the application is installed
 
 Context variables and OpenTelemetry:
 

@@ -13,8 +13,8 @@ from typing import TYPE_CHECKING, Final
 from typing_extensions import override
 
 from effactor._internal.shown_errors import get_logger
-from effactor._internal.user_code import OWN_FOLDERS
 from effactor.programs._errors import Failed
+from effactor_interpreters.fibers.user_code import OWN_FOLDERS
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

@@ -8,7 +8,7 @@ from gc import get_referents
 from types import AsyncGeneratorType, CoroutineType, FrameType, GeneratorType
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
-from effactor._internal.user_code import is_user_file
+from effactor_interpreters.fibers.user_code import is_user_file
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

@@ -10,9 +10,9 @@ from traceback import extract_tb
 from typing import Final
 
 from effactor._internal.module_names import module_of
-from effactor._internal.user_code import OWN_FOLDERS
 from effactor.programs._errors import has_failed_cleanup
 from effactor_interpreters.fibers.exception_notes import note
+from effactor_interpreters.fibers.user_code import OWN_FOLDERS
 
 _NOT_RETRIED: Final = "it was not retried, because "
 

@@ -32,8 +32,8 @@ from typing import TYPE_CHECKING, Any, TypeAlias, final
 
 from typing_extensions import override
 
+from effactor._internal.applications import add_application
 from effactor._internal.quoting import quoted
-from effactor._internal.user_code import add_application
 from effactor.programs._call import builder_of_calls
 from effactor.programs._step_keys import (
     KeyScope,

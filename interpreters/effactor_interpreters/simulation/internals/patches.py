@@ -31,7 +31,7 @@ from weakref import ref
 
 from typing_extensions import override
 
-from effactor._internal.user_code import add_if_web_application, is_user_file
+from effactor_interpreters.fibers.user_code import add_if_web_application, is_user_file
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Container, Iterator

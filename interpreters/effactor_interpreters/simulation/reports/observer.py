@@ -26,7 +26,6 @@ from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, Self
 from effactor import actors, programs
 from effactor._internal.declared import declared_fields
 from effactor._internal.quoting import class_of, repr_fields
-from effactor._internal.user_code import is_user_file
 from effactor.actors._actor import Actor
 from effactor.traces._snapshot import (
     ABSENT,
@@ -39,6 +38,7 @@ from effactor.traces._snapshot import (
 )
 from effactor_interpreters.fibers.parallel import branch_in
 from effactor_interpreters.fibers.source_lines import frames_of, line_of
+from effactor_interpreters.fibers.user_code import is_user_file
 from effactor_interpreters.simulation.events.events import Firing, MessageArrival, TakingFromInbox
 from effactor_interpreters.simulation.events.replica_paths import unique_path
 from effactor_interpreters.simulation.reports.accesses import MemoryPlace, instructions, places

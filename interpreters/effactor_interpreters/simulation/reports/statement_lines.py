@@ -13,8 +13,8 @@ from itertools import takewhile
 from typing import TYPE_CHECKING, Final
 
 from effactor._internal.quoting import one_line
-from effactor._internal.user_code import is_user_file
 from effactor.traces._steps import SourceLine
+from effactor_interpreters.fibers.user_code import is_user_file
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

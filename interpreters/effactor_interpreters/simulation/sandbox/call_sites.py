@@ -10,9 +10,9 @@ import sys
 import traceback
 from typing import TYPE_CHECKING, Any
 
-from effactor._internal.user_code import OWN_FOLDERS, is_stdlib_or_effactor, is_user_file
 from effactor.traces._steps import SourceLine
 from effactor_interpreters.fibers.source_lines import frames_of, line_of
+from effactor_interpreters.fibers.user_code import OWN_FOLDERS, is_stdlib_or_effactor, is_user_file
 
 if TYPE_CHECKING:
     import asyncio

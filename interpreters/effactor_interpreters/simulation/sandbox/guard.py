@@ -35,7 +35,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, NoReturn
 
 from effactor._internal.private_names import PYTHON, Defined, PrivateNames
-from effactor._internal.user_code import is_stdlib_or_effactor
+from effactor_interpreters.fibers.user_code import is_stdlib_or_effactor
 from effactor_interpreters.runtime.interface import blocking
 from effactor_interpreters.simulation.internals.asyncio_internals import (
     check_asyncio,

@@ -18,7 +18,6 @@ from dataclasses import dataclass
 from graphlib import CycleError, TopologicalSorter
 from typing import TYPE_CHECKING, Any, Final
 
-from effactor._internal.user_code import is_user_file
 from effactor.actors._errors import Deadlock
 from effactor.coordination._queue import QueueDone, QueueJoin
 from effactor.coordination._semaphore import SemaphoreAcquire, SemaphoreRelease
@@ -29,6 +28,7 @@ from effactor_interpreters.fibers.fork_and_join import ForkWait
 from effactor_interpreters.fibers.frames import ENSURE, branches_of
 from effactor_interpreters.fibers.phrases import join_phrases, phrase
 from effactor_interpreters.fibers.source_lines import frames_of, line_of
+from effactor_interpreters.fibers.user_code import is_user_file
 from effactor_interpreters.runtime.asking.deadlocks import awaited_reply
 from effactor_interpreters.runtime.handling.task_fallback import TaskDriver
 from effactor_interpreters.runtime.state.envelope import unpack_item

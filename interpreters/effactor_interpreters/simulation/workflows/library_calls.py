@@ -10,8 +10,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-from effactor._internal.user_code import is_user_file
 from effactor_interpreters.fibers.source_lines import frames_of
+from effactor_interpreters.fibers.user_code import is_user_file
 
 if TYPE_CHECKING:
     from asyncio import Task

@@ -22,7 +22,6 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast
 from uuid import UUID
 
 from effactor._internal.fields import names_of
-from effactor._internal.user_code import OWN_FOLDERS
 from effactor.actors._errors import ActorStopped, HandlerFailed, unhandled_by
 from effactor.actors._message import Message, TaskMessage, reply_type_of
 from effactor.actors._ref import ActorRef
@@ -30,6 +29,7 @@ from effactor.programs._errors import CleanupFailed, Failed, is_one_of
 from effactor.programs._names import brief
 from effactor.programs._type_hints import fits, format_type, unaliased
 from effactor_interpreters.fibers.exception_notes import note
+from effactor_interpreters.fibers.user_code import OWN_FOLDERS
 from effactor_interpreters.runtime.lifecycle.supervision import strategy_covers_error
 from effactor_interpreters.runtime.state.system_messages import SystemMessage
 from effactor_interpreters.simulation.choices.conditions import MAX_DELAY

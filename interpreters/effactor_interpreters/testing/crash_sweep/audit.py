@@ -33,11 +33,11 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast, final
 
 import effactor_interpreters
 from effactor._internal.quoting import class_of
-from effactor._internal.user_code import is_user_file
 from effactor.programs._errors import RunStuck
 from effactor.programs._structure import is_program
 from effactor_interpreters.durable.state_machine import Machine
 from effactor_interpreters.fibers.source_lines import line_of
+from effactor_interpreters.fibers.user_code import is_user_file
 from effactor_interpreters.simulation.internals.patches import Patches
 from effactor_interpreters.simulation.sandbox.impure_bodies import (
     CLOCK,

@@ -10,9 +10,9 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple, final
 
 from effactor._internal.quoting import class_of
-from effactor._internal.user_code import is_user_file
 from effactor.programs._program import Block, Catch, FailWith, Lash
 from effactor_interpreters.durable.events import Reaction, TimeoutRank
+from effactor_interpreters.fibers.user_code import is_user_file
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

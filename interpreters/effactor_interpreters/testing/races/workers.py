@@ -20,15 +20,14 @@ Rejected:
 
 from __future__ import annotations
 
-import asyncio
 import sys
 from contextlib import contextmanager
 from functools import partial
 from itertools import groupby
 from typing import TYPE_CHECKING, Any, Final, NoReturn
 
-from effactor._internal.user_code import is_user_file
 from effactor_interpreters.fibers.source_lines import frames_of
+from effactor_interpreters.fibers.user_code import is_user_file
 from effactor_interpreters.runtime.turns.current_task import current_tasks
 from effactor_interpreters.simulation.internals.asyncio_internals import switch_loop
 from effactor_interpreters.simulation.internals.handles import SimulatedHandle
@@ -36,6 +35,7 @@ from effactor_interpreters.simulation.sandbox.threads.calls import SimulatedPool
 from effactor_interpreters.testing.races.serial_outcomes import NAMES
 
 if TYPE_CHECKING:
+    import asyncio
     from collections.abc import Generator
 
     from effactor_interpreters.simulation.sandbox.loop import SimulatedTask

@@ -7,9 +7,9 @@ from typing import TYPE_CHECKING, TypeAlias
 
 from typing_extensions import override
 
-from effactor._internal.user_code import is_user_file
 from effactor_interpreters.fibers.phrases import ResumePhrase, phrase
 from effactor_interpreters.fibers.source_lines import line_of
+from effactor_interpreters.fibers.user_code import is_user_file
 from effactor_interpreters.simulation.sandbox.call_sites import calling_frame
 
 if TYPE_CHECKING:

@@ -11,7 +11,7 @@ Invariant: effactor, the standard library and the web frameworks are never the u
 Rejected: counting each local archive. `pip install wheels/*.whl` installs all libraries that way.
 """
 
-# pathlib loads slowly, and each user of `@program` imports this module.
+# pathlib loads slowly, and each interpreter imports this module.
 # ruff: noqa: PTH110, PTH118, PTH119, PTH120, PTH206, PTH208
 
 from __future__ import annotations
@@ -24,6 +24,8 @@ from io import FileIO
 from os import listdir
 from os.path import exists
 from typing import TYPE_CHECKING, Final, NamedTuple
+
+from effactor._internal.applications import add_application, application_files, on_new_application
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
@@ -45,17 +47,6 @@ _WEB_FRAMEWORKS: Final = (
     *("django", "asgiref", "rest_framework", "ninja"),
 )
 _WEB_APPLICATIONS: Final = {"starlette.applications": "Starlette", "flask.app": "Flask"}
-
-_application_files: Final[set[str]] = set()
-
-
-def add_application(module: object) -> None:
-    """Count the distribution of the imported module with this name as the user's."""
-    file = getattr(sys.modules.get(str(module)), "__file__", None)
-    if type(file) is str and file not in _application_files and not file.startswith(OWN_FOLDERS):
-        _application_files.add(file)
-        _applications.cache_clear()
-        is_user_file.cache_clear()
 
 
 def add_if_web_application(module: str, variables: Mapping[str, object]) -> None:
@@ -88,7 +79,10 @@ def is_user_file(file: str) -> bool:
 
 @cache
 def _applications() -> set[_Distribution | None]:
-    return set(map(_distribution_of, _application_files.copy()))  # another thread may add one
+    return set(map(_distribution_of, application_files.copy()))  # another thread may add one
+
+
+on_new_application.extend([_applications.cache_clear, is_user_file.cache_clear])
 
 
 def _is_of_web_framework(file: str) -> bool:
