@@ -199,7 +199,7 @@ def test_each_run_that_became_stuck_is_logged(caplog: pytest.LogCaptureFixture) 
 @pytest.mark.parametrize(
     ("name", "stored", "renewal"),
     [
-        ("ada", LEASE, Renewal(60, 0, has_orphans=False)),
+        ("ada", LEASE, Renewal(60, 0, has_orphans=False, replicas=frozenset({"ada"}))),
         ("ada", LEASE + 1, None),
         ("bob", LEASE, None),
     ],

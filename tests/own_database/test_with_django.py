@@ -10,7 +10,11 @@ from typing import Final
 
 import pytest
 
-FILES: Final = ("test_exactly_once.py", "test_paused_process.py")
+_LOST_WORKER: Final = (
+    "test_lost_worker.py::"
+    "test_the_takeover_frees_the_rows_for_which_all_threads_wait_and_ends_nothing_else"
+)
+FILES: Final = ("test_exactly_once.py", _LOST_WORKER, "test_paused_process.py")
 NOT_OF_DJANGO: Final = "may_not_create_the_schema"  # its table comes by a migration
 
 

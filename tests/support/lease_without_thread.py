@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 from typing import TYPE_CHECKING, Any, TypeVar, cast
 
+from effactor_interpreters.durable.sql.lost_transactions import LostTransactions
 from effactor_interpreters.durable.sql.replica_leases import ServerLease
 
 if TYPE_CHECKING:
@@ -54,4 +55,4 @@ def lease_without_thread(
 ) -> ServerLease:
     """Return a lease. Unless it *renews* by itself, the test calls its `_renew`."""
     thread = cast("LeaseThread", _NoThread(database, renews=renews))  # it has the same methods
-    return ServerLease(database, name, seconds, world, thread)
+    return ServerLease(database, name, seconds, world, thread, LostTransactions(database))

@@ -57,7 +57,12 @@ class CheckpointTable(Protocol):
 
     Each method raises `StoreFailed` if the call should be retried. Any other exception means that
     another process has taken over the step, and propagates to the engine.
+
+    Attributes:
+        worker: The name of the replica that owns the run. It is empty on Temporal.
     """
+
+    worker: str
 
     async def list_checkpoints(self, work: str) -> list[ListedCheckpoint]:
         """List the checkpoints stored under *work*, the key of a step or of a message."""
@@ -99,6 +104,7 @@ class StepCheckpoints:
         step: The step that is being performed.
         values: Encodes the results of the checkpoints.
         journal: Identifies the service to which the step's run belongs.
+        worker: As in `CheckpointTable`.
         has_ended: Whether the step is over, so that no new checkpoint may start.
         error: The reason why we aborted the step, or None. If it is set, the step has no outcome,
             even if its code has returned a value.
@@ -118,6 +124,7 @@ class StepCheckpoints:
         self.step: DurableStep = step
         self.values: Values = values
         self.journal: JournalName = journal
+        self.worker: str = table.worker
         self._table = table
         self._progress = progress
         self._has_progress = False

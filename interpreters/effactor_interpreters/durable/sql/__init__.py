@@ -31,6 +31,7 @@ These modules execute the transactions:
 * `admitter`: who admits requests, and when; batches for imports
 * `replica_leases`: a process's lease, which is a file lock or a row; its renewal and its end
 * `lease_thread`: renews a lease on Postgres while the event loop is blocked, and logs the block
+* `lost_transactions`: ends the open transactions of a lost replica's steps, to free their row locks
 * `replica`: claims runs while the lease lasts; how many runs are in memory, the capacity that is
   reserved for started runs, and how long an idle run stays in memory
 * `driver`: executes one run, storing events before it starts steps; orders outcomes and timers;

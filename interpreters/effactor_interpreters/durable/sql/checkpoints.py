@@ -67,6 +67,7 @@ class SqlCheckpoints:
         generation: int,
         driver: SuspectedRun,
     ) -> None:
+        self.worker: str = ownership.owner
         self._database = database
         self._lease = lease
         self._ownership = ownership

@@ -26,6 +26,7 @@ from typing import TYPE_CHECKING, Final, Protocol, final
 
 from effactor_interpreters.durable.sql import run_ownership
 from effactor_interpreters.durable.sql.lease_thread import LeaseThread
+from effactor_interpreters.durable.sql.lost_transactions import LostTransactions
 from effactor_interpreters.durable.sql.routing import ALL_WORKFLOWS, Workflows
 from effactor_interpreters.storage.errors import StoreFailed
 from effactor_interpreters.storage.loop_time import LoopTimeout
@@ -82,7 +83,10 @@ def leases_of(database: Database, seconds: float, world: World) -> Callable[[str
     # Keep the timeout for idle transactions shorter than the lease. If a replica freezes inside a
     # transaction, Postgres then releases the transaction's locks before the lease expires.
     database.idle_timeout = min(database.idle_timeout, seconds / _IDLE_TIMEOUTS_PER_LEASE)
-    return lambda name: ServerLease(database, name, seconds, world, LeaseThread(database, seconds))
+    lost = LostTransactions(database)
+    return lambda name: ServerLease(
+        database, name, seconds, world, LeaseThread(database, seconds), lost
+    )
 
 
 @final
@@ -185,13 +189,20 @@ class ServerLease:
     """
 
     def __init__(
-        self, database: Database, name: str, seconds: float, world: World, thread: LeaseThread
+        self,
+        database: Database,
+        name: str,
+        seconds: float,
+        world: World,
+        thread: LeaseThread,
+        lost_transactions: LostTransactions,
     ) -> None:
         self.name: str = name
         self._database = database
         self._seconds = seconds
         self._world = world
         self._thread = thread
+        self._lost_transactions = lost_transactions
         # The flag decides, and the event only wakes `keep`. After a block, the worker's loop may
         # start a step before it runs the callback that sets the event.
         self._is_over = False
@@ -217,11 +228,17 @@ class ServerLease:
         extend = self._begin_extension()
         self._last_renewal = await self._thread.write(partial(self._join, workflows))
         extend()
+        if self._last_renewal is not None:
+            remember = partial(self._lost_transactions.remember, self._last_renewal.replicas)
+            self._thread.call_on_worker_loop(remember)
         self._thread.spawn(self._renew_regularly())
 
     def _join(self, workflows: Workflows) -> Transaction[Renewal | None]:
+        # The join removes the expired replicas, whose transactions we must still end.
+        earlier = yield from run_ownership.replica_names()
         yield from run_ownership.join(self.name, self._seconds, workflows, is_alone=False)
-        return (yield from run_ownership.renew(self.name, self._seconds))
+        renewal = yield from run_ownership.renew(self.name, self._seconds)
+        return renewal and renewal._replace(replicas=renewal.replicas | earlier)
 
     def _begin_extension(self) -> partial[None]:
         """Return a callback that extends the lease locally, counting from now.
@@ -281,20 +298,26 @@ class ServerLease:
             return
         self._last_renewal = renewal
         extend()
-        if renewal.has_orphans:
-            self._thread.call_on_worker_loop(self._begin_takeover)
+        self._thread.call_on_worker_loop(partial(self._begin_takeover, renewal))
 
-    def _begin_takeover(self) -> None:
-        # The takeover may wait for a lock that a frozen replica holds, so it does not use the
-        # connection of our renewals.
-        if not self._is_released and (self._takeover is None or self._takeover.done()):
-            self._takeover = asyncio.create_task(self._take_over())
+    def _begin_takeover(self, renewal: Renewal) -> None:
+        """Begin to clean up after other replicas, if *renewal* shows that one is gone."""
+        self._lost_transactions.remember(renewal.replicas)
+        if self._is_released or (self._takeover is not None and not self._takeover.done()):
+            return
+        if renewal.has_orphans or self._lost_transactions.has_seen_others_than(renewal.replicas):
+            # The takeover may wait for a lock that a frozen replica holds, so it does not use the
+            # connection of our renewals.
+            self._takeover = asyncio.create_task(self._take_over(renewal))
 
-    async def _take_over(self) -> None:
+    async def _take_over(self, renewal: Renewal) -> None:
         take_over = partial(run_ownership.take_over, self._world.now().timestamp())
         with suppress(StoreFailed):  # the next renewal will trigger another attempt
-            run_ownership.report_stuck(await self._database.write(take_over, is_repeatable=True))
-            self._database.hints.send(run_ownership.DUE)
+            if renewal.has_orphans:
+                stuck = await self._database.write(take_over, is_repeatable=True)
+                run_ownership.report_stuck(stuck)
+                self._database.hints.send(run_ownership.DUE)
+            await self._lost_transactions.end()
 
     def end(self) -> None:
         self._is_over = True

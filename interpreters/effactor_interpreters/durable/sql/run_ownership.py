@@ -85,7 +85,8 @@ _RENEW: Final = f"""
     UPDATE effactor_replicas SET expires = {{NOW}} + $2 WHERE name = $1 AND expires >= $3
     RETURNING expires, {{SERVER_STARTED}},
         EXISTS (SELECT 1 FROM effactor_replicas WHERE expires < {{NOW}} AND name <> $1)
-        OR EXISTS (SELECT 1 FROM effactor_runs WHERE {_IS_ORPHAN})
+        OR EXISTS (SELECT 1 FROM effactor_runs WHERE {_IS_ORPHAN}),
+        (SELECT {{STRING_AGG}}(name, ' ') FROM effactor_replicas)
 """  # noqa: S608 - of constants
 _DELETE_EXPIRED: Final = """
     DELETE FROM effactor_replicas
@@ -386,11 +387,13 @@ class Renewal(NamedTuple):
         expires: The new expiry time, by the database's clock.
         server_started: The server's start time. It changes after a failover to a standby.
         has_orphans: Whether there are expired leases or abandoned runs for `take_over` to free.
+        replicas: The names of all registered replicas.
     """
 
     expires: float
     server_started: float
     has_orphans: bool
+    replicas: frozenset[str] = frozenset()
 
 
 def renew(name: str, seconds: float, expires: float = 0.0) -> Transaction[Renewal | None]:
@@ -401,7 +404,16 @@ def renew(name: str, seconds: float, expires: float = 0.0) -> Transaction[Renewa
         than *expires*, the result of our last renewal: the database has then lost commits.
     """
     rows = yield from execute(_RENEW, name, seconds, expires)
-    return Renewal(*rows[0]) if rows else None
+    if not rows:
+        return None
+    [[new_expiry, server_started, has_orphans, names]] = rows
+    return Renewal(new_expiry, server_started, has_orphans, frozenset(names.split()))
+
+
+def replica_names() -> Transaction[frozenset[str]]:
+    """Return the names of all registered replicas, even if their leases have expired."""
+    rows = yield from execute("SELECT name FROM effactor_replicas")
+    return frozenset(name for [name] in rows)
 
 
 def take_over(now: float) -> Transaction[list[RunStuck]]:

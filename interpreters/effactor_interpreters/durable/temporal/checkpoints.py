@@ -50,6 +50,7 @@ class TemporalCheckpoints:
     def __init__(
         self, connection: TemporalConnection, database: Database | None, run: str, token: bytes
     ) -> None:
+        self.worker: str = ""
         self.has_progress: bool = False
         self._connection = connection
         self._database = database

@@ -231,9 +231,9 @@ class Attempt(ABC):
         """Open the transaction. Return the result if the step has committed before, else None."""
         call = self._call
         self._records = self._open(None if call is None else call.step.journal)
-        if call is not None and self._records is not None and not self._records.claim(call.key):
-            return self._earlier_result(call, self._records, takes_over=takes_over)
         if call is not None:
+            if self._records is not None and not self._records.claim(call.key, call.step.worker):
+                return self._earlier_result(call, self._records, takes_over=takes_over)
             call.scope.restart_progress()
         self._guard()
         self._is_guarding = True

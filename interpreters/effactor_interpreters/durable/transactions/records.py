@@ -55,15 +55,22 @@ _READ_OLD: Final = """
 _DELETE: Final = "DELETE FROM {{table}} WHERE journal = :journal AND key IN ({keys}) RETURNING 1"
 
 _LOCK_OF_STEP: Final = "hashtextextended(CAST(:journal AS text) || CAST(:key AS text), 0)"
-# Kills the Postgres session that holds a step's advisory lock. `pg_locks` shows a 64-bit lock key
-# in two halves, `classid` and `objid`, with `objsubid` set to 1. We must join the halves as long as
-# the view has no column for the whole key. See `SET_LOCKTAG_INT64` in:
+LOCK_OF_WORKER: Final = "hashtextextended('effactor worker ' || CAST({} AS text), 0)"
+"""The key of the lock that all transactions of a worker share. `{}` stands for its name."""
+# `pg_locks` shows a 64-bit lock key in two halves, `classid` and `objid`, with `objsubid` set to 1.
+# We must join the halves as long as the view has no column for the whole key. See
+# `SET_LOCKTAG_INT64` in:
 # https://github.com/postgres/postgres/blob/020794ee42a3413b416898e7931a8a3a5b43e9ab/src/backend/utils/adt/lockfuncs.c
+HOLDS_LOCK: Final = """
+    locktype = 'advisory' AND granted AND objsubid = 1
+    AND database = (SELECT oid FROM pg_database WHERE datname = current_database())
+    AND (CAST(classid AS bigint) << 32 | CAST(objid AS bigint)) = {}
+"""
+"""A condition for the rows of `pg_locks`. `{}` stands for the key of an advisory lock."""
+# Kills the Postgres session that holds a step's advisory lock.
 _END_HOLDER: Final = f"""
     SELECT pg_terminate_backend(pid) FROM pg_locks JOIN pg_stat_activity USING (pid)
-    WHERE locktype = 'advisory' AND granted AND objsubid = 1
-        AND (CAST(classid AS bigint) << 32 | CAST(objid AS bigint)) = {_LOCK_OF_STEP}
-        AND datname = current_database() AND usename = current_user AND pid <> pg_backend_pid()
+    WHERE {HOLDS_LOCK.format(_LOCK_OF_STEP)} AND usename = current_user AND pid <> pg_backend_pid()
 """  # noqa: S608 - of constants
 
 
@@ -108,9 +115,9 @@ class Records(ABC):
     def end_other_attempt(self, key: RecordKey) -> None:
         """Make the server roll back the open transaction that has claimed a record."""
 
-    def claim(self, key: RecordKey) -> bool:
+    def claim(self, key: RecordKey, worker: str) -> bool:
         """Insert a record. Return False if it exists, or another attempt is inserting it."""
-        return bool(self._fetch(_CLAIM, at=int(time.time()), **key._asdict()))
+        return bool(self._fetch(_CLAIM, at=int(time.time()), worker=worker, **key._asdict()))
 
     def complete(self, key: RecordKey, result: str) -> bool:
         """Add *result* to the record. Return False if our `claim` was rolled back meanwhile."""
@@ -138,10 +145,14 @@ class Records(ABC):
 class PostgresRecords(Records):
     """Records on Postgres, where each claim first tries to take an advisory lock.
 
-    Without that lock, the INSERT would block until a competing transaction ends.
+    Without that lock, the INSERT would block until a competing transaction ends. A second lock
+    only marks the transaction with the name of its worker: see `lost_transactions`.
     """
 
-    _IS_FREE = f"pg_try_advisory_xact_lock({_LOCK_OF_STEP})"
+    _IS_FREE = (
+        f"pg_try_advisory_xact_lock_shared({LOCK_OF_WORKER.format(':worker')}) "
+        f"AND pg_try_advisory_xact_lock({_LOCK_OF_STEP})"
+    )
 
     @override
     def end_other_attempt(self, key: RecordKey) -> None:

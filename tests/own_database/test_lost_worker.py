@@ -1,0 +1,221 @@
+"""A real worker is lost while its steps hold row locks, and the takeover frees them.
+
+Run as a script, this file is that worker. A stopped process stands for a lost machine, because
+Postgres sees no end of its connections.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import math
+import os
+import re
+import signal
+import subprocess
+import sys
+import threading
+from contextlib import ExitStack, asynccontextmanager
+from functools import partial
+from typing import TYPE_CHECKING, Any, Final
+from uuid import uuid4
+
+import pytest
+from lives import SERVICE, engine_of, outsider, ticking
+from own_database.banks import POSTGRES, Bank, Gate, add, opened
+from pgbouncer_node import behind_pgbouncer
+from sqlalchemy import make_url, text
+from waiting import until
+
+from effactor import ActorSystem, Do, Durable, program
+from effactor_interpreters.durable.sql import run_ownership
+from effactor_interpreters.durable.transactions import attempts
+
+if TYPE_CHECKING:
+    from collections.abc import AsyncGenerator, Callable
+    from pathlib import Path
+
+    from postgres_node import PostgresNode
+    from sqlalchemy.orm import Session
+
+pytestmark = pytest.mark.parametrize("url", POSTGRES[:1], indirect=True)
+
+THREADS: Final = 3
+LOCKED_ACCOUNTS: Final = (1, 2)
+_CONNECTIONS: Final = "FROM pg_stat_activity WHERE datname = current_database()"
+
+
+@pytest.fixture(autouse=True)
+def _only_the_takeover_ends_connections(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(attempts, "TAKEOVER_TIME", math.inf)
+
+
+def orders_of(bank: Bank, while_locked: Callable[[int], object] = id) -> Any:
+    def deposit(session: Session, account: int) -> None:
+        add(session, account=account)
+        while_locked(account)
+
+    step = bank.transaction(deposit)
+
+    @program
+    def order(account: int) -> Do[None]:
+        yield from step(account)
+
+    return order
+
+
+@asynccontextmanager
+async def worker(order: Any, store: str, lease: float = 10) -> AsyncGenerator[Durable]:
+    async with (
+        ActorSystem(dispatchers={"free_thread": THREADS}) as system,
+        Durable(system, store, [order], service=SERVICE, lease=lease, grace_period=0) as durable,
+    ):
+        yield durable
+
+
+@asynccontextmanager
+async def lost_worker(url: str, store: str) -> AsyncGenerator[None]:
+    """Its lease lasts until the test calls `expire_its_lease`."""
+    command = [sys.executable, __file__, url, store]
+    environment = {**os.environ, "PYTHONPATH": os.pathsep.join(sys.path)}
+    with subprocess.Popen(command, env=environment) as victim:  # noqa: ASYNC220
+        try:
+            await until(lambda: os.waitid(os.P_PID, victim.pid, os.WSTOPPED | os.WNOHANG))
+            yield
+        finally:
+            victim.kill()
+
+
+async def expire_its_lease(bank: Bank) -> None:
+    await bank.value(
+        "UPDATE effactor.effactor_replicas SET expires = 0 "
+        "WHERE expires > extract(epoch FROM now()) + 1000 RETURNING 1"
+    )
+
+
+async def wait_for_its_runs(durable: Durable) -> None:
+    for account in LOCKED_ACCOUNTS:
+        await ticking(durable.result(f"lost-{account}"))
+
+
+@pytest.mark.parametrize("route", ["direct", "pgbouncer"])
+async def test_the_takeover_frees_the_rows_for_which_all_threads_wait_and_ends_nothing_else(
+    bank: Bank, route: str, postgres_server: PostgresNode, tmp_path: Path
+) -> None:
+    unrelated_account = 3
+    gate = Gate()
+    calls: list[int] = []
+
+    def hold_unrelated(account: int) -> None:
+        calls.append(account)
+        if account == unrelated_account:
+            gate.wait()
+
+    async def is_no_thread_free() -> bool:
+        waiting = await bank.value(f"SELECT count(*) {_CONNECTIONS} AND wait_event_type = 'Lock'")
+        return waiting == THREADS - 1
+
+    with ExitStack() as stack:
+        store = bank.url
+        if route == "pgbouncer":
+            store = stack.enter_context(behind_pgbouncer(postgres_server, store, tmp_path))
+        url = store.partition("?")[0]
+        stack.callback(gate.is_open.set)
+        async with opened(url) as routed, lost_worker(url, store):
+            order = orders_of(routed, hold_unrelated)
+            async with worker(order, store) as durable:
+                with routed.sessions.begin() as request:
+                    request.execute(text("SELECT pg_advisory_xact_lock_shared(7)"))
+                    await durable.start(order(unrelated_account), id="unrelated")
+                    await until(gate.is_reached.is_set)
+                    for run in "abcd":
+                        await durable.start(order(1), id=run)
+                    await until(is_no_thread_free)
+                    await expire_its_lease(bank)
+                    await wait_for_its_runs(durable)
+                gate.is_open.set()
+                for run in [*"abcd", "unrelated"]:
+                    await durable.result(run)
+    assert await bank.cents() == 6
+    assert calls.count(unrelated_account) == 1
+
+
+async def test_a_worker_that_starts_later_frees_the_rows_even_of_terminated_runs(
+    bank: Bank,
+) -> None:
+    order = orders_of(bank)
+    async with lost_worker(bank.url, bank.url):
+        await expire_its_lease(bank)
+        async with outsider(order, path=bank.url) as operator:
+            await operator.terminate("lost-1")
+            await operator.terminate("lost-2")
+        async with worker(order, bank.url) as durable:
+            await ticking(durable.run(order(1), id="a"))
+    assert await bank.cents() == 1
+
+
+async def test_each_survivor_frees_the_rows_in_case_the_first_is_lost_too(bank: Bank) -> None:
+    async with lost_worker(bank.url, bank.url), worker(orders_of(bank), bank.url) as durable:
+        name = await bank.value("SELECT name FROM effactor.effactor_replicas ORDER BY expires DESC")
+        remove = partial(run_ownership.leave, name, 0, is_orderly=False)
+        await engine_of(durable).database.write(remove)
+        await wait_for_its_runs(durable)
+    assert await bank.cents() == 2
+
+
+async def test_without_the_permission_the_runs_are_taken_over_and_the_log_has_the_cure(
+    bank: Bank, postgres_server: PostgresNode, caplog: pytest.LogCaptureFixture
+) -> None:
+    def cures() -> list[str]:
+        return re.findall(r"run `(SELECT pg_terminate_backend.*)` as a superuser", caplog.text)
+
+    role = f"runs_{uuid4().hex}"
+    postgres_server.sql(
+        f"CREATE ROLE {role} LOGIN PASSWORD 'x' IN ROLE pg_read_all_data, pg_write_all_data"
+    )
+    store = postgres_server.url_of("bank", role, "x")
+    async with lost_worker(bank.url, bank.url), worker(orders_of(bank), store) as durable:
+        await expire_its_lease(bank)
+        await until(lambda: len(cures()) == len(LOCKED_ACCOUNTS))
+        for _ in range(2):
+            await next_renewal(bank)
+        assert await bank.value("SELECT count(*) FROM effactor.effactor_replicas") == 1
+        assert len(cures()) == len(LOCKED_ACCOUNTS)
+        for cure in cures():
+            await bank.value(cure)
+        await wait_for_its_runs(durable)
+    assert await bank.cents() == 2
+
+
+async def next_renewal(bank: Bank) -> None:
+    query = "SELECT max(expires) FROM effactor.effactor_replicas"
+    before = await bank.value(query)
+
+    async def is_renewed() -> bool:
+        return await bank.value(query) > before
+
+    await until(is_renewed)
+
+
+async def test_the_setting_of_the_reference_frees_the_rows_if_the_runs_are_elsewhere(
+    bank: Bank, journal: Path
+) -> None:
+    setting = {"options": "-c idle_in_transaction_session_timeout=3s"}
+    url = make_url(bank.url).update_query_dict(setting).render_as_string(hide_password=False)
+    async with lost_worker(url, str(journal)):
+        assert await ticking(bank.commit(add)) == 1
+
+
+async def be_lost_worker(url: str, store: str) -> None:
+    all_locked = threading.Barrier(
+        len(LOCKED_ACCOUNTS), partial(signal.raise_signal, signal.SIGSTOP)
+    )
+    async with opened(url) as bank:
+        order = orders_of(bank, lambda _: all_locked.wait(60))
+        async with worker(order, store, lease=3600) as durable:
+            for account in LOCKED_ACCOUNTS:
+                await durable.start(order(account), id=f"lost-{account}")
+            await wait_for_its_runs(durable)
+
+
+if __name__ == "__main__":
+    asyncio.run(be_lost_worker(*sys.argv[1:]))
