@@ -28,7 +28,7 @@ from typing import TYPE_CHECKING, Final, final
 
 from effactor._internal.module_names import is_effactor_module
 from effactor.programs._program import Program
-from effactor.programs._structure import is_program, is_program_function
+from effactor.programs._structure import is_program_function
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -242,7 +242,9 @@ class _Body:
             case ast.List(items) | ast.Tuple(items) | ast.Set(items):
                 return all(map(self._is_plain, items))
             case _:
-                return not self._is_program(node) and not is_program(self._value_of(node))
+                return not self._is_program(node) and not issubclass(
+                    type(self._value_of(node)), Program
+                )
 
     def _programs_in(self, node: ast.expr) -> Iterator[ast.expr]:
         """Yield the programs that get lost with the value of *node*."""

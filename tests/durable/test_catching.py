@@ -4,10 +4,11 @@ from __future__ import annotations
 
 from types import SimpleNamespace
 from typing import TYPE_CHECKING, Any, Final
+from unittest.mock import Mock
 
 import pytest
 
-from effactor import free_call, free_log, free_now, free_uuid, program, pure
+from effactor import free_call, pure
 from effactor.actors._undeclared import unwrapped
 from effactor.errors import HandlerFailed
 from effactor.programs._program import FailWith
@@ -15,7 +16,7 @@ from effactor_interpreters.fibers import catching
 from effactor_interpreters.fibers import frames as kinds
 from effactor_interpreters.fibers.catching import is_caught
 from effactor_interpreters.fibers.fiber import Fiber
-from effactor_interpreters.fibers.outcomes import DEFECT, FAILURE, INTERRUPT, SUCCESS
+from effactor_interpreters.fibers.outcomes import DEFECT, FAILURE, INTERRUPT, SUCCESS, SUSPENDED
 from effactor_interpreters.fibers.parallel import AllExits, AllResults, EnoughSuccesses
 from effactor_interpreters.fibers.synchronous import VirtualOwner
 
@@ -137,21 +138,12 @@ def test_a_group_collects_errors_until_it_has_decided(
     assert catches(branch, FAILURE) is False
 
 
-@program
-def log_lines() -> Do[str]:
-    now = yield from free_now()
-    name = yield from free_uuid()
-    yield from free_log("error", f"{name.hex} at {now.isoformat()}")
-    assert now.tzinfo is not None
-    return "logged"
-
-
 def block(style: str, fiber: Fiber) -> Do[None, Any]:
     try:
         yield from pure(None)
     except (OSError, HandlerFailed) as error:
         if style != "returns":
-            assert (yield from log_lines()) == "logged"
+            assert (yield from pure("logged")) == "logged"
         if style == "takes a step":
             yield from free_call(print)
         if style == "raises another":
@@ -166,6 +158,7 @@ def block(style: str, fiber: Fiber) -> Do[None, Any]:
 
 def in_block(style: str, *outer: Frame) -> Fiber:
     fiber = fiber_with(*outer)
+    fiber.branch = Mock(answer_at_once=lambda _step: SUSPENDED)
     generator = block(style, fiber)
     next(generator)
     fiber.frames = kinds.BLOCK, generator, fiber.frames

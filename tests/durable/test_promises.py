@@ -69,7 +69,6 @@ from effactor.errors import (
     RunCancelled,
     RunStuck,
     RunSuspended,
-    Unencodable,
     UnhandledEffect,
 )
 from effactor.interpreters import Durable
@@ -445,9 +444,6 @@ async def test_the_program_gets_the_decoded_value_in_the_first_run_too() -> None
         (free_ask(BOOK, Knock()), BusyError, "0"),
         (fail("no"), Failed, "no"),
         (free_call(int, "x"), ValueError, "invalid literal"),
-        (free_call(lambda: 1), Unencodable, "needs a named function.*lambda"),
-        (free_call(bool, object()), Unencodable, "values as its arguments.*shared="),
-        (free_call(attrgetter("real"), 1), Unencodable, "needs a named function"),
         (perform(Quote("tea")), UnhandledEffect, "Quote"),
         (pure(None).map(lambda _: step_key()), RuntimeError, "free_call"),
         (free_spawn(Echo), NoInterpreter, r"virtual\(Class, id\)"),

@@ -40,6 +40,7 @@ from effactor.interpreters import Durable, simulate, ui
 from effactor.programs import Again, free_cron, free_run_child, free_start, step_key
 from effactor_interpreters.durable import seeds
 from effactor_interpreters.durable.programs import DecodedCall, Programs
+from effactor_interpreters.durable.steps import DurableStep
 from effactor_interpreters.live.world import LiveWorld
 from effactor_interpreters.runtime.system.actor_system import system_of
 
@@ -340,3 +341,9 @@ def test_in_a_simulation_the_draws_of_all_runs_follow_from_its_seed() -> None:
     first = simulate(scenario, seed=1).value
     assert simulate(scenario, seed=1).value == first
     assert simulate(scenario, seed=2).value != first
+
+
+def test_the_repr_of_a_step_hides_the_seed_and_the_encoded_arguments() -> None:
+    operation: Any = free_call(print)
+    step = DurableStep("0", "r/a/0", operation, "call print()", {}, seed="secret", encoded="secret")
+    assert repr(step) == "<DurableStep r/a/0: call print()>"

@@ -10,14 +10,16 @@ import asyncio
 import sys
 from contextlib import asynccontextmanager, suppress
 from functools import partial
+from operator import attrgetter
 from types import ModuleType
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from unittest.mock import AsyncMock, Mock
 
 import pytest
 import stuck_orders
 from every_engine import on_every_engine
 from fragments import DOCS
-from lives import Engine, as_main, engine_of, simulated, ticking
+from lives import Engine, as_main, engine_of, let_fail, simulated, ticking
 from stuck_orders import (
     CAUSES,
     SHOP,
@@ -40,7 +42,7 @@ from stuck_orders import (
 )
 from waiting import until
 
-from effactor import Do, free_call, free_run_child, free_wait_for_signal, program, pure
+from effactor import Do, free_call, free_run_child, free_wait_for_signal, gather, program, pure
 from effactor.errors import RunStuck, Unencodable
 from effactor.programs import Again
 from effactor_interpreters.durable.damage import StoredDifference
@@ -53,6 +55,7 @@ from effactor_interpreters.durable.sql.crash_isolation import MAX_ATTRIBUTED_CRA
 from effactor_interpreters.durable.sql.engine import SqlEngine
 from effactor_interpreters.durable.sql.run_ownership import _with_mismatch
 from effactor_interpreters.durable.steps import DurableStep, origin_of
+from effactor_interpreters.fibers.outcomes import WorkflowRefused
 from effactor_interpreters.storage.transactions import execute
 from effactor_interpreters.storage.values import Values
 
@@ -414,26 +417,7 @@ async def test_a_run_that_is_stuck_at_a_late_import_can_be_resumed_or_cancelled(
     assert (state, SHOP.books["r"][-1]) == expected
 
 
-# ---------------------------------------------------------------- the check of a child's call
-
-
-@program
-def print_or_link() -> Do[Any, Any]:
-    try:
-        yield from free_run_child(print_book(TOO_LARGE))
-    except Unencodable:
-        yield from free_run_child(print_book("books/7"))
-    return (yield from free_wait_for_signal("go"))
-
-
-@on_every_engine
-async def test_a_workflow_catches_a_large_call_and_replays_its_fallback(engine: Engine) -> None:
-    async with engine.process(print_or_link, print_book) as durable:
-        await durable.start(print_or_link(), id=engine.id)
-        await engine.waits(durable, "signal 'go'")
-    async with engine.process(print_or_link, print_book) as durable:
-        await durable.signal(engine.id, "go", "done")
-        assert await ticking(durable.result(engine.id)) == "done"
+# ---------------------------------------------------------------- refused steps and calls
 
 
 @simulated
@@ -447,16 +431,48 @@ async def test_the_program_of_children_that_have_ended_may_be_retired() -> None:
     assert await engine.finish(main, signals="go") is None
 
 
+@program
+def suppressing(body: Any) -> Do[None, Any]:
+    with suppress(Exception):
+        yield from body
+
+
+CATCHES: Final[dict[str, Callable[[Any], Any]]] = {
+    "except": suppressing,
+    "exit": lambda body: body.exit(),
+    "refine": lambda body: body.timeout(5).refine(Exception).attempt(),
+    "collect": lambda body: gather([body, body], mode="collect"),
+}
+
+
+@pytest.mark.parametrize("catch", CATCHES)
+@pytest.mark.parametrize(
+    ("step", "words"),
+    [
+        (free_run_child(unlisted()), "free_run_child: unlisted is not among the programs"),
+        (free_run_child(print_book(TOO_LARGE)), "child run print_book.*cannot be stored.*1 MiB"),
+        (free_call(lambda: 1), "needs a named function.*lambda"),
+        (free_call(attrgetter("real"), 1), "needs a named function"),
+        (free_call(bool, object()), "values as its arguments.*shared="),
+        (free_call(partial(Mock(), 1)), "autospec=True"),
+        (free_call(AsyncMock(), object()), "values as its arguments"),
+    ],
+)
 @simulated
-async def test_a_workflow_cannot_catch_the_refusal_of_an_unlisted_child() -> None:
-    main = as_main(free_run_child(unlisted()).refine(Exception).exit())
-    async with Engine("shop.db", {}).process(main) as durable:
-        with pytest.raises(RunStuck, match="free_run_child: unlisted is not among the programs"):
+async def test_a_workflow_cannot_catch_the_refusal_of_a_step(
+    step: Any, words: str, catch: str
+) -> None:
+    main = as_main(CATCHES[catch](step))
+    async with Engine("shop.db", {}).process(main, print_book) as durable:
+        with pytest.raises(RunStuck, match=words):
             await durable.run(main(), id="r")
 
 
 @pytest.mark.parametrize("verb", ["fail", "cancel"])
-@pytest.mark.parametrize("name", ["large-child", "large-start", "unlisted-child", "unlisted-start"])
+@pytest.mark.parametrize(
+    "name",
+    ["large-child", "large-start", "unlisted-child", "unlisted-start", "unstorable-argument"],
+)
 @pytest.mark.parametrize("release", ["broken", "fixed"])
 @simulated
 async def test_a_refund_that_has_begun_finishes_with_or_without_the_fix(
@@ -500,6 +516,21 @@ async def test_cancelling_a_parent_answers_for_its_child_that_is_stuck_at_a_step
         else:
             with pytest.raises(RunStuck, match="has to wait: it waits for the run 'child'"):
                 await durable.cancel("r")
+
+
+@pytest.mark.parametrize("catch", CATCHES)
+@pytest.mark.parametrize("place", ["cleanup", "uninterruptible"])
+@simulated
+async def test_after_fail_nothing_continues_behind_a_refused_step(place: str, catch: str) -> None:
+    SHOP.reset()
+    branches = [CATCHES[catch](free_call(lambda: 1)), free_wait_for_signal("never")]
+    part: Any = gather(branches, mode="collect").then(free_call(stuck_orders.book, "r", "ship"))
+    body = pure(None).ensure(part) if place == "cleanup" else part.uninterruptible()
+    main = as_main(body.ensure(free_call(stuck_orders.book, "r", "refund")))
+    async with Engine("shop.db", {}).process(main) as durable:
+        with pytest.raises(WorkflowRefused):
+            await let_fail(durable, main())
+    assert SHOP.books["r"] == ["refund"]
 
 
 @program

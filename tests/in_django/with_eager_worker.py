@@ -563,6 +563,18 @@ def test_each_stuck_run_fails_the_test_with_its_traceback() -> None:
         start_two()
 
 
+def test_a_mock_without_a_name_fails_the_test_although_the_job_catches_all() -> None:
+    with pytest.raises(AssertionError, match="autospec=True"), worker(eager=True):
+        start(lambda: free_thread(mock.Mock()).refine(Exception).exit())
+
+
+@eagerly
+def test_a_mock_with_autospec_is_a_step() -> None:
+    with mock.patch(f"{__name__}.bug", autospec=True, return_value=None) as fake:
+        start(lambda: free_thread(bug))
+    fake.assert_called_once()
+
+
 def test_a_stuck_run_does_not_hide_the_error_of_the_test() -> None:
     with pytest.raises(RunStuck) as raised, worker(eager=True):
         result_of(bug)

@@ -16,6 +16,7 @@ from unittest.mock import AsyncMock, Mock
 import pytest
 from every_interpreter import Interpreter, dry, durable, in_every_interpreter, live, simulation
 from provoked import forgets_yield_from
+from typing_extensions import override
 from worlds import Live
 
 from effactor import (
@@ -433,3 +434,38 @@ def test_a_handler_may_print_its_operation(interpreter: Interpreter, handler: An
 def test_a_function_of_run_free_may_print_its_operation() -> None:
     uuid: AnyProgram = free_uuid()
     assert simulation(lambda: run_free(uuid, {type(uuid): describes})) == "got Uuid()"
+
+
+def test_the_check_of_a_definition_runs_no_code_of_the_user() -> None:
+    reads: list[str] = []
+
+    class Lazy:
+        @override
+        def __getattribute__(self, name: str) -> Any:
+            reads.append(name)
+            return object.__getattribute__(self, name)
+
+    settings: Any = Lazy()
+    module: Any = types.ModuleType("lazy")
+    module.__getattr__ = reads.append
+
+    class Clerk(Actor[str]):
+        def on_receive(self, message: str) -> None: ...
+
+        @property
+        def client(self) -> Any:
+            reads.append("client")
+
+        @program
+        def serve(self) -> Do[bool]:
+            settings()
+            settings.reload()
+            module.connect()
+            self.client()
+            shipment = ship(1)
+            if shipment == settings:
+                yield from shipment
+            return True
+
+    assert Clerk
+    assert reads == []

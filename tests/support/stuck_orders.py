@@ -308,6 +308,17 @@ def too_many_steps(run: str) -> AnyProgram:
     return gather([free_call(pack, f"{run}{n}") for n in range(300 if is_broken() else 1)])
 
 
+def collected_packing(run: str) -> AnyProgram:
+    parcel: Any = object() if is_broken() else run
+    return gather([free_call(pack, parcel)], mode="collect")
+
+
+def closure_step(run: str) -> AnyProgram:
+    async def pack_here(_run: str) -> None: ...
+
+    return free_call(pack_here if is_broken() else pack, run).refine(Exception).exit()
+
+
 class Cause(NamedTuple):
     """One way to get stuck.
 
@@ -359,7 +370,17 @@ CAUSES: Final[dict[str, Cause]] = {
     "large-child": Cause(_CODE, "1 MiB", lambda _: free_run_child(large_call())),
     "large-start": Cause(_CODE, "1 MiB", lambda _: free_start(large_call())),
     "unstorable-child": Cause(
-        _CODE, "Unencodable", lambda _: free_run_child(print_book(object() if is_broken() else 1))
+        _CODE,
+        "cannot be stored",
+        lambda _: free_run_child(print_book(object() if is_broken() else 1)),
+    ),
+    "unstorable-argument": Cause(_CODE, "values as its arguments", collected_packing),
+    "closure": Cause(_CODE, "sent by its name", closure_step, engine="temporal"),
+    "large-tell": Cause(
+        _CODE,
+        "1 MiB",
+        lambda run: free_tell(virtual(Dispatcher, run), TOO_LARGE if is_broken() else run).exit(),
+        engine="temporal",
     ),
     "unlisted-child": Cause(_CODE, _UNLISTED, lambda _: free_run_child(unlisted())),
     "unlisted-start": Cause(_CODE, _UNLISTED, lambda _: free_start(unlisted())),
@@ -373,6 +394,7 @@ CAUSES: Final[dict[str, Cause]] = {
     "cleanup-large-child": Cause(
         _CLEANUP_CODE, "1 MiB", refunding=lambda _: free_run_child(large_call())
     ),
+    "cleanup-argument": Cause(_CLEANUP_CODE, "its arguments", refunding=collected_packing),
     "cleanup-unlisted": Cause(
         _CLEANUP_CODE, _UNLISTED, refunding=lambda _: free_run_child(unlisted())
     ),

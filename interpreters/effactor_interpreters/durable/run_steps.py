@@ -203,17 +203,17 @@ def check_start(start: StartRun, stored: JournalEntry | None, programs: Programs
     accept it: its run may have ended long ago, and its program may have been retired since.
 
     Raises:
-        Unencodable: If the arguments cannot be stored, as for any other step.
-        WorkflowRefused: If the program is not among *programs*, or its arguments do not fit it.
-            Only a deployment helps then, so the workflow must not catch it and undo its work.
+        WorkflowRefused: If the program is not among *programs*, or its arguments do not fit it or
+            cannot be stored. The workflow must not catch this, and continue without the run.
     """
     if stored is not None and _is_entry_of(start, stored, programs.values):
         return
     try:
         # This call is not stored. Its seed only needs the real length, for the limit on the size.
         _encoded_call(start, programs, seed_of_child("", ""), trace={})
-    except Unencodable:
-        raise
+    except Unencodable as error:
+        reason = f"its arguments cannot be stored: {error.reason}"
+        raise WorkflowRefused(f"cannot {start.describe()}, because {reason}") from None
     except (TypeError, ValueError) as error:
         raise WorkflowRefused(str(error)) from None
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import inspect
+import sys
 from functools import lru_cache, partial
 from types import FunctionType, NoneType
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast
@@ -44,6 +45,7 @@ class DurableStep(NamedTuple):
             that it can get a new answer.
         seed: The seed of the run, from which a child gets its own. It is secret, so it is empty in
             a Temporal activity, which starts no children.
+        encoded: On Temporal, *operation* as it is sent to a worker. It is empty after a replay.
     """
 
     position: str
@@ -54,6 +56,12 @@ class DurableStep(NamedTuple):
     attempt: int = 1
     rejected_results: int = 0
     seed: str = ""
+    encoded: str = ""
+
+    @override
+    def __repr__(self) -> str:
+        # Error trackers show the local variables of a traceback, so leave out the secrets.
+        return f"<DurableStep {self.key}: {self.text}>"
 
     def record_name(self, name: str) -> str:
         """Return the name under which this step stores the checkpoint or transaction *name*."""
@@ -238,6 +246,18 @@ def why_arguments_do_not_fit(call: Call[Any]) -> str:
     except TypeError as error:
         return f"{plain.__name__}: {error}"
     return ""
+
+
+def advice_for_unstorable(operation: Any, reason: str) -> str:
+    """Say what to change in a step whose function or arguments cannot be stored for *reason*."""
+    mocks = sys.modules.get("unittest.mock")
+    if mocks is not None and class_of(operation) is Call:
+        function = _unwrapped(operation.function, (), {}).function
+        if issubclass(class_of(function), mocks.NonCallableMock) and not hasattr(
+            function, "__name__"
+        ):
+            return "its function is a mock; patch it with autospec=True, which keeps its name"
+    return f"a durable step needs a named function, and values as its arguments: {reason}"
 
 
 def is_immutable(arguments: Any) -> bool:

@@ -35,7 +35,7 @@ class Replacement(NamedTuple):
 
 def perform_effect(operation: Perform[Any, Any], fiber: Fiber) -> Any:
     """Pass a user-defined effect to its handler, or raise `UnhandledEffect`."""
-    return _dispatch_to_handler(operation.effect, fiber, _unhandled)
+    return dispatch_to_handler(operation.effect, fiber, _unhandled)
 
 
 def _unhandled(effect: Any, _fiber: Fiber) -> Never:
@@ -65,7 +65,7 @@ class RewritingTable(dict[type[Any], Any]):
         return default
 
     def _offer(self, operation: Operation[Any, Any], fiber: Fiber) -> Any:
-        return _dispatch_to_handler(operation, fiber, self._interpret)
+        return dispatch_to_handler(operation, fiber, self._interpret)
 
     def _interpret(self, operation: Operation[Any, Any], fiber: Fiber) -> Any:
         perform = self._table.get(type(operation))
@@ -74,7 +74,7 @@ class RewritingTable(dict[type[Any], Any]):
         return perform(operation, fiber)
 
 
-def _dispatch_to_handler(effect: Any, fiber: Fiber, otherwise: Callable[[Any, Fiber], Any]) -> Any:
+def dispatch_to_handler(effect: Any, fiber: Fiber, otherwise: Callable[[Any, Fiber], Any]) -> Any:
     """Call the innermost handler that matches *effect*, or *otherwise* if none matches.
 
     The handler's result becomes the effect's result. If the handler returns a program, the fiber

@@ -18,7 +18,6 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final, NamedTuple, final
 
 from effactor._internal.quoting import quoted
-from effactor.programs._exits import Died
 from effactor.programs._signals import is_reserved
 from effactor.topics._errors import Unencodable
 from effactor_interpreters.durable.engine import (
@@ -515,10 +514,9 @@ class Decider:
                 else:
                     order = self._order(step, state)
             except Unencodable as error:
-                died = Died(Unencodable(step.text, error.reason))
-                body = self._worker.environment.programs.values.dumps_exit(died)
-                machine.complete(step.position, StepOutcome(body), now)
-                continue
+                # The step was accepted when it began, so a deployment has changed the code since.
+                reason = f"`{step.text}` cannot be sent to a worker: {error.reason}"
+                raise machine.stuck_at(step, reason, is_resumable=False) from None
             if order is None:
                 continue
             free_bytes -= order.size
@@ -563,7 +561,7 @@ class Decider:
         )
 
     def _order(self, step: DurableStep, state: WorkflowState) -> StepOrder:
-        operation = self._worker.step_codec.dumps(step.operation)
+        operation = step.encoded or self._worker.step_codec.dumps(step.operation)
         lack = self._worker.environment.performer.why_not_performable(step.operation)
         order = StepOrder(
             step.position,

@@ -148,8 +148,9 @@ class TemporalEngine:
             limits = StoredLimits(actors.database, self._connection, programs.values)
         step_codec = StepCodec(programs)
         database = None if actors is None else actors.database
+        environment = self._environment._replace(encode_step=step_codec.dumps)
         state = WorkerState(
-            self._environment, self._connection, step_codec, time.time(), limits, database
+            environment, self._connection, step_codec, time.time(), limits, database
         )
         worker = TemporalWorker(client, client.identity + mark, state, self._awaited)
         try:
