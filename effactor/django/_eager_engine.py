@@ -25,7 +25,7 @@ import math
 from collections import deque
 from collections.abc import Awaitable, Callable, Generator
 from concurrent.futures import Executor, Future
-from contextlib import AsyncExitStack, contextmanager
+from contextlib import AsyncExitStack, contextmanager, suppress
 from dataclasses import dataclass
 from functools import partial
 from typing import Any, Final, NamedTuple, ParamSpec, TypeVar, final
@@ -314,8 +314,9 @@ class EagerEngine:
         """Return the seconds until the next backoff of any run is due; infinite if none waits."""
         while self._backoffs:
             run = min(self._backoffs, key=self._backoffs.__getitem__)
-            if (await listed_status(self._durable, run)).state == "running":
-                return self._backoffs[run] - self._world.now().timestamp()
+            with suppress(LookupError):  # the run has ended, and was pruned
+                if (await listed_status(self._durable, run)).state == "running":
+                    return self._backoffs[run] - self._world.now().timestamp()
             del self._backoffs[run]
         return math.inf
 

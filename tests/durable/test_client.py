@@ -100,6 +100,13 @@ def test_it_starts_signals_reads_and_repairs_runs(
             assert client.status("cancel").reason == ""
             assert "terminated" in client.status("terminate").reason
 
+            client.start(waiting(), id="open")
+            block_until(lambda: len(client.runs()) == 6)  # the lists of Temporal lag behind
+            block_until(lambda: [run.id for run in client.runs("running")] == ["open"])
+            assert client.prune(3600) == 0
+            assert client.prune(0) == 5
+            assert client.status("open").state == "running"
+
     async def beside_a_worker() -> None:
         async with engine.process(waiting):
             await ticking(asyncio.to_thread(calls))

@@ -35,10 +35,12 @@ from effactor import (
 )
 from effactor.django import _eager_engine, atomic, durable, worker
 from effactor.django._eager import EagerWorker
+from effactor.django.models import TransactionRecord
 from effactor.errors import NotStored, RunStuck, Undecodable, Unencodable
 from effactor.interpreters import crash_sweep
 from effactor.programs import Call, Sleep, every, free_now
 from effactor.schedules import spaced
+from effactor_interpreters.durable.transactions import records
 from effactor_interpreters.live.virtual_loop import VirtualLoop
 from effactor_interpreters.storage.values import Values
 from shop import workflows
@@ -839,3 +841,53 @@ def test_other_errors_of_values_know_the_options_that_the_worker_lacks() -> None
         Values().loads('{"$shop.models:Gone": {}}')
     with pytest.raises(Undecodable, match=r"codec=.* lacks that option"):
         Values().loads('{"$registered": ["Money", 1, "1"]}')
+
+
+# ---------------------------------------------------------------- pruning
+
+
+def prune_all() -> int:
+    return durable.prune(0)
+
+
+def runs_with_records() -> set[str]:
+    return set(TransactionRecord.objects.values_list("run", flat=True))
+
+
+@eagerly
+@in_both_kinds_of_tests
+@pytest.mark.parametrize(
+    "step",
+    [free_thread(prune_all), atomic(prune_all)(), free_call(sync_to_async(prune_all))],
+    ids=["thread", "atomic", "async"],
+)
+def test_a_step_prunes_all_but_what_unfinished_runs_need(
+    step: Program[int], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(records, "_PAGE", 1)
+    durable.run(fulfil(1), id="ended")
+    durable.start(fulfil(1), id="open")
+    start(lambda: step)
+    assert durable.result("r") == 1
+    assert states() == {"open": "running", "r": "succeeded"}
+    assert runs_with_records() - {"r"} == {"open"}
+
+
+@eagerly
+def test_records_that_a_rollback_has_restored_are_pruned_by_the_next_call() -> None:
+    durable.run(fulfil(1), id="ended")
+    with transaction.atomic():
+        assert prune_all() == 1
+        transaction.set_rollback(True)
+    assert runs_with_records() == {"ended"}
+    assert prune_all() == 0
+    assert runs_with_records() == set()
+
+
+@eagerly
+def test_a_run_that_has_ended_during_its_backoff_can_be_pruned() -> None:
+    start(lambda: failing([]).retry(spaced(HOUR), on=OSError))
+    with transaction.atomic():  # the worker looks at the backoffs only after this block
+        durable.terminate("r")
+        assert prune_all() == 1
+    assert states() == {}

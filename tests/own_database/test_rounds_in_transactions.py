@@ -94,3 +94,19 @@ async def test_a_round_counts_from_the_commit_of_a_driver(postgres_url: str, dri
         await send_in_transactions(postgres_url, connection, execute)
     finally:
         await done(connection.close())
+
+
+async def test_an_uncommitted_signal_holds_up_no_other_signal_and_no_round(
+    postgres_url: str,
+) -> None:
+    connect = partial(import_module("psycopg").connect, postgres_url)
+    async with process(read_one, path=postgres_url) as durable:
+        signal = partial(durable.signal, "r", "wanted", start=read_one("round"))
+        with connect() as slow_view:
+            await signal("slow", connection=slow_view)
+            with connect() as quick_view:
+                await signal("quick", connection=quick_view)
+            assert await durable.result("r") == ["round", "quick"]
+            await signal("plain")
+            assert await durable.result("r") == ["round", "plain"]
+        assert await durable.result("r") == ["round", "slow"]

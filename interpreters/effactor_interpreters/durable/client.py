@@ -372,6 +372,21 @@ class DurableClient:
         """End a run at once, **without its cleanups**. Return False if it had already ended."""
         return self._call_about("terminate", id, lambda each: each.terminate(id))
 
+    def prune(self, older_than: Duration) -> int:
+        """Delete old runs that have ended, and return how many. See `Durable.prune`.
+
+        effactor forgets the id of a deleted run, so starting that id again **runs the workflow
+        again**. In a Django project, `durable.prune` also deletes the old records of `@atomic`
+        steps. For those of `@transaction`, call `effactor.sqlalchemy.prune_transactions`.
+
+        A client does not know a separate `store=` of your workers, as on Temporal, and deletes
+        nothing there. If you have such a store, use `Durable.prune` instead.
+
+        Args:
+            older_than: How long ago a run must have ended, in seconds or as a `timedelta`.
+        """
+        return self._call("prune", lambda each: each.prune(older_than))
+
     def close(self) -> None:
         """Close the connections, for example before you drop a test database.
 

@@ -11,7 +11,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Protocol, TypeVar
 
 from effactor_interpreters.durable.formats import RunTooNew
-from effactor_interpreters.durable.transactions.records import Records
+from effactor_interpreters.durable.transactions.records import RecordKey, Records
 from effactor_interpreters.storage.values import from_json
 
 if TYPE_CHECKING:
@@ -38,13 +38,17 @@ async def prune_records(engine: Engine, commit: RecordDatabase, seconds: float) 
     count = 0
     after = ""
     while page := await commit(journal, partial(Records.read_old, before=before, after=after)):
-        runs = dict.fromkeys(record.run for record in page)
-        seeds = {run: await _seed_of(engine, run) for run in runs}
-        unused = [record.key for record in page if _is_unused(record.seed, seeds[record.run])]
-        if unused:
+        if unused := await unused_keys(engine, page):
             count += await commit(journal, partial(Records.delete, keys=unused))
         after = page[-1].key
     return count
+
+
+async def unused_keys(engine: Engine, records: list[RecordKey]) -> list[str]:
+    """Return the keys of those *records* whose runs will never repeat their steps."""
+    runs = dict.fromkeys(record.run for record in records)
+    seeds = {run: await _seed_of(engine, run) for run in runs}
+    return [record.key for record in records if _is_unused(record.seed, seeds[record.run])]
 
 
 def _is_unused(seed: str, seed_of_run: str | None) -> bool:
