@@ -242,9 +242,9 @@ class _Body:
             case ast.List(items) | ast.Tuple(items) | ast.Set(items):
                 return all(map(self._is_plain, items))
             case _:
-                return not self._is_program(node) and not issubclass(
-                    type(self._value_of(node)), Program
-                )
+                # `isinstance` would evaluate a lazy object, such as Django's settings.
+                names_program = issubclass(type(self._value_of(node)), Program)
+                return not names_program and not self._is_program(node)
 
     def _programs_in(self, node: ast.expr) -> Iterator[ast.expr]:
         """Yield the programs that get lost with the value of *node*."""
