@@ -1,4 +1,4 @@
-"""Bills 5,000 customers on two replicas, kills one, and audits the payments.
+"""Bills 1,000 customers on two replicas, kills one, and audits the payments.
 
 `make demo-postgres` runs this script. EFFACTOR_STORE is the URL of Postgres, where the demo creates
 a database and drops it; without a URL it uses SQLite. CUSTOMERS is their number, and LEASE the
@@ -23,11 +23,12 @@ import uvicorn
 from fastapi import FastAPI, Request, Response
 from sqlalchemy import make_url, select, text
 from sqlalchemy.ext.asyncio import create_async_engine
+from starlette.requests import ClientDisconnect
 
 from fake_gateway import Card, FakeGateway
 from models import Customer, connect, create_tables, sessions
 
-CUSTOMERS = int(os.environ.get("CUSTOMERS", "5000"))
+CUSTOMERS = int(os.environ.get("CUSTOMERS", "1000"))
 DAY = "2030-01-01"
 SETTINGS = {
     "WEBHOOK_TIMEOUT": str(1 + CUSTOMERS / 100),  # with more customers, webhooks come later
@@ -103,7 +104,10 @@ class Killer:
         self.victim: Process | None = None
 
     async def respond(self, request: Request) -> Response:
-        content = await request.body()
+        try:
+            content = await request.body()
+        except ClientDisconnect:  # its replica has been killed
+            return Response(status_code=400)
         answer = self.gateway.respond(
             httpx.Request(request.method, str(request.url), content=content)
         )
