@@ -153,3 +153,9 @@ async def test_a_block_that_needs_the_result_of_its_cleanup_needs_refine() -> No
     with pytest.raises(RunStuck):
         await life(body(free_call(ship)))
     assert await life(body(free_call(ship).refine(ConnectionError)), path="other.db") == "tolerated"
+
+
+@simulated
+async def test_the_error_of_a_helper_replaces_the_one_that_the_block_has_caught() -> None:
+    body = tolerating(Order().shipping, free_now().map(lambda _: 1 / 0))
+    assert await life(body.refine(ZeroDivisionError).or_else(pure("caught"))) == "caught"

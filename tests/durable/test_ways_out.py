@@ -42,7 +42,16 @@ from stuck_orders import (
 )
 from waiting import until
 
-from effactor import Do, free_call, free_run_child, free_wait_for_signal, gather, program, pure
+from effactor import (
+    Do,
+    free_call,
+    free_run_child,
+    free_sleep,
+    free_wait_for_signal,
+    gather,
+    program,
+    pure,
+)
 from effactor.errors import RunStuck, Unencodable
 from effactor.programs import Again
 from effactor_interpreters.durable.damage import StoredDifference
@@ -531,6 +540,18 @@ async def test_after_fail_nothing_continues_behind_a_refused_step(place: str, ca
         with pytest.raises(WorkflowRefused):
             await let_fail(durable, main())
     assert SHOP.books["r"] == ["refund"]
+
+
+@simulated
+async def test_fail_in_a_refused_cleanup_lets_an_uninterruptible_group_around_it_finish() -> None:
+    SHOP.reset()
+    sibling = free_sleep(9).then(free_call(stuck_orders.book, "r", "ship"))
+    branches: list[Any] = [pure(None).ensure(free_call(lambda: 1)), sibling]
+    main = as_main(gather(branches).uninterruptible())
+    async with Engine("shop.db", {}).process(main) as durable:
+        with pytest.raises(WorkflowRefused):
+            await let_fail(durable, main())
+    assert SHOP.books["r"] == ["ship"]
 
 
 @program

@@ -20,15 +20,16 @@ from typing import TYPE_CHECKING, Any, Final
 from uuid import uuid4
 
 import pytest
-from lives import SERVICE, engine_of, outsider, ticking
+from lives import SERVICE, as_main, engine_of, outsider, process, ticking
 from own_database.banks import POSTGRES, Bank, Gate, add, opened
 from pgbouncer_node import behind_pgbouncer
 from sqlalchemy import make_url, text
 from waiting import until
 
-from effactor import ActorSystem, Do, Durable, program
+from effactor import ActorSystem, Do, Durable, program, pure
 from effactor_interpreters.durable.sql import run_ownership
 from effactor_interpreters.durable.transactions import attempts
+from effactor_interpreters.storage.transactions import execute
 
 if TYPE_CHECKING:
     from collections.abc import AsyncGenerator, Callable
@@ -162,18 +163,53 @@ async def test_each_survivor_frees_the_rows_in_case_the_first_is_lost_too(bank: 
     assert await bank.cents() == 2
 
 
+async def test_an_older_worker_of_other_workflows_frees_the_rows(bank: Bank) -> None:
+    other = as_main(pure(None))
+    async with (
+        process(other, orders_of(bank), path=bank.url, only=[other]),
+        lost_worker(bank.url, bank.url),
+    ):
+        await next_renewal(bank)
+        await expire_its_lease(bank)
+        assert await ticking(bank.commit(add)) == 1
+
+
+async def test_without_the_right_to_see_locks_the_log_says_so(
+    caplog: pytest.LogCaptureFixture, postgres_server: PostgresNode, postgres_url: str, url: str
+) -> None:
+    main = as_main(pure(None))
+    async with process(main, path=postgres_url) as leaving:
+        postgres_server.sql("REVOKE SELECT ON pg_locks FROM PUBLIC", postgres_url)
+        store = with_new_role(postgres_server, postgres_url)
+        async with process(main, path=store):
+            await engine_of(leaving).database.write(
+                partial(execute, "DELETE FROM effactor_replicas")
+            )
+            await until(lambda: "SELECT on pg_locks" in caplog.text)
+
+
+def with_new_role(server: PostgresNode, url: str) -> str:
+    """Return *url* with a role that may use only our tables."""
+    role = f"runs_{uuid4().hex}"
+    database = str(make_url(url).database)
+    server.sql(
+        f"CREATE ROLE {role} LOGIN PASSWORD 'x'; GRANT USAGE ON SCHEMA effactor TO {role}; "
+        f"GRANT ALL ON ALL TABLES IN SCHEMA effactor TO {role}",
+        server.url_of(database),
+    )
+    return server.url_of(database, role, "x")
+
+
 async def test_without_the_permission_the_runs_are_taken_over_and_the_log_has_the_cure(
     bank: Bank, postgres_server: PostgresNode, caplog: pytest.LogCaptureFixture
 ) -> None:
     def cures() -> list[str]:
         return re.findall(r"run `(SELECT pg_terminate_backend.*)` as a superuser", caplog.text)
 
-    role = f"runs_{uuid4().hex}"
-    postgres_server.sql(
-        f"CREATE ROLE {role} LOGIN PASSWORD 'x' IN ROLE pg_read_all_data, pg_write_all_data"
-    )
-    store = postgres_server.url_of("bank", role, "x")
-    async with lost_worker(bank.url, bank.url), worker(orders_of(bank), store) as durable:
+    async with (
+        lost_worker(bank.url, bank.url),
+        worker(orders_of(bank), with_new_role(postgres_server, bank.url)) as durable,
+    ):
         await expire_its_lease(bank)
         await until(lambda: len(cures()) == len(LOCKED_ACCOUNTS))
         for _ in range(2):
@@ -187,7 +223,7 @@ async def test_without_the_permission_the_runs_are_taken_over_and_the_log_has_th
 
 
 async def next_renewal(bank: Bank) -> None:
-    query = "SELECT max(expires) FROM effactor.effactor_replicas"
+    query = "SELECT min(expires) FROM effactor.effactor_replicas"
     before = await bank.value(query)
 
     async def is_renewed() -> bool:

@@ -250,8 +250,10 @@ def why_arguments_do_not_fit(call: Call[Any]) -> str:
 
 def advice_for_unstorable(operation: Any, reason: str) -> str:
     """Say what to change in a step whose function or arguments cannot be stored for *reason*."""
+    if class_of(operation) is not Call:
+        return f"a durable step needs values that can be stored: {reason}"
     mocks = sys.modules.get("unittest.mock")
-    if mocks is not None and class_of(operation) is Call:
+    if mocks is not None:
         function = _unwrapped(operation.function, (), {}).function
         if issubclass(class_of(function), mocks.NonCallableMock) and not hasattr(
             function, "__name__"

@@ -84,8 +84,8 @@ class LostTransactions:
             LOG.error(
                 "the lost worker %s keeps its row locks, because our database role may not end its "
                 "connection %d; run `SELECT pg_terminate_backend(%d)` as a superuser; to prevent "
-                "this, use one role for all runs and steps, or grant ours pg_signal_backend, and "
-                "let it execute pg_terminate_backend",
+                "this, use one role for all runs and steps, and let it execute "
+                "pg_terminate_backend",
                 replica,
                 pid,
                 pid,
