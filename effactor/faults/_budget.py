@@ -47,6 +47,9 @@ class Faults:
     their names, `buggify` takes sites, `reset` and `refuse` take server addresses such as
     `"127.0.0.1:8000"`, and the replica faults take the names of systems.
 
+    `crash`, `restart` and `duplicate` also take the names of stream agents. Each of them makes an
+    agent handle an event again, as after a crash of its worker before the commit.
+
     Args:
         budget: The maximum number of faults in one run, at least 0. Planned faults do not count.
             With None, only the kinds that have their own maximum are limited.

@@ -8,11 +8,12 @@ from typing import TYPE_CHECKING, Final, NamedTuple, cast
 from effactor._internal.arguments import check_type, import_optional
 from effactor._internal.quoting import quoted
 from effactor.programs._do import Do, program
-from effactor.programs._program import Program
 from effactor.programs._time_random_log import Sleep, free_now
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
+
+    from effactor.programs._program import Program
 
 _ANY_TIME: Final = datetime(2000, 1, 1, tzinfo=UTC)
 _MARGIN: Final = 0.001  # extra seconds to sleep, so that clock rounding cannot wake us early
@@ -51,7 +52,7 @@ def free_cron(
         expression: Minute, hour, day, month and weekday, such as `"30 6 * * MON"`. With six fields,
             the first is the second.
         timezone: The time zone of the expression: a name such as `"Europe/Berlin"`, a `ZoneInfo`,
-            or `datetime.UTC`.
+            a zone of pytz, or `datetime.UTC`.
         after: The result is the first time after this one; by default after now. If the result has
             passed, the program does not wait.
 
@@ -62,15 +63,13 @@ def free_cron(
         ValueError: If *expression* is invalid or never matches, *timezone* is unknown or has no
             name, or *after* has no time zone.
     """
-    check_type("free_cron", "expression", expression, str, "a string such as '30 6 * * MON'")
-    check_type("free_cron", "timezone", timezone, tzinfo | str, "a name such as 'Europe/Berlin'")
+    check_cron("free_cron", expression, timezone)
     zone = timezone if isinstance(timezone, str) else _name_of(timezone)
     check_type("free_cron", "after", after, datetime | None, "a datetime or None")
     if after is not None and after.utcoffset() is None:
         raise ValueError(
             f"free_cron: after must have a time zone, got {quoted(after)}; give it a tzinfo"
         )
-    _ = _next_time(expression, zone, _ANY_TIME)
     return cron(expression, zone, after)
 
 
@@ -80,7 +79,7 @@ def cron(expression: str, zone: str, after: datetime | None) -> Do[datetime]:
     now = yield from free_now()
     since = after or now
     while True:
-        due = _next_time(expression, zone, since)
+        due = next_time("free_cron", expression, zone, since)
         sleep = Sleep(max((due - now).total_seconds(), 0.0), cron=f"{expression} {zone}")
         # A sleep normally returns None. In a durable run it returns an `OtherCron` if a deployment
         # has changed the expression.
@@ -89,7 +88,7 @@ def cron(expression: str, zone: str, after: datetime | None) -> Do[datetime]:
             break
         if other.has_fired:
             old_expression, _, old_zone = other.cron.rpartition(" ")
-            due = _next_time(old_expression, old_zone, since)
+            due = next_time("free_cron", old_expression, old_zone, since)
             break
         now = yield from free_now()
         since = max(since, now)
@@ -102,14 +101,24 @@ def cron(expression: str, zone: str, after: datetime | None) -> Do[datetime]:
     return due
 
 
-def _next_time(expression: str, zone: str, after: datetime) -> datetime:
-    cronsim = import_optional("free_cron", "cronsim", "cronsim", "cron")
+def check_cron(where: str, expression: str, zone: tzinfo | str) -> None:
+    """Raise an error that begins with *where*, unless *expression* and *zone* are valid."""
+    check_type(where, "expression", expression, str, "a string such as '30 6 * * MON'")
+    check_type(where, "timezone", zone, tzinfo | str, "a name such as 'Europe/Berlin'")
+    _ = next_time(where, expression, zone, _ANY_TIME)
+
+
+def next_time(where: str, expression: str, zone: tzinfo | str, after: datetime) -> datetime:
+    """Return the first time of *expression* that is later than *after*."""
+    cronsim = import_optional(where, "cronsim", "cronsim", "cron")
+    zone = _name_in_pytz(zone) or zone
+    start = after.astimezone(_zone_named(where, zone) if isinstance(zone, str) else zone)
     wrong = (
-        "free_cron: expression must be a cron expression with a time to come, such as "
+        f"{where}: expression must be a cron expression with a time to come, such as "
         f"'30 6 * * MON', got {quoted(expression)}"
     )
     try:
-        times: Iterator[datetime] = cronsim.CronSim(expression, after.astimezone(_zone_named(zone)))
+        times: Iterator[datetime] = cronsim.CronSim(expression, start)
     except cronsim.CronSimError as error:
         raise ValueError(f"{wrong}: {str(error).lower()}") from None
     for local in times:
@@ -127,7 +136,14 @@ def _next_time(expression: str, zone: str, after: datetime) -> datetime:
     raise ValueError(wrong)
 
 
+def _name_in_pytz(zone: object) -> str | None:
+    """Return the name of a zone of pytz, whose offset would not follow cronsim's arithmetic."""
+    return getattr(zone, "zone", None) if type(zone).__module__.startswith("pytz") else None
+
+
 def _name_of(zone: tzinfo) -> str:
+    if name := _name_in_pytz(zone):
+        return name
     if zone is UTC:
         return "UTC"
     from zoneinfo import ZoneInfo  # imported lazily to keep `import effactor` fast
@@ -140,7 +156,7 @@ def _name_of(zone: tzinfo) -> str:
     )
 
 
-def _zone_named(zone: str) -> tzinfo:
+def _zone_named(where: str, zone: str) -> tzinfo:
     if zone == "UTC":  # UTC works even if no time zone database is installed
         return UTC
     from zoneinfo import ZoneInfo  # imported lazily to keep `import effactor` fast
@@ -149,6 +165,6 @@ def _zone_named(zone: str) -> tzinfo:
         return ZoneInfo(zone)
     except (KeyError, OSError, ValueError):
         raise ValueError(
-            f"free_cron: timezone must be a name such as 'Europe/Berlin', got {quoted(zone)}; on a "
+            f"{where}: timezone must be a name such as 'Europe/Berlin', got {quoted(zone)}; on a "
             "machine that knows no zones, such as Windows, pip install tzdata"
         ) from None

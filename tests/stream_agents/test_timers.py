@@ -8,7 +8,8 @@ import subprocess
 import sys
 import time
 from contextlib import ExitStack
-from datetime import datetime, timedelta
+from datetime import UTC, datetime, timedelta
+from importlib import import_module
 from itertools import pairwise
 from typing import TYPE_CHECKING, Any
 from uuid import uuid4
@@ -18,6 +19,7 @@ import pytest
 from worlds import in_one_world
 
 from effactor.interpreters import MemoryBroker, simulate
+from effactor.programs import free_cron
 from effactor.stream_agents import App
 
 if TYPE_CHECKING:
@@ -99,14 +101,66 @@ def test_a_crontab_follows_the_clock_of_its_time_zone(*, on_leader: bool) -> Non
         (5, "UTC", "expression must be a string"),
         ("* * * * *", None, "timezone must be"),
         ("* * * * *", "Europe", "timezone must be"),
-        ("61 * * * *", "UTC", r"expression must be .* got '61 \* \* \* \*' Bad minute"),
+        ("61 * * * *", "UTC", r"expression must be .* got '61 \* \* \* \*': bad minute"),
         ("* * */20 * 1L", "UTC", "with a time to come"),
         ("* * * * *", "Mars/Base", "timezone must be .* got 'Mars/Base'"),
     ],
 )
 def test_a_wrong_crontab_is_refused_at_once(expression: Any, timezone: Any, text: str) -> None:
-    with pytest.raises(ValueError if isinstance(expression, str) else TypeError, match=text):
+    are_texts = isinstance(expression, str) and isinstance(timezone, str)
+    with pytest.raises(ValueError if are_texts else TypeError, match=text):
         App("bank").crontab(expression, timezone=timezone)
+
+
+@pytest.mark.parametrize("zone_of", [str, ZoneInfo, import_module("pytz").timezone])
+@pytest.mark.parametrize(
+    ("start", "due"),
+    [
+        ("10-28 23:00", ["10-29 00:30", "10-30 01:30"]),  # the clocks go back at 01:00 UTC
+        ("10-29 01:10", ["10-30 01:30"]),
+        ("03-25 23:00", ["03-26 01:00", "03-27 00:30"]),  # there is no 02:30
+    ],
+)
+def test_a_crontab_and_free_cron_fire_once_a_day_when_the_clocks_change(
+    zone_of: Any, start: str, due: list[str]
+) -> None:
+    app = App("billing")
+    zone = zone_of("Europe/Berlin")
+    since = datetime.fromisoformat(f"2000-{start}Z")
+    calls: list[datetime] = []
+
+    @app.crontab("30 2 * * *", timezone=zone)
+    async def bill() -> None:
+        calls.append(app.connected().system.now())
+        await asyncio.sleep(10)
+
+    async def scenario() -> None:
+        await asyncio.sleep((since - datetime(2000, 1, 1, tzinfo=UTC)).total_seconds())
+        async with app:
+            await asyncio.sleep(28 * 3600)
+
+    assert simulate(scenario, jitter=0).ok
+    assert [f"{each:%m-%d %H:%M}" for each in calls] == due
+    assert simulate(free_cron("30 2 * * *", timezone=zone, after=since)).value == calls[0]
+
+
+@pytest.mark.parametrize("has_agent", [False, True])
+async def test_a_worker_without_agents_says_so(
+    has_agent: bool, caplog: pytest.LogCaptureFixture
+) -> None:
+    async def mail(orders: Any) -> None:
+        async for _ in orders:
+            pass
+
+    app = App("shop")
+    if has_agent:
+        app.agent(name="mail")(mail)
+    is_running = asyncio.Event()
+    serving = asyncio.create_task(app.serve(lambda _: is_running.set()))
+    await is_running.wait()
+    await app.stop()
+    await serving
+    assert ("has no agents" in caplog.text) is not has_agent
 
 
 WORKER = """

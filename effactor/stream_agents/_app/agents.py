@@ -14,10 +14,11 @@ from collections.abc import (
     Iterable,
 )
 from contextlib import aclosing, asynccontextmanager
-from functools import partial
+from functools import cached_property, partial
 from textwrap import dedent
 from types import SimpleNamespace
 from typing import (
+    TYPE_CHECKING,
     Any,
     Final,
     Generic,
@@ -35,20 +36,16 @@ from effactor._internal.quoting import quoted
 from effactor._internal.typevars import R, V
 from effactor.actors._errors import ActorStopped, AskFailed, HandlerFailed, MessageDropped
 from effactor.programs._call import free_call
-from effactor.programs._program import Program
 from effactor.stream_agents._app.streams import StreamT
-from effactor.stream_agents._loop.agent_loop import AgentLoop
 from effactor.stream_agents._loop.attempts import Attempts
 from effactor.stream_agents._loop.consumer import EventConsumer
 from effactor.stream_agents._records.handling import active_attempt, send
 from effactor.stream_agents._records.topics import AppTopic
 from effactor.stream_agents._tables.assignment import AssignedTables
-from effactor.stream_agents._tables.stores import TableDefinition
 from effactor.stream_agents._tables.table import BaseTable
 from effactor.stream_agents._windows.resent import ResentWindows
 from effactor.stream_agents._windows.watermarks import advance_watermarks
 from effactor.streams._sources import stream_of
-from effactor.streams._stream import Stream
 from effactor.topics._broker import Resent
 from effactor.topics._codecs import TopicEnvelope
 from effactor.topics._metadata import (
@@ -60,6 +57,12 @@ from effactor.topics._metadata import (
 )
 from effactor.topics._topic import Topic
 from effactor.topics._topic import topic as named_topic
+
+if TYPE_CHECKING:
+    from effactor.programs._program import Program
+    from effactor.stream_agents._loop.agent_loop import AgentLoop
+    from effactor.stream_agents._tables.stores import TableDefinition
+    from effactor.streams._stream import Stream
 
 Many: TypeAlias = Iterable[V] | AsyncIterable[V]
 """The values for `map` and `join`: an iterable or an async iterable."""
@@ -307,13 +310,30 @@ class StreamAgent(Generic[V, R]):
 
     def free_cast(self, value: V, *, key: object = None) -> Program[None, AskFailed]:
         """Return a program that sends an event, like `cast`."""
-        return free_call(partial(self.cast, value, key=key)).refine(AskFailed)
+        return free_call(self.cast, value, key=key).refine(AskFailed)
 
     def free_ask(
         self, value: V, *, key: object = None, timeout: Duration | None = None
     ) -> Program[R, AskFailed]:
-        """Return a program that asks, like `ask`. Exceptions of the agent are `HandlerFailed`."""
-        return free_call(self._ask, TopicEnvelope(value), key, None, timeout).refine(AskFailed)
+        """Return a program that asks, like `ask`. Exceptions of the agent are `HandlerFailed`.
+
+        To replace the reply in a dry run or a simulation, give an answer for `agent.ask`.
+        """
+        options = {"key": key, "timeout": timeout}
+        given = {name: option for name, option in options.items() if option is not None}
+        return free_call(self._ask_of_programs, value, **given).refine(AskFailed)
+
+    @cached_property
+    def _ask_of_programs(self) -> Callable[..., Coroutine[Any, Any, R]]:
+        """The function that `free_ask` calls, with the agent's name and the type of its replies."""
+
+        async def ask(value: V, *, key: object = None, timeout: Duration | None = None) -> R:
+            return await self._ask(TopicEnvelope(value), key, None, timeout)
+
+        ask.__qualname__ = f"{self.name}.ask"
+        ask.__annotations__ = {"return": types_of(self.function).get("replies", Any)}
+        vars(ask)["__effactor_stands_for__"] = self.ask
+        return ask
 
     def free_map(self, values: Many[V]) -> Stream[R, AskFailed]:
         """Return the replies of `map` as a stream for programs."""
@@ -438,7 +458,7 @@ class Instance:
 
     async def run(self) -> None:
         """Run the agent's function until it returns, restarting it after each failure."""
-        attempts = Attempts(self.agent.name, self.read, self._call)
+        attempts = Attempts(self.agent.name, self.read, self._call, is_agent=True)
         try:
             await attempts.run()
         finally:

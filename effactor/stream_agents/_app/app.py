@@ -545,6 +545,10 @@ class App:
         """
         await self.start()
         here = self.connected()
+        if not self.agents:
+            # Timers and tasks alone are a valid worker, but may hide a forgotten import too.
+            text = "%r has no agents; if other modules define some, import those modules"
+            here.system.log.warning(text, self)
         stops = asyncio.Event()
 
         def signalled(name: str) -> None:

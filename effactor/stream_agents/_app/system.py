@@ -126,9 +126,9 @@ class AppSystem:
         cancelled immediately.
         """
         tasks = self._agent_tasks if agent else self._other_tasks
-        task = asyncio.create_task(
-            self.call_and_report(name, call), name=name, context=self.system.new_context()
-        )
+        work = self.call_and_report(name, call)
+        work.__name__ = name  # the simulator's traces name a task after its coroutine
+        task = asyncio.create_task(work, name=name, context=self.system.new_context())
         tasks.add(task)
         task.add_done_callback(tasks.discard)
 

@@ -16,19 +16,18 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable
-from datetime import datetime, tzinfo
 from functools import partial
 from typing import TYPE_CHECKING, Final, TypeAlias, final
 from uuid import uuid4
-from zoneinfo import ZoneInfo
 
-from effactor._internal.arguments import check_type, import_optional
-from effactor._internal.quoting import quoted
+from effactor.programs._cron import check_cron, next_time
 from effactor.stream_agents._loop.agent_loop import AgentLoop, Units
 from effactor.stream_agents._loop.attempts import Attempts
 from effactor.stream_agents._loop.consumer import EventConsumer
 
 if TYPE_CHECKING:
+    from datetime import tzinfo
+
     from effactor.stream_agents._app.app import App
 
 Call: TypeAlias = Callable[[], Awaitable[object]]
@@ -49,44 +48,17 @@ async def every(interval: float, call: Call) -> None:
 
 def cron(app: App, expression: str, timezone: tzinfo | str) -> Callable[[Call], Awaitable[None]]:
     """Validate a cron expression, and return a function that runs a callback on that schedule."""
-    check_type("app.crontab", "expression", expression, str, "a string such as '30 6 * * MON'")
-    cronsim = import_optional("app.crontab", "cronsim", "cronsim", "cron")
-    zone = _zone_of(timezone)
-
-    def first_after(time: datetime) -> datetime:
-        due: datetime = next(cronsim.CronSim(expression, time.astimezone(zone)))
-        return due
-
-    try:
-        first_after(datetime(2000, 1, 1, tzinfo=zone))
-    except (cronsim.CronSimError, StopIteration) as error:
-        raise ValueError(
-            "app.crontab: expression must be a cron expression with a time to come, such as "
-            f"'30 6 * * MON', got {quoted(expression)} {error}".rstrip()
-        ) from None
+    check_cron("app.crontab", expression, timezone)
 
     async def repeat(call: Call) -> None:
         now = app.connected().system.now
         while True:
-            due = first_after(now())
+            due = next_time("app.crontab", expression, timezone, now())
             while (seconds := (due - now()).total_seconds()) > 0:  # noqa: ASYNC110 - polls the wall clock
                 await asyncio.sleep(min(seconds, _LONGEST_SLEEP))
             await call()
 
     return repeat
-
-
-def _zone_of(timezone: tzinfo | str) -> tzinfo:
-    if isinstance(timezone, tzinfo):
-        return timezone
-    try:
-        return ZoneInfo(timezone)
-    except (KeyError, OSError, TypeError, ValueError):
-        raise ValueError(
-            "app.crontab: timezone must be a tzinfo or a name such as 'Europe/Paris', got "
-            f"{quoted(timezone)}; on a machine that knows no zones, such as Windows, pip install "
-            "tzdata"
-        ) from None
 
 
 @final

@@ -249,7 +249,7 @@ class DurableJoin:
         # agent will now read the internal topic, so its replies are encoded with that codec.
         target.serve(own.topic.codec)
         target.derive_from(agent.topic.name)
-        target.is_single &= left.topic.is_single and right.topic.is_single
+        target.is_undivided &= left.topic.is_undivided and right.topic.is_undivided
         self.consumer: Final = EventConsumer(target, own.group, rules=own.rules)
         self.consumer.default_kind = self
         self.consumer.tables = self.tables

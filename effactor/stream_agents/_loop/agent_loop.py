@@ -105,13 +105,18 @@ class AgentLoop:
     Args:
         consumer: Returns the consumer to read from, which changes if the function calls `group_by`.
         end_agent: Ends the agent with the given reason, even though its function is still running.
+        loses_commit: In a simulation, returns whether a fault makes the current event come again.
     """
 
     def __init__(
-        self, consumer: Callable[[], EventConsumer], end_agent: Callable[[str], None]
+        self,
+        consumer: Callable[[], EventConsumer],
+        end_agent: Callable[[str], None],
+        loses_commit: Callable[[], bool] | None,
     ) -> None:
         self._last_stage = consumer
         self._end_agent = end_agent
+        self._loses_commit = loses_commit
         # `current_task` is much faster when it is given the loop.
         self._event_loop = get_running_loop()
         self._task = current_task()
@@ -201,9 +206,13 @@ class AgentLoop:
         try:
             while True:
                 unit = consumer.unit
-                if unit is not None and not consumer.later_items and not consumer.commit():
-                    await unit.finish()
-                    consumer.commit()
+                if unit is not None and not consumer.later_items:
+                    if self._loses_commit and not unit.is_tick and not unit.is_filtered:
+                        self._offer_fault(consumer)
+                    if not consumer.commit():
+                        await unit.finish()
+                        self._offer_fault(consumer)
+                        consumer.commit()
                 item = consumer.take()
                 if item is NOTHING:
                     if consumer.is_list_due():
@@ -235,6 +244,12 @@ class AgentLoop:
             raise
         self._is_open = False
         raise StopAsyncIteration
+
+    def _offer_fault(self, consumer: EventConsumer) -> None:
+        """Let the simulator undo the current unit, as if its worker had died before the commit."""
+        # After the app's stop, no worker would be left to get the event again.
+        if self._loses_commit and not consumer.is_over and self._loses_commit():
+            raise StaleStore("a simulated fault makes this event come again")
 
     async def _open(self) -> None:
         """Open the loop when it asks for its first item, or raise if the loop is being misused."""

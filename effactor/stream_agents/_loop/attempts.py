@@ -22,6 +22,7 @@ from __future__ import annotations
 
 from asyncio import CancelledError, current_task
 from contextlib import contextmanager
+from functools import partial
 from math import inf
 from typing import TYPE_CHECKING, Final, NamedTuple, final
 
@@ -97,6 +98,7 @@ class Attempts:
         name: The name of the agent or background task, for messages.
         consumer: Returns the consumer to read from, which changes if the function calls `group_by`.
         function: The function to run. Each call gets a new `AgentLoop`.
+        is_agent: Whether the function is the user's. Only then could a repeated event show.
 
     Attributes:
         why: The reason why the function ended permanently. Empty if the app simply stopped.
@@ -107,12 +109,18 @@ class Attempts:
         name: str,
         consumer: Callable[[], EventConsumer],
         function: Callable[[AgentLoop], Awaitable[None]],
+        *,
+        is_agent: bool = False,
     ) -> None:
         self.why: str = ""
         self._name = name
         self._consumer = consumer
         self._function = function
         self._here = consumer().topic.app.connected()
+        self._observer = self._here.system.stream_observer
+        self._loses_commit: Callable[[], bool] | None = None
+        if self._observer is not None and is_agent:
+            self._loses_commit = partial(self._observer.loses_commit, name)
         self._failed_events: dict[MemberPartition, _FailedEvent] = {}
         self._failed_starts: _FailedStarts | None = None
 
@@ -122,7 +130,7 @@ class Attempts:
         has_returned = False
         try:
             while True:
-                loop = AgentLoop(self._consumer, self._end)
+                loop = AgentLoop(self._consumer, self._end, self._loses_commit)
                 try:
                     await self._call(loop)
                 except SystemExit as error:
@@ -207,6 +215,7 @@ class Attempts:
         elif len(events) > 1 and consumer.handled >= consumer.one_by_one_until:
             text = "%s: %d events failed together, and are tried one by one: %s"
             consumer.system.log.warning(text, self._name, len(events), quoted(error))
+            self._report(error)
             consumer.one_by_one_until = consumer.taken
             consumer.rewind()
         elif not events:
@@ -219,6 +228,12 @@ class Attempts:
         else:
             self._on_event_failure(consumer, events[0], error)
 
+    def _report(self, error: Exception, *, is_dead_letter: bool = False) -> None:
+        """Tell the simulator, if there is one, of an error that no sender receives."""
+        if self._observer is not None:
+            cause = error.__cause__ if isinstance(error, EntryFailed) else None
+            self._observer.on_error(self._name, cause or error, is_dead_letter=is_dead_letter)
+
     def _on_event_failure(self, consumer: EventConsumer, event: Position, error: Exception) -> None:
         partition = MemberPartition(event.member, event.batch.partition)
         failed = self._failed_events.get(partition)
@@ -226,11 +241,13 @@ class Attempts:
             failed = self._failed_events[partition] = _FailedEvent(event.id, consumer.attempts())
         seconds = failed.attempts.failed(self._name, f"handling {event.id}", error)
         if seconds is not None and not isinstance(error, WrongTime | OutOfOrder):
+            self._report(error)
             consumer.retry_after(min(seconds, consumer.topic.app.connected().longest_pause))
             return
         # We are giving up on this event, so forget its failed attempts. If an operator resends it
         # later, it has the same id, and its count must start from zero.
         del self._failed_events[partition]
+        self._report(error, is_dead_letter=True)
         if isinstance(error, EntryFailed):
             error.dead_letter()
             consumer.rewind()
@@ -256,5 +273,6 @@ class Attempts:
             consumer.system.log.warning(text, self._name, seconds, quoted(error), exc_info=error)
         if seconds is None or is_final:
             raise error
+        self._report(error)
         await consumer.member.pause(min(seconds, longest), consumer.rewind)
         consumer.rewind()

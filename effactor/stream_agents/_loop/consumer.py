@@ -48,7 +48,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final, final
 
 from effactor.stream_agents._loop.lists import EventList
-from effactor.stream_agents._loop.routes import Route, path_of
+from effactor.stream_agents._loop.routes import Route, RouteStep, path_of
 from effactor.stream_agents._loop.waiting import WaitingBatches
 from effactor.stream_agents._records.batches import MemberPartition, Position, TakenBatch
 from effactor.stream_agents._records.decoding import SKIPPED
@@ -137,6 +137,7 @@ class EventConsumer:
         self.decoder: Final = topic.decoder(self.system, self.asks)
         self.listed: Final = EventList(self.system.loop, self.wake)
         self._carrier = self.system.carrier
+        self._observer = self.system.stream_observer
         self._waiting = WaitingBatches()
         # The batches that we have started to read, and have not fully acknowledged.
         self._open: deque[TakenBatch] = deque()
@@ -346,6 +347,8 @@ class EventConsumer:
         if value is SKIPPED or (tables is not None and tables.is_replayed(reading, index)):
             self.skip()
             return False
+        if self._observer is not None:
+            self._observer.on_received(reading.batch.topic, value)
         return not (index == 0 and reading.batch.attempts and self._is_dead_lettered(value))
 
     def end_list_first(self) -> object:
@@ -379,13 +382,26 @@ class EventConsumer:
             before = Route(before.path, ())
         return before.then(step)
 
+    def origin(self) -> RouteStep:
+        """Return where the current event was before any `group_by` forwarded it."""
+        _, batch, index = self.position
+        stage = self
+        hops = 0
+        while stage.previous and stage.topic.parts[0].source:
+            stage = stage.previous[0]
+            hops += 1
+        before = Route.in_headers(batch.headers_of(index), self.group) if hops else None
+        if before is None:
+            return RouteStep(batch.topic, batch.partition, batch.offset_of(index))
+        return before.step_from_end(hops)
+
     def for_next_stage(self, event: OutgoingEvent) -> OutgoingEvent:
         """Prepare *event*, the forwarded copy of the current event, for the next topic.
 
-        Add the current event's reply address. If the agent has tables, also add the source offsets,
-        which the tables use to detect duplicates.
+        Add the current event's reply address, and its route. Tables use the route to detect
+        duplicates, and `Event` to name the topic before a `group_by`.
         """
-        if self.last_stage().own_tables is not None:
+        if event.topic.source or self.last_stage().own_tables is not None:
             headers = [*event.metadata.headers, self.route().header(self.group)]
             event = event._replace(metadata=event.metadata._replace(headers=headers))
         ask = self.asks.waiting.get(self.taken)
@@ -512,6 +528,9 @@ class EventConsumer:
                 return False
             self.unit = None
             self._outputs += unit.outputs
+            if self._observer is not None:
+                for topic, value in unit.sent:
+                    self._observer.on_sent(topic, value)
             if unit.span is not None:
                 unit.span.end()
         if self.asks.waiting:

@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
-from datetime import datetime
-from typing import Any, Generic, final
+from typing import TYPE_CHECKING, Any, Generic, final
 
 from typing_extensions import override
 
 from effactor._internal.quoting import quoted
 from effactor._internal.typevars import V
-from effactor.stream_agents._loop.consumer import EventConsumer
+
+if TYPE_CHECKING:
+    from datetime import datetime
+
+    from effactor.stream_agents._loop.consumer import EventConsumer
 
 
 @final
@@ -19,7 +22,7 @@ class Event(Generic[V]):
     Attributes:
         value: The value that was sent; None for a tombstone.
         key: Its key, or None.
-        topic: Name of the topic.
+        topic: Name of the topic. A `group_by` changes neither this, nor the partition and offset.
         partition: Number of the partition.
         offset: Number of the event in its partition. The numbers grow, and may have gaps.
     """
@@ -41,9 +44,10 @@ class Event(Generic[V]):
         _, batch, number = position = consumer.position
         self.value: V = value
         self.key: Any = consumer.topic.key_from(position.key)
-        self.topic: str = batch.topic
-        self.partition: int = batch.partition
-        self.offset: int = batch.offset_of(number)
+        origin = consumer.origin()
+        self.topic: str = origin.topic
+        self.partition: int = origin.partition
+        self.offset: int = origin.offset
         self._batch = batch
         self._number_in_batch = number
         self._asks = consumer.asks

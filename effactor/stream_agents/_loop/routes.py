@@ -21,6 +21,14 @@ if TYPE_CHECKING:
     from effactor.topics._broker import Batch
 
 
+class RouteStep(NamedTuple):
+    """An event's position in one topic."""
+
+    topic: str
+    partition: int
+    offset: int
+
+
 class Route(NamedTuple):
     """The partitions that an event has passed through, and its offset in each.
 
@@ -55,6 +63,17 @@ class Route(NamedTuple):
         step, offset, last = next(each for each in steps if each[1] <= each[2])
         topic, partition, *_ = step.split("/")
         return f"the event {topic}/{partition}/{offset} has come after offset {last} was handled"
+
+    def step_from_end(self, count: int) -> RouteStep:
+        """Return the last step for a *count* of 1, the step before that for 2, and so on."""
+        steps = self.path.split()[-count:]
+        offsets = self.offsets[-count:]
+        topic, *_ = steps[0].split("/")
+        _, partition, *_ = steps[-len(offsets)].split("/")
+        # A dead letter that was resent between two `group_by` has lost its first offset. A negative
+        # offset keeps its position apart from all others, as an idempotency key needs it.
+        offset = offsets[0] if len(offsets) == len(steps) else -1 - offsets[0]
+        return RouteStep(topic, int(partition), offset)
 
     def then(self, step: Route) -> Route:
         """Return this route with *step* appended."""

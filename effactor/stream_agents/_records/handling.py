@@ -43,14 +43,18 @@ class EventAttempt:
         group: The name of the consumer group.
         number: The consumer's sequence number for the event, or for the last event in the list.
         listed: The positions of the events in the list. Empty for a single event.
+        is_tick: Whether this is an internal message that only removes expired entries.
         is_over: Whether the attempt has committed or failed.
         has_failed: Whether the attempt was rolled back.
         is_filtered: Whether `stream.filter` has dropped the event.
         outputs: The messages to publish when the event is acknowledged.
+        sent: In a simulation, the topics and the values of *outputs*, for the trace.
         span: The OpenTelemetry span, or None.
     """
 
     listed: Sequence[Position] = ()
+    sent: Sequence[tuple[str, object]] = ()
+    is_tick: bool = False
     has_failed: bool = False
     is_filtered: bool = False
     span: CurrentSpan | None = None
@@ -119,8 +123,13 @@ async def send(
 
     def publish() -> Awaitable[object] | None:
         if event is None or event.system.groups.broker is not broker:
-            return broker.publish(topic, message, key, None, partition, metadata)
+            waits = broker.publish(topic, message, key, None, partition, metadata)
+            if system.stream_observer is not None:
+                system.stream_observer.on_sent(topic.name, message)
+            return waits
         event.outputs.append(Output(broker.prepare(topic, message, key, partition, metadata)))
+        if system.stream_observer is not None:
+            event.sent = [*event.sent, (topic.name, message)]
         return None
 
     tracer = system.carrier.tracer

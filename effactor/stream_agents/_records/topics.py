@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from asyncio import Task
-from collections.abc import AsyncIterator
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final, Generic, final, get_origin
 from uuid import uuid4
@@ -36,9 +34,11 @@ from effactor.topics._metadata import (
     checked_metadata,
 )
 from effactor.topics._topic import Key, Subscription, Topic, topic
-from effactor_interpreters.runtime.interface.services import Services
 
 if TYPE_CHECKING:
+    from asyncio import Task
+    from collections.abc import AsyncIterator
+
     from effactor import stream_agents
     from effactor.streams._running import Acknowledge
     from effactor.streams._sources import Opened
@@ -48,6 +48,7 @@ if TYPE_CHECKING:
         ConsumerMember,
         OpenedMessages,
     )
+    from effactor_interpreters.runtime.interface.services import Services
 else:
     stream_agents = lazy_module("effactor.stream_agents")
 
@@ -136,9 +137,8 @@ class AppTopic(Generic[V]):
         self.parts: tuple[Topic[Any], ...] = tuple(
             topic(name, accepted, partitions=number, codec=self.codec) for name in names
         )
-        # True for a single topic that is declared with one partition. Its events may access any
-        # table key, because one worker has the whole table.
-        self.is_single: bool = partitions == 1 and len(names) == 1  #: :meta private:
+        # Whether each of our topics, and each topic before it, is declared with one partition.
+        self.is_undivided: bool = partitions == 1  #: :meta private:
         self.serve()
         app.reply_rules.define(names, has_serde=self.has_serde)
 
@@ -146,6 +146,14 @@ class AppTopic(Generic[V]):
     def name(self) -> str:
         """Name of the first topic, to which messages are sent."""
         return self.topics[0]
+
+    @property
+    def is_single(self) -> bool:
+        """Whether one worker gets all events, so that they may use any key of a table.
+
+        :meta private:
+        """
+        return self.is_undivided and len(self.topics) == 1
 
     @property
     def has_serde(self) -> bool:
@@ -188,7 +196,7 @@ class AppTopic(Generic[V]):
             target._subject_topic = self._subject_topic or self.name
         target.serve(self.codec)
         target.derive_from(self.name)
-        target.is_single &= self.is_single
+        target.is_undivided &= self.is_undivided
         return target
 
     # ------------------------------------------------------------ reading records

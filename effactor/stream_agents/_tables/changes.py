@@ -24,18 +24,23 @@ from effactor.stream_agents._loop.failures import StaleStore
 from effactor.stream_agents._records.handling import CURRENT_ATTEMPT, EventAttempt
 from effactor.stream_agents._records.keys import KeyPlacement, depth_of, event_keys_for
 from effactor.stream_agents._tables.drafts import Draft
-from effactor.stream_agents._tables.stores import Entries, TableDefinition, TableStore
 from effactor.topics._broker import Output, StoredDeadLetter
 from effactor_interpreters.runtime.interface.losses import Loss
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Collection, Sequence
+    from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping, Sequence
     from datetime import datetime
 
     from effactor.stream_agents._loop.consumer import EventConsumer
     from effactor.stream_agents._records.batches import Position
     from effactor.stream_agents._tables.assignment import AssignedTables
-    from effactor.stream_agents._tables.stores import EventTiming, TimedStore
+    from effactor.stream_agents._tables.stores import (
+        Entries,
+        EventTiming,
+        TableDefinition,
+        TableStore,
+        TimedStore,
+    )
     from effactor.topics._codecs import Encoded
     from effactor.topics._topic import Key
 
@@ -76,18 +81,17 @@ class Changes(EventAttempt):
         drafts: The pending changes to each table that the event has used.
         source: The event's `Route.path`. Events with the same path arrive in order.
         timings: The event's time and the resulting watermark, for each window or join store.
-        is_tick: Whether this is an internal message that only removes expired entries.
         is_closing_windows: Whether the agent is done with the event, and `on_window_close` runs.
         late_for: The table for which the event came too late, or None.
         close_resent_window: If the event is a window's resent dead letter, the function that calls
             `on_window_close` again. Otherwise None.
     """
 
-    is_tick: bool = False
     is_closing_windows: bool = False
     late_for: TableDefinition | None = None
     close_resent_window: Callable[[], Awaitable[None]] | None = None
     _keys: Collection[str] | None = None
+    _listed_keys: Mapping[TableDefinition, Collection[str]] = {}
     _used_stale_store: bool = False
     _failed_entries: Sequence[FailedEntry] = ()
 
@@ -200,7 +204,7 @@ class Changes(EventAttempt):
             if key not in draft.checked_keys:
                 self._check_partition(draft, key)
             return draft
-        if self.may_use(table, key):
+        if self.may_use(table, key) or table.text_of(key) in self._listed_keys.get(table, ()):
             return draft
         own = " or ".join(map(quoted, self.keys))
         event = f"an event with the key {own}" if own else "an event without a key"
@@ -209,6 +213,11 @@ class Changes(EventAttempt):
             "call stream.group_by(...) first, use a tuple that begins with the event's key, or "
             "declare the topic with partitions=1"
         )
+
+    def allow_listed_keys(self, table: TableDefinition, texts: Iterable[str]) -> None:
+        """Let the event use the encoded keys that an iteration has found in its partition."""
+        known = self._listed_keys
+        self._listed_keys = {**known, table: {*known.get(table, ()), *texts}}
 
     def allow_keys_of(self, table: TableDefinition, key: Any) -> None:
         """Let `on_window_close` use tables as if it were handling an event for *key*.

@@ -8,21 +8,20 @@ reads from its replica instead.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, MutableMapping
+from collections.abc import Collection, Iterator, MutableMapping
 from typing import TYPE_CHECKING, Any, final, overload
 
 from typing_extensions import TypeVar, override
 
 from effactor.stream_agents._loop.failures import NotInEvent
 from effactor.stream_agents._records.handling import active_attempt
-from effactor.stream_agents._tables.app_tables import AppTables
 from effactor.stream_agents._tables.changes import Changes, current_changes
 from effactor.stream_agents._tables.drafts import NO_VALUE, Draft
-from effactor.stream_agents._tables.stores import TableDefinition
 
 if TYPE_CHECKING:
+    from effactor.stream_agents._tables.app_tables import AppTables
     from effactor.stream_agents._tables.replicas import TableReplica
-    from effactor.stream_agents._tables.stores import TableStore
+    from effactor.stream_agents._tables.stores import TableDefinition, TableStore
 
 V = TypeVar("V")
 W = TypeVar("W")
@@ -96,6 +95,12 @@ class BaseTable:
             drafts[changes.position.batch.partition] = changes.draft(table)
         return list(drafts.values())
 
+    def _usable_keys(self, texts: Collection[str]) -> Iterator[Any]:
+        """Decode the keys of an iteration, and let the current event use them."""
+        if not self._table.is_global:
+            self._owners_changes().allow_listed_keys(self._table, texts)
+        return map(self._table.key_of, texts)
+
     def _replica(self, changes: Changes | None) -> TableReplica:
         replica = self._tables.replica(self._table)
         if replica.failure is not None:
@@ -131,8 +136,8 @@ class Table(BaseTable, MutableMapping[Any, V]):
 
     A key is a string, an integer, a tuple or a model. The table's agent uses it while it handles an
     event, with the key of that event or a tuple that begins with it. It may change values in place.
-    `len` and iteration cover the event's partition. Reading a missing key returns the default and
-    does not add the key.
+    `len` and iteration cover the event's partition, and the event may use the keys that it finds
+    there. Reading a missing key returns the default and does not add the key.
 
     Other code calls `snapshot`. It can also read a `GlobalTable`, whose changes it sees a moment
     after they were committed.
@@ -182,8 +187,10 @@ class Table(BaseTable, MutableMapping[Any, V]):
 
     @override
     def __iter__(self) -> Iterator[Any]:
-        texts = [text for draft in self._drafts_to_list() for text in draft.present_keys()]
-        return map(self._table.key_of, texts)
+        return self._usable_keys(self._encoded_keys())
+
+    def _encoded_keys(self) -> list[str]:
+        return [text for draft in self._drafts_to_list() for text in draft.present_keys()]
 
     @override
     def __len__(self) -> int:
@@ -192,7 +199,7 @@ class Table(BaseTable, MutableMapping[Any, V]):
     @override
     def clear(self) -> None:
         """Remove the keys of the partition, if the event may use them all."""
-        for key in self:
+        for key in map(self._table.key_of, self._encoded_keys()):
             del self[key]
 
     @override
@@ -205,7 +212,7 @@ class Table(BaseTable, MutableMapping[Any, V]):
             for key in draft.keys_to_pop:
                 if key in self:
                     return key, self.pop(key)
-            draft.keys_to_pop = iter(self)
+            draft.keys_to_pop = map(self._table.key_of, self._encoded_keys())
         raise KeyError(f"{self._table.where} is empty")
 
     # As in a `defaultdict`, `get`, `pop` and `setdefault` ignore the table's default factory.

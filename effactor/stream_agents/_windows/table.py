@@ -9,10 +9,12 @@ from typing import TYPE_CHECKING, Any, Generic, NoReturn, cast, final
 from typing_extensions import TypeVar, override
 
 from effactor._internal.quoting import quoted
-from effactor.stream_agents._tables.drafts import Draft
 from effactor.stream_agents._tables.table import BaseTable
 from effactor.stream_agents._tables.values import may_be_mutable
 from effactor.stream_agents._windows.store import Windowed
+
+if TYPE_CHECKING:
+    from effactor.stream_agents._tables.drafts import Draft
 
 V = TypeVar("V")
 W = TypeVar("W")
@@ -157,7 +159,7 @@ class WindowedTable(BaseTable, Collection[Any], Generic[V]):
         texts: list[str] = []
         for draft in self._drafts_to_list():
             texts += _store_of(draft).by_key | _changed_windows(draft)
-        return map(self._table.key_of, texts)
+        return self._usable_keys(texts)
 
     @override
     def __len__(self) -> int:

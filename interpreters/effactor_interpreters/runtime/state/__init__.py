@@ -31,6 +31,7 @@ A system:
 * `system_names`, `owning_systems`: default names; the systems to which the running code belongs
 * `loop_checks`: the errors for a call from another thread or event loop
 * `hosts`, `packets`: what an engine of hosts implements; pickles whose large buffers are not copied
+* `stream_observer`: what stream agents tell the simulator, and what they ask it
 * `replicas`: what a simulation needs to kill or pause the process of a `Durable`
 
 Does not belong here: what starts, runs, asks or stops an actor; the order of users' messages in a

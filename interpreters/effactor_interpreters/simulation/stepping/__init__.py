@@ -10,6 +10,7 @@
 * `cancel_anywhere`: the choice of the `await` at which a task is cancelled
 * `outside`: the simulated outside world, including `free_call` and its answers, `buggify`, the
   store, hosts
+* `stream_events`: the events and errors of stream agents; the faults that repeat an event
 * `broadcast`: the notifications between systems whose `broker=` is a Postgres URL
 * `shared_transactions`: a `start` or `signal` with `connection=` waits for the user's real commit
 

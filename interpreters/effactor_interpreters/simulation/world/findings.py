@@ -217,6 +217,17 @@ class UnreceivedErrors:
         )
         self._add(_Finding(error, advice, self._excuse_for_crash(cell, message, error)))
 
+    def record_agent_error(self, agent: str, error: BaseException, *, is_dead_letter: bool) -> None:
+        """Record an exception of a stream agent. Another attempt may help, but not with a typo."""
+        what = "has lost an event to" if is_dead_letter else "has raised"
+        advice = (
+            f"the agent {agent} {what} this error, which no sender received: fix it, catch it in "
+            "the loop"
+        )
+        is_final = is_dead_letter or isinstance(error, TYPOS)
+        if not self.is_after_final_stop:
+            self._add_and_fail_now(_Finding(error, advice, "" if is_final else " (retried)"))
+
     def record_asked_error(self, cell: Cell | None, failure: HandlerFailed) -> None:
         """Record an exception that an asking program gets as *failure*, and might hide.
 
@@ -292,10 +303,12 @@ class UnreceivedErrors:
             f"a reply of type {reply}"
         )
         advice = f'write "return ..." in the handler, declare {name}(Message[{reply} | None])'
-        finding = _Finding(error, advice)
+        self._add_and_fail_now(_Finding(error, advice))
+
+    def _add_and_fail_now(self, finding: _Finding) -> None:
         self._found.append(finding)
         if not self._label_if_allowed(finding) and self._record.escaped is None:
-            # Otherwise the asker would fail first, with an error that does not name the mistake.
+            # Otherwise the test would fail first, with an error that does not name the mistake.
             self._record.escaped = _with_advice(finding)
 
     def record_unhandled(self, target: str, path: str, message: Any) -> None:

@@ -1,0 +1,256 @@
+"""The simulator sees the errors and the events of stream agents, and makes events come again."""
+
+from __future__ import annotations
+
+import asyncio
+import re
+from collections import Counter
+from collections.abc import AsyncIterator
+from datetime import UTC, datetime
+from typing import Any, Final
+
+import pytest
+from effort import SEED, scaled
+from fragments import blocks
+
+from effactor.errors import MissingAnswer
+from effactor.faults import Faults
+from effactor.interpreters import Simulation, dry_run, explore, replay, simulate
+from effactor.stream_agents import App, Record, StreamT, tumbling
+
+
+class Order(Record):
+    customer: str
+
+
+ORDERS: Final = [Order(name) for name in ("ann", "bob", "ann")]
+
+
+def scenario_of(function: Any, *allowed: type[Exception]) -> Any:
+    """Return a test that sends `ORDERS` to the agent "mail", which has three attempts."""
+
+    async def scenario(sim: Simulation) -> None:
+        for cls in allowed:
+            sim.allow(cls)
+        app = App("shop")
+        agent = app.agent(app.topic("orders", value_type=Order), name="mail", max_attempts=3)(
+            function
+        )
+        async with app:
+            for order in ORDERS:
+                await agent.cast(order)
+            await asyncio.sleep(100)
+
+    return scenario
+
+
+# ------------------------------------------------------------ errors
+
+
+def raising(errors: list[Exception], place: str = "body") -> Any:
+    def check(here: str) -> bool:
+        if here == place and errors:
+            raise errors.pop()
+        return True
+
+    async def mail(orders: StreamT[Order]) -> None:
+        check("start")
+        grouped = orders.filter(lambda _: check("before group_by")).group_by(Order.customer)
+        async for _ in grouped.batch(3, within=1) if place == "list" else grouped:
+            check("body")
+            check("list")
+
+    return mail
+
+
+@pytest.mark.parametrize("place", ["start", "before group_by", "body", "list"])
+@pytest.mark.parametrize("cls", [NameError, AttributeError, TypeError])
+def test_a_typo_fails_the_test_at_its_first_attempt(cls: type[Exception], place: str) -> None:
+    error = cls()
+    assert simulate(scenario_of(raising([error], place))).error is error
+    assert f"sim.allow({cls.__name__})" in "".join(error.__notes__)
+    assert simulate(scenario_of(raising([cls()], place), cls)).ok
+
+
+def test_another_error_fails_the_test_only_if_it_makes_a_dead_letter() -> None:
+    assert simulate(scenario_of(raising([OSError()] * 2))).allowed == {"OSError (retried)": 2}
+    assert isinstance(simulate(scenario_of(raising([OSError()] * 3))).error, OSError)
+    assert simulate(scenario_of(raising([OSError()] * 3), OSError)).ok
+
+
+def test_the_typo_is_reported_and_not_the_assertion_that_it_breaks() -> None:
+    async def scenario(sim: Simulation) -> None:
+        await scenario_of(raising([NameError()]))(sim)
+        raise AssertionError("no receipt")
+
+    assert isinstance(simulate(scenario).error, NameError)
+
+
+def test_no_failures_forbids_even_an_error_that_a_retry_overcomes() -> None:
+    async def scenario(sim: Simulation) -> None:
+        sim.no_failures()
+        await scenario_of(raising([OSError()]))(sim)
+
+    assert "the agent mail raised OSError" in str(simulate(scenario).error)
+
+
+def test_an_error_that_an_ask_receives_does_not_fail_the_test() -> None:
+    async def scenario() -> None:
+        app = App("shop")
+        agent = app.agent(name="mail")(raising([TypeError()]))
+        async with app:
+            with pytest.raises(TypeError):
+                await agent.ask(Order("ann"))
+
+    assert simulate(scenario).ok
+
+
+async def close_a_window(on_window_close: Any) -> None:
+    app = App("shop")
+    sales = app.Table("sales", default=int, on_window_close=on_window_close, windows=tumbling(1))
+
+    @app.agent(app.topic("orders", partitions=1), name="count")
+    async def count(orders: StreamT[Any]) -> None:
+        async for _ in orders:
+            sales["all"] += 1
+
+    async with app:
+        for minute in (0, 10):
+            await count.cast(1, timestamp=datetime(2000, 1, 1, 0, minute, tzinfo=UTC))
+        await asyncio.sleep(5)
+
+
+def test_a_typo_in_on_window_close_fails_the_test() -> None:
+    async def scenario() -> None:
+        await close_a_window(lambda *window: window.total)
+
+    assert isinstance(simulate(scenario).error, AttributeError)
+
+
+# ------------------------------------------------------------ faults
+
+
+def receipts_by(name: str) -> Any:
+    """Return a test of the agent with this name in the guide to Kafka."""
+    [code] = [each for each in blocks("production/kafka.md", "python") if "def wrong(" in each]
+
+    async def scenario(sim: Simulation) -> None:
+        receipts: set[object] = set()
+
+        async def send_receipt(_customer: str, key: str | None = None) -> None:
+            receipts.add(key or len(receipts))
+
+        guide: dict[str, Any] = {"StreamT": StreamT, "Order": Order}
+        exec(code, guide)  # noqa: S102
+        guide["send_receipt"] = send_receipt
+        await scenario_of(guide[name])(sim)
+        assert len(receipts) == len(ORDERS), "a second receipt"
+
+    return scenario
+
+
+@pytest.mark.parametrize("kind", ["crash", "restart", "duplicate"])
+def test_the_second_receipt_of_the_guide_is_found_and_its_fix_passes(kind: str) -> None:
+    permission: dict[str, Any] = {kind: ["mail"]}
+    wrong = receipts_by("wrong")
+    failure = explore(wrong, faults=Faults(**permission), schedules=100).failure
+    assert failure is not None
+    assert "mail crashed before the commit" in failure.explain()
+    assert "a second receipt" in str(replay(wrong, failure.token).error)
+    assert explore(receipts_by("right"), faults=Faults(**permission), schedules=30).ok
+
+
+@pytest.mark.parametrize("faults", [Faults(crash=["other"]), Faults(drop=True)], ids=str)
+def test_other_faults_repeat_no_event(faults: Faults) -> None:
+    assert explore(receipts_by("wrong"), faults=faults, schedules=30).ok
+
+
+def test_a_fault_can_repeat_on_window_close() -> None:
+    async def scenario() -> None:
+        closed: list[object] = []
+        await close_a_window(lambda *window: closed.append(window))
+        assert len(set(closed)) == len(closed), "closed twice"
+
+    assert "closed twice" in str(explore(scenario, faults=Faults(crash=True), schedules=200))
+
+
+@pytest.mark.search
+@pytest.mark.parametrize("size", [0, 2])
+def test_tables_and_sends_stay_exact_however_often_events_come_again(size: int) -> None:
+    orders = ORDERS * 5
+    calls: list[int] = []
+
+    async def scenario() -> None:
+        app = App("shop")
+        baskets = app.Table("baskets", default=list, type=list[int])
+        sent = app.Table("sent", default=int)
+        calls.append(0)
+
+        @app.agent(app.topic("orders", value_type=Order, partitions=3), name="add", max_attempts=1)
+        async def add(stream: StreamT[Order]) -> None:
+            grouped: Any = stream.group_by(Order.customer)
+            async for unit in grouped.batch(size, within=1) if size else grouped:
+                for order in unit if size else [unit]:
+                    calls[-1] += 1
+                    baskets[order.customer].append(1)
+                    await receipts.send(value=order.customer, key=order.customer)
+
+        receipts = app.topic("receipts", value_type=str, partitions=2)
+
+        @app.agent(receipts, name="count")
+        async def count(stream: StreamT[str]) -> None:
+            async for customer in stream:
+                sent[customer] += 1
+
+        async with app:
+            for order in orders:
+                await add.cast(order)
+            await asyncio.sleep(50)
+            expected = Counter(order.customer for order in orders)
+            assert await sent.snapshot() == expected
+            assert await baskets.snapshot() == {name: [1] * n for name, n in expected.items()}
+
+    verdict = explore(scenario, faults=Faults(10, crash=True), schedules=scaled(60), seed=SEED)
+    assert verdict.ok, str(verdict)
+    assert max(calls) > len(orders) + 1
+
+
+# ------------------------------------------------------------ traces and dry runs
+
+
+def test_a_trace_names_the_agent_its_topic_and_each_event() -> None:
+    trace = simulate(scenario_of(raising([]))).trace
+    received = [each.subject for each in trace if each.target == "/mail#1" and each.kind == "tell"]
+    assert received == ORDERS
+    assert [each.subject for each in trace if each.target == "orders"] == ORDERS
+    for diagram in (trace.to_mermaid(), trace.to_html()):
+        assert {"mail", "orders", "ann", "bob"} <= set(re.findall(r"\w+", diagram))
+
+
+def test_a_trace_shows_only_the_sends_that_have_committed() -> None:
+    errors = [OSError()]
+
+    async def mail(orders: StreamT[Order]) -> None:
+        async for order in orders:
+            await orders.topic.app.topic("receipts").send(value=order.customer)
+            if errors:
+                raise errors.pop()
+
+    trace = simulate(scenario_of(mail)).trace
+    assert [each.subject for each in trace if each.target == "receipts"] == ["ann", "bob", "ann"]
+
+
+def test_a_dry_run_names_free_ask_by_its_agent_and_takes_an_answer_for_ask() -> None:
+    app = App("shop")
+
+    @app.agent(name="price")
+    async def price(orders: StreamT[Order]) -> AsyncIterator[int]:
+        async for _ in orders:
+            yield 1
+
+    mail = app.agent(name="mail")(raising([]))
+    asking = price.free_ask(Order("ann"))
+    assert "call price.ask(Order(customer='ann'))" in str(dry_run(asking))
+    assert "returns 7" in str(dry_run(asking, answers={price.ask: 7}))
+    with pytest.raises(MissingAnswer, match=r"answers=\{mail.ask: "):
+        dry_run(asking.then(mail.free_ask(Order("ann"))), answers={price.ask: 7})

@@ -1,0 +1,104 @@
+"""What an agent knows of an event after `group_by`, and which keys of its tables it may use."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any
+from uuid import uuid4
+
+import pytest
+from waiting import until
+
+from effactor.stream_agents import App, StreamT, tumbling
+from effactor.stream_agents._loop.routes import Route
+
+if TYPE_CHECKING:
+    from collections.abc import AsyncIterator
+
+    from kafka_node import KafkaAddress
+
+
+async def positions_after(steps: str, names: list[str], broker: str = "memory") -> list[Any]:
+    """Send two events to partition 1 of each topic, and return where the agent says they were."""
+    app = App(f"bank{uuid4().hex}", broker=broker)
+    seen: list[tuple[str, int, int]] = []
+
+    @app.agent(app.topic(*names, partitions=2), name="book")
+    async def book(stream: StreamT[Any]) -> None:
+        for number, step in enumerate(steps.split()):
+            if step == "through":
+                stream = stream.through(app.topic("other"))
+            else:
+                stream = stream.group_by(str, name=f"key{number}")
+        async for event in stream.events():
+            seen.append((event.topic, event.partition, event.offset))  # noqa: PERF401
+
+    async with app:
+        for value, name in enumerate(names * 2):
+            await app.topic(name, partitions=2).send(value=value, partition=1)
+        await until(lambda: len(seen) == 2 * len(names))
+    return sorted(seen)
+
+
+@pytest.mark.parametrize("names", [["in"], ["in", "out"]])
+@pytest.mark.parametrize("steps", ["group_by", "group_by group_by"])
+async def test_group_by_keeps_the_position_of_an_event(steps: str, names: list[str]) -> None:
+    assert await positions_after(steps, names) == await positions_after("", names)
+
+
+async def test_group_by_keeps_the_position_on_kafka(kafka_server: KafkaAddress) -> None:
+    names = [f"{name}{uuid4().hex}" for name in ("in", "out")]
+    expected = [(name, 1, offset) for name in names for offset in (0, 1)]
+    assert await positions_after("group_by", names, kafka_server.url) == expected
+
+
+@pytest.mark.parametrize("steps", ["through", "group_by through", "group_by through group_by"])
+async def test_after_through_an_event_names_that_topic(steps: str) -> None:
+    assert {topic for topic, _, _ in await positions_after(steps, ["in"])} == {"other"}
+
+
+def test_an_event_that_has_lost_its_first_offset_keeps_its_topic_and_a_position_of_its_own() -> (
+    None
+):
+    assert Route("in/1/id by-key/3", (0,)).step_from_end(2) == ("in", 3, -1)
+
+
+async def test_topics_with_one_partition_each_allow_any_key_after_group_by() -> None:
+    app = App("shop")
+    totals = app.Table("totals", default=int)
+
+    @app.agent(app.topic("web", "till", partitions=1), name="add")
+    async def add(stream: StreamT[int]) -> AsyncIterator[int]:
+        async for cents in stream.group_by().group_by(name="again"):
+            totals["all"] += cents
+            yield totals["all"]
+
+    async with add.test_context() as agent:
+        assert [await agent.put(5, key=key) for key in ("ann", "bob")] == [5, 10]
+
+
+async def test_an_event_may_use_the_keys_that_it_has_listed_and_the_next_event_may_not() -> None:
+    app = App("shop")
+    totals = app.Table("totals", default=int)
+    hours = app.Table("hours", default=int, windows=tumbling(3600))
+
+    @app.agent(app.topic("orders"), name="add")
+    async def add(stream: StreamT[str]) -> AsyncIterator[Any]:
+        async for customer, command in stream.items():
+            totals[customer] += 1
+            hours[customer] += 1
+            if command == "list":
+                assert all(hours.windows(key) for key in hours)
+                yield dict(totals.items()), sum(totals.values())
+            elif command == "clear":
+                totals.clear()
+            else:
+                yield totals["ann"]
+
+    async with add.test_context() as agent:
+        await agent.put("list", key="ann")
+        totals_by_name, total = await add.ask("list", key="bob")
+        assert totals_by_name == {"ann": 1, "bob": 1}
+        assert total == 2
+        for command in ("peek", "clear"):
+            with pytest.raises(ValueError, match="uses the key 'ann'"):
+                await agent.put(command, key="bob")
