@@ -78,6 +78,16 @@ def test_another_error_fails_the_test_only_if_it_makes_a_dead_letter() -> None:
     assert simulate(scenario_of(raising([OSError()] * 3), OSError)).ok
 
 
+def test_the_advice_names_a_class_that_a_test_can_import() -> None:
+    async def mail(orders: StreamT[Order]) -> None:
+        async for _ in orders:
+            break
+
+    error = simulate(scenario_of(mail)).error
+    assert error is not None
+    assert "sim.allow(RuntimeError)" in "".join(error.__notes__)
+
+
 def test_the_typo_is_reported_and_not_the_assertion_that_it_breaks() -> None:
     async def scenario(sim: Simulation) -> None:
         await scenario_of(raising([NameError()]))(sim)

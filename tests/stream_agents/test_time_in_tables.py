@@ -18,7 +18,7 @@ from waiting import until
 from worlds import in_one_of_each
 
 from effactor.errors import MessageDropped
-from effactor.interpreters import KafkaBroker, MemoryBroker, simulate
+from effactor.interpreters import KafkaBroker, MemoryBroker, Simulation, simulate
 from effactor.stream_agents import App, Record, StreamT, hopping, tumbling
 from effactor.topics import Subscription
 
@@ -39,8 +39,10 @@ class View(Record):
     at: float
 
 
-def simulated(body: Callable[[], Awaitable[Any]]) -> Any:
-    async def scenario(_: object) -> Any:
+def simulated(body: Callable[[], Awaitable[Any]], *allowed: type[Exception]) -> Any:
+    async def scenario(sim: Simulation) -> Any:
+        for cls in allowed:
+            sim.allow(cls)
         return await body()
 
     run = simulate(scenario, max_steps=200_000)
@@ -287,7 +289,7 @@ def test_an_event_from_the_far_future_is_a_dead_letter_at_once(time: float) -> N
             assert await total.snapshot() == {"all": 2}
             assert await views.snapshot() == {"home": {EPOCH: 2}}
 
-    simulated(body)
+    simulated(body, ValueError)
 
 
 async def test_ahead_says_how_far_in_the_future_an_event_may_be(world: World) -> None:
@@ -448,7 +450,7 @@ def test_a_window_that_cannot_be_reported_costs_only_itself(asks: bool) -> None:
             assert await totals.snapshot() == {"a": 2, "b": 1}
             assert closed.count("bad") == 3
 
-    simulated(body)
+    simulated(body, ZeroDivisionError)
 
 
 def test_on_window_close_uses_other_tables_with_the_key_of_its_window() -> None:

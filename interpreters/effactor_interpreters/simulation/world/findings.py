@@ -408,7 +408,11 @@ class UnreceivedErrors:
 
 
 def _with_advice(finding: _Finding) -> BaseException:
-    name = type(finding.error).__name__
+    # A test cannot import the private errors of stream agents, so name their base class.
+    classes = type(finding.error).__mro__
+    name = next(
+        c.__name__ for c in classes if not c.__module__.startswith("effactor.stream_agents")
+    )
     note(finding.error, f"{finding.advice}, or allow it with sim.allow({name})")
     return finding.error
 
