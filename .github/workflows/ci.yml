@@ -22,10 +22,11 @@ jobs:
     container:
       image: python:3.11-bookworm
       # --init reaps the killed processes. Ray runs in a network namespace, which only a privileged
-      # container can make: in the part `hosts`, and in the weekly campaign of `versions`.
+      # container can make: in the part `hosts`, and in the weekly campaign of `versions`. The
+      # campaign of `sql` needs namespaces for its network partitions.
       options: >-
         --init
-        ${{ (matrix.part == 'hosts' || (matrix.part == 'versions' && github.event_name == 'schedule')) && '--privileged' || '' }}
+        ${{ (matrix.part == 'hosts' || ((matrix.part == 'versions' || matrix.part == 'sql') && github.event_name == 'schedule')) && '--privileged' || '' }}
     steps:
       - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
         with:

@@ -27,10 +27,11 @@ def test_each_download_has_a_checksum(name: str) -> None:
             assert "sha256sum --check" in step["run"]
 
 
-def test_only_the_parts_with_ray_are_privileged() -> None:
+def test_only_the_parts_with_network_namespaces_are_privileged() -> None:
     options = jobs_of("ci.yml")["part"]["container"]["options"]
     condition = (
-        "matrix.part == 'hosts' || (matrix.part == 'versions' && github.event_name == 'schedule')"
+        "matrix.part == 'hosts' || "
+        "((matrix.part == 'versions' || matrix.part == 'sql') && github.event_name == 'schedule')"
     )
     assert options == f"--init ${{{{ ({condition}) && '--privileged' || '' }}}}"
 
