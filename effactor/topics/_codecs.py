@@ -33,6 +33,9 @@ if TYPE_CHECKING:
 
 Plain = TypeVar("Plain")
 
+# Faust names the class of a model in this field of its JSON: `"__faust": {"ns": "shop.Order"}`.
+_FAUST_FIELD: Final = "__faust"
+
 
 class Encoded(NamedTuple):
     """An encoded message.
@@ -58,6 +61,7 @@ class Encoded(NamedTuple):
 
 
 TOMBSTONE: Final = Encoded("NoneType", b"null")
+ENVELOPE_NAME: Final = "effactor:Envelope"
 
 
 @final
@@ -95,12 +99,16 @@ class Conversion(NamedTuple):
 
 
 class _Form(NamedTuple):
-    """One type that a codec supports, with its encoded name and any custom functions."""
+    """One type that a codec supports, with its encoded name and any custom functions.
+
+    With `declares_subclasses`, each subclass of the type counts as declared too.
+    """
 
     type: Any
     name: str
     encode: Callable[[Any], Any] | None = None
     decode: Callable[[Any], Any] | None = None
+    declares_subclasses: bool = False
 
     @property
     def cls(self) -> Any:
@@ -181,6 +189,13 @@ class Codec:
         forms = (_Form(form.type, name or form.name, encode, decode) for form in _forms_of(type))
         return Codec(self, *forms)
 
+    def with_subclasses_of(self, base: type[Any]) -> Codec:
+        """Return a codec that also supports all subclasses of *base*, even those defined later.
+
+        :meta private:
+        """
+        return Codec(self, *(form._replace(declares_subclasses=True) for form in _forms_of(base)))
+
     def with_hint(self, hint: str) -> Codec:
         """Return an equal codec that appends the advice *hint* to its `Unencodable` errors.
 
@@ -245,6 +260,8 @@ class Codec:
         """
         form = self._forms_by_class.get(type(message)) or self._form_of_base(type(message))
         if form is None:
+            if isinstance(message, self._open_bases):
+                return self._extended_by(type(message)).encode(message)
             hint = self._hint or f"; write Codec({type(message).__name__})"
             raise Unencodable(message, f"its type is not declared{hint}")
         writers, read = self._formats[form.name]
@@ -287,17 +304,22 @@ class Codec:
             Undecodable: If the message is not valid.
         """
         name = encoded.type_name
-        json_format = self._formats.get(name) or self._former_format(name)
+        json_format = (
+            self._formats.get(name) or self._subclass_format(name) or self._former_format(name)
+        )
         if json_format is None:
             names = quoted([form.name for form in self._forms])
             reason = f"the codec has no type with this name, only {names}"
             raise Undecodable(name, encoded.data, reason)
         try:
-            return json_format.read(encoded.data)
+            message = json_format.read(encoded.data)
+            if not name and message.__class__ is dict and _FAUST_FIELD in message:
+                return self._as_named_by_faust(message, encoded.data)
         except MemoryError:  # not the message's fault, so do not report it as undecodable
             raise
         except Exception as error:
             raise Undecodable(name, encoded.data, error_text(error)) from error
+        return message
 
     def named_as(self, encoded: Encoded, cls: type[Any]) -> Encoded:
         """Set the type name of *encoded* to that of *cls*, so that it is decoded as *cls*.
@@ -370,6 +392,49 @@ class Codec:
             if form.encode and form.decode and form.cls not in (list, tuple, dict, set, frozenset)
         }
 
+    @cached_property
+    def _open_bases(self) -> tuple[type[Any], ...]:
+        """The classes that `with_subclasses_of` was given."""
+        return tuple(form.cls for form in self._forms if form.declares_subclasses)
+
+    @cached_property
+    def _extensions(self) -> dict[type[Any], Codec]:
+        """A cache for the method `_extended_by`."""
+        return {}
+
+    @cached_property
+    def _subclass_formats(self) -> dict[str, JsonFormat]:
+        """A cache for the method `_subclass_format`."""
+        return {}
+
+    def _extended_by(self, cls: type[Any]) -> Codec:
+        if cls not in self._extensions:
+            self._extensions[cls] = Codec(self, cls)
+        return self._extensions[cls]
+
+    def _subclass_format(self, name: str) -> JsonFormat | None:
+        """Find the subclass of an open base that is called `shop:Order`, or in Faust `shop.Order`.
+
+        If the class was defined several times, as in a notebook, the last definition counts.
+        """
+        if name not in self._subclass_formats:
+            dotted = name.replace(":", ".")
+            named = [cls for cls in _subclasses(self._open_bases) if _is_called(cls, dotted)]
+            cls = named[-1] if named else dict(self._renames).get(dotted)
+            if cls is None or not issubclass(cls, self._open_bases):
+                return None
+            codec = self if cls in self._forms_by_class else self._extended_by(cls)
+            self._subclass_formats[name] = codec._formats[codec._forms_by_class[cls].name]  # noqa: SLF001
+        return self._subclass_formats[name]
+
+    def _as_named_by_faust(self, plain: Any, data: bytes) -> Any:
+        """Decode *data* as the class that Faust has named in it. Return *plain* if we lack that."""
+        match plain[_FAUST_FIELD]:
+            case {"ns": str(name)} if json_format := self._subclass_format(name):
+                return json_format.read(data)
+            case _:
+                return plain
+
     def _class_formerly_named(self, name: str) -> type[Any] | None:
         """Return the declared class whose name used to be *name*, or None."""
         for former, cls in self._renames:
@@ -417,6 +482,18 @@ class Codec:
     @override
     def __repr__(self) -> str:
         return f"Codec({', '.join(form.name for form in self._forms)})"
+
+
+def _subclasses(bases: Sequence[type[Any]]) -> Iterator[type[Any]]:
+    for base in bases:
+        yield from base.__subclasses__()
+        yield from _subclasses(base.__subclasses__())
+
+
+def _is_called(cls: type[Any], dotted: str) -> bool:
+    module = dotted.removesuffix(f".{cls.__qualname__}")
+    # The two names of the module differ in a script, which Faust calls `__main__`.
+    return module != dotted and module in (cls.__module__, module_of(cls))
 
 
 def _add_form(forms: dict[str, _Form], form: _Form) -> None:

@@ -26,7 +26,7 @@ from effactor.actors._annotations import message_types
 from effactor.programs._type_hints import format_type
 from effactor.schedules._kinds import exponential
 from effactor.schedules._schedule import Schedule, require_schedule
-from effactor.topics._codecs import TOMBSTONE, Codec, Encoded, TopicEnvelope
+from effactor.topics._codecs import ENVELOPE_NAME, TOMBSTONE, Codec, Encoded, TopicEnvelope
 from effactor.topics._errors import Undecodable as UndecodableError
 from effactor.topics._errors import Unencodable
 
@@ -41,6 +41,10 @@ Key = str | int
 _KEY_BOUND: Final[int] = 10**1000
 # The other surrogates stand for bytes of a foreign key that is not UTF-8 (`surrogateescape`).
 _WITHOUT_BYTES: Final = re.compile(r"[\ud800-\udc7f\udd00-\udfff]")
+
+# Messages with these type names hold bytes as Base64 in JSON. An app's topic of bytes gets any
+# other message as it is stored, whichever type its sender has declared.
+_WRAPPED_BYTES: Final = ("bytes", ENVELOPE_NAME)
 
 # The characters that Kafka allows in a topic name, plus ":" and "=".
 _NAME: Final = re.compile(r"[\w.:=-]{1,249}", re.ASCII)
@@ -180,16 +184,24 @@ class Topic(Generic[Published]):
         name, data, _ = encoded
         if self.external and name == TOMBSTONE.type_name and encoded.is_tombstone:
             return None
-        if not name and self._only is bytes:
+        if self._only is bytes and (not name or (self.external and name not in _WRAPPED_BYTES)):
             return data
         if not name and self._only is str:
             try:
                 return data.decode()
             except UnicodeError as error:
-                raise UndecodableError(name, data, str(error)) from error
+                advice = "; write value_type=bytes" if self.external else ""
+                raise UndecodableError(name, data, f"{error}{advice}") from error
         if self.external or not name:
             encoded = self.codec.named_as(encoded, self._only)
-        message = self.codec.decode(encoded)
+        try:
+            message = self.codec.decode(encoded)
+        except UndecodableError as error:
+            if not self.is_retained:
+                raise
+            advice = 'correct the producer or value_type=, which is "raw" if the data is not JSON'
+            reason = f"{error.reason}; {advice}"
+            raise UndecodableError(encoded.type_name, data, reason) from error.__cause__
         if not isinstance(message, self.classes):
             what = f"topic {self.name!r} has messages of {format_type(self.type)}"
             if not name:

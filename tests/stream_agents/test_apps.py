@@ -391,6 +391,6 @@ def test_a_field_of_a_record_that_the_constructor_does_not_set_has_its_default()
 def test_a_key_of_another_program_that_does_not_fit_names_the_key_type() -> None:
     topic = App("keys").topic("words", key_type=Word)
     with pytest.raises(
-        ValueError, match=r"'words': the key 'plain' is not a valid Word .*key_type="
+        ValueError, match=r"'words': correct key_type=.* the key 'plain' is not a valid Word"
     ):
         topic.key_from("plain")

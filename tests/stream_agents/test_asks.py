@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import re
+from fractions import Fraction
 from itertools import count
 from typing import TYPE_CHECKING, Any
 
@@ -163,7 +164,7 @@ async def test_a_reply_that_cannot_travel_is_an_error(world: World) -> None:
     @app.agent(name="bad")
     async def bad(stream: StreamT[int]) -> AsyncIterator[Any]:
         async for _ in stream:
-            yield Bill(1, 1)
+            yield Fraction(1, 2)
 
     async with app:
         with pytest.raises(RuntimeError, match="its type is not declared"):

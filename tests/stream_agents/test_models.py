@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from dataclasses import InitVar, field, replace
-from typing import Any, ClassVar
+from dataclasses import InitVar, dataclass, field, replace
+from typing import Annotated, Any, ClassVar, Optional, Union
 
 import pytest
 
-from effactor.errors import Unencodable
+from effactor.errors import Undecodable, Unencodable
 from effactor.stream_agents import Record
-from effactor.topics import Codec
+from effactor.topics import Codec, Encoded
 
 
 class Order(Record):
@@ -87,3 +87,57 @@ def test_what_a_record_defines_itself_is_kept() -> None:
     assert Account("a", 3).cents == [3]
     assert Account("a", 3) == Account("a")
     assert vars(Account)["__hash__"] is None
+
+
+MaybeText = str | None
+
+
+def record_with(annotation: object) -> Any:
+    fields = {"note": annotation, "path": str}
+    return type("Change", (Record,), {"__annotations__": fields, "__module__": __name__})
+
+
+@pytest.mark.parametrize(
+    "annotation",
+    [
+        Optional[str],  # noqa: UP045
+        Union[int, None, str],  # noqa: UP007
+        Annotated[str | None, "a note"],
+        "Optional[Order]",
+        "int | None | str",
+        "Union[None, str]",
+        "'str | None'",
+        "Annotated[MaybeText, 'a note']",
+    ],
+)
+def test_a_missing_optional_field_is_none(annotation: object) -> None:
+    base = record_with(annotation)
+    for cls in base, type("Subclass", (base,), {}):
+        codec = Codec().with_(cls, name="change")
+        assert codec.decode(Encoded("change", b'{"path": "a"}')).note is None
+        assert cls(path="a").note is None
+
+
+@pytest.mark.parametrize("annotation", [Any, list[str | None], "dict[str, str | None]", "Order"])
+def test_any_other_field_is_required(annotation: object) -> None:
+    codec = Codec().with_(record_with(annotation), name="change")
+    with pytest.raises(Undecodable, match="note"):
+        codec.decode(Encoded("change", b'{"path": "a"}'))
+
+
+def test_an_optional_field_without_a_default_keeps_its_position() -> None:
+    class Node(Record):
+        id: int
+        parent: Node | None
+
+    class File(Node):
+        path: str
+
+    untyped: Any = Node
+    assert untyped(1) == Node(1, None)
+    assert File(1, Node(2, None), "a") == File(1, parent=Node(2, None), path="a")
+
+
+def test_the_dataclass_decorator_is_refused_because_it_would_invent_defaults() -> None:
+    with pytest.raises(TypeError, match=r"Payment: .* remove @dataclass"):
+        dataclass(type("Payment", (Record,), {"__annotations__": {"cents": int}}))

@@ -246,7 +246,9 @@ def test_no_event_is_left_in_an_earlier_repartition_topic(group_by: str | None) 
         app = deployment.app()
         counts = app.Table("counts", default=int)
 
-        @app.agent(app.topic("orders", partitions=3), name="count", max_attempts=100)
+        @app.agent(
+            app.topic("orders", value_type=str, partitions=3), name="count", max_attempts=100
+        )
         async def count(stream: StreamT[str]) -> None:
             async for text in stream.group_by(name="first").group_by(int, name="key"):
                 counts[text] += 1

@@ -8,6 +8,7 @@ import sys
 from collections import Counter
 from collections.abc import AsyncIterator, Callable
 from dataclasses import make_dataclass
+from fractions import Fraction
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
@@ -266,11 +267,11 @@ async def test_an_app_in_memory_refuses_what_a_server_refuses(world: World) -> N
                 history["a"].append(Order([]))
             if what == "error":
                 raise RefusedError("no")
-            yield Order([]) if what == "reply" else None
+            yield Fraction(1, 2) if what == "reply" else None
 
     async with fails.test_context() as agent:
         with pytest.raises(Unencodable, match=re.escape("app.topic(..., value_type=...)")):
-            await agent.put(Order([]))
+            await agent.put(Fraction(1, 2))
         with pytest.raises(Unencodable, match=re.escape("app.Table('history', type=")):
             await agent.put("table")
         with pytest.raises(Unencodable, match=re.escape("`-> AsyncIterator[...]`")):

@@ -177,8 +177,8 @@ class App:
             names: Names of the topics. Messages are sent to the first one.
             value_type: The type of the values: a model, such as a `Record`, a `Codec`, or "json",
                 "text" or "raw". None for the app's `value_serializer`.
-            key_type: `str`, `int`, a tuple type or a model; None for all of them. Without it, the
-                key of an `Event` is the JSON text of a tuple or a model.
+            key_type: `str`, `int`, `bytes`, a tuple type or a model; None for all but bytes.
+                Without it, the key of an `Event` is text, unless effactor has sent an integer.
             partitions: Number of partitions of a new topic; None for 1. A topic that exists keeps
                 its own. One worker has a partition at a time, so no more workers share the work.
             value_serializer: The `Serde` of the values, such as one for Avro; None for JSON. Then
@@ -190,7 +190,8 @@ class App:
             TypeError: If there is no name, or *key_type* is something else.
             ValueError: If a name is not allowed, or *value_type* is unknown.
         """
-        check_key_type(f"app.topic{names}", key_type)
+        if key_type is not bytes:  # which only a table cannot have
+            check_key_type(f"app.topic{names}", key_type)
         if not value_type:
             value_type = self._value_type if value_serializer is None else object
         return AppTopic(

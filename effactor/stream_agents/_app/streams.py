@@ -317,6 +317,8 @@ class StreamT(_Refusing, Generic[V_co]):
         target = source.repartitioned(
             f"{consumer.group}.by-{called}", partitions, is_mapped=_may_change_values(self._steps)
         )
+        if key is None:
+            target.key_type = source.key_type
         return self._through("group_by", target, function)
 
     def through(self, topic: stream_agents.AppTopic[V_co]) -> StreamT[V_co]:

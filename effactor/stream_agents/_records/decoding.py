@@ -38,18 +38,25 @@ class EventDecoder:
         deserialize: The topic's `deserialized` method if the topic has a `Serde`, otherwise None.
         system: The app's actor system.
         asks: Records the events whose senders await a reply. None if this reader never replies.
+        warns_of_quotes: Whether to warn of the first text that looks like a string in JSON.
 
     Attributes:
         data: The raw bytes of the last event's value, if the topic has a `Serde`.
     """
 
     def __init__(
-        self, deserialize: Deserialize | None, system: Services, asks: OpenAsks | None
+        self,
+        deserialize: Deserialize | None,
+        system: Services,
+        asks: OpenAsks | None,
+        *,
+        warns_of_quotes: bool,
     ) -> None:
         self.data: bytes | None = None
         self._deserialize = deserialize
         self._system = system
         self._asks = asks
+        self._warns_of_quotes = warns_of_quotes
 
     def decode(self, member: ConsumerMember, batch: Batch, index: int, number: int = 0) -> Any:
         """Decode the event at *index* in *batch*. Return its value, or `SKIPPED` if it has none.
@@ -62,8 +69,18 @@ class EventDecoder:
         for value in member.decoded(batch, index):
             if type(value) is TopicEnvelope or self._deserialize is not None:
                 return self._decode_and_unwrap(value, Position(member, batch, index), number)
+            if self._warns_of_quotes and type(value) is str and value[:1] == '"' == value[-1]:
+                self._warn_of_quotes(batch.topic)
             return value
         return SKIPPED
+
+    def _warn_of_quotes(self, topic: str) -> None:
+        self._warns_of_quotes = False
+        self._system.log.warning(
+            "topic %r has value_type=str, so a value has arrived with its quotes; write "
+            'value_type="json" if its producer sends JSON, as Faust does, or value_type="text"',
+            topic,
+        )
 
     def _decode_and_unwrap(self, message: Any, position: Position, number: int) -> Any:
         member, batch, index = position

@@ -17,6 +17,10 @@ if TYPE_CHECKING:
 MARK: Final = "#"
 """The key prefix of "marks": changelog entries that hold a table's metadata, not user data."""
 
+# Kafka allows arbitrary bytes as a key. This error handler converts them to a string and back
+# without loss.
+ANY_BYTES: Final = "surrogateescape"
+
 _INTEGER_STARTS: Final = "-0123456789"
 _JSON_STARTS: Final = "[{"
 ESCAPED_STARTS: Final = f" {MARK}{_INTEGER_STARTS}{_JSON_STARTS}"
@@ -74,7 +78,8 @@ def key_text(where: str, key: Any) -> Key:
         _set_defaults(key)
         return str(_json().encode(key, enc_hook=_plain, order="deterministic").decode())
     what = "a key must be a string, an integer, a tuple or a model"
-    raise TypeError(f"{where}: {what}, got {quoted(key)}; a codec does not apply to keys")
+    advice = "write key.decode()" if isinstance(key, bytes) else "a codec does not apply to keys"
+    raise TypeError(f"{where}: {what}, got {quoted(key)}; {advice}")
 
 
 def _set_defaults(part: Any) -> None:
@@ -106,6 +111,19 @@ def key_from(text: str, key_type: Any) -> Any:
     """
     key = _decoder(key_type or Any).decode(text)
     return key if key_type else _tuples(key)
+
+
+def event_key_from(text: str, key_type: Any) -> Any:
+    """Decode the key of an event as its topic's *key_type*, or raise `ValueError`."""
+    cls: Any = get_origin(key_type) or key_type
+    if cls is bytes:
+        return text.encode(errors=ANY_BYTES)
+    if issubclass(cls, str):
+        text.encode()  # raises if the key is not UTF-8
+        return key_type(text)
+    if issubclass(cls, int):
+        return key_type(int(text))
+    return key_from(text, key_type)
 
 
 def entry_key(where: str, key: Any) -> str:

@@ -2,14 +2,20 @@
 
 from __future__ import annotations
 
+import ast
+import sys
+from collections.abc import Callable
 from copy import copy
 from dataclasses import MISSING, Field, InitVar, dataclass, field, fields, make_dataclass
-from inspect import get_annotations
-from typing import Any, Final, Optional, Self, final
+from functools import wraps
+from inspect import get_annotations, signature
+from types import NoneType, UnionType
+from typing import Annotated, Any, Final, Optional, Self, Union, final, get_args, get_origin
 
 from typing_extensions import dataclass_transform, override
 
 from effactor._internal.quoting import quoted
+from effactor.programs._type_hints import unaliased
 
 _FIELDS: Final = "__dataclass_fields__"
 # We set this attribute with `setattr`, because type checkers forbid assigning to it directly.
@@ -26,8 +32,12 @@ class Record:
     subclass may add one. Records of one class are hashed and ordered as tuples of their fields are,
     so a list cannot be hashed, and None cannot be ordered.
 
+    A field such as `note: str | None` is None if the JSON or the call leaves it out. It keeps its
+    position in the constructor.
+
     Raises:
-        TypeError: At the definition of a class that has a required field after an optional one.
+        TypeError: At the definition of a class that has a required field after one with a default,
+            or the decorator `@dataclass`.
     """
 
     @override
@@ -44,10 +54,15 @@ class Record:
                 # mistake for a default.
                 setattr(cls, name, field())
         model: Any = dataclass(cls, init=False)
+        module = getattr(sys.modules.get(cls.__module__), "__dict__", {})
+        for each in fields(model):
+            is_own = each.name in get_annotations(cls)
+            if is_own and not _has_default(each) and _allows_none(each.type, module):
+                each.default_factory = _left_out
         if "__init__" not in written:
             _check_order(model)
             ordered = _with_required_first(model)
-            model.__init__ = ordered.__init__
+            model.__init__ = _constructor(model, ordered)
             setattr(cls, _POSITIONS, written.get(_POSITIONS, ordered.__match_args__))
         # Make the class hashable, unless its body defines `__hash__` or `__eq__`. One check covers
         # both, because Python adds `__hash__ = None` to a class that defines only `__eq__`.
@@ -84,7 +99,7 @@ def _check_order(model: Any) -> None:
     for each in fields(model):
         if each.name in inherited or each.kw_only or not each.init:
             continue
-        if _is_optional(each):
+        if _has_default(each):
             optional = each
         elif optional is not None:
             raise TypeError(
@@ -104,16 +119,86 @@ def _with_required_first(model: Any) -> Any:
         for each in model.__dataclass_fields__.values()
         if each in real or "InitVar" in str(each.type)
     ]
-    parameters.sort(key=_is_optional)
+    parameters.sort(key=_has_default)
     return make_dataclass(
         model.__name__,
-        [(each.name, each.type if each in real else InitVar, copy(each)) for each in parameters],
+        [
+            (each.name, each.type if each in real else InitVar, _as_written(each))
+            for each in parameters
+        ],
         namespace={"__post_init__": None} if hasattr(model, "__post_init__") else None,
     )
 
 
-def _is_optional(described: Field[Any]) -> bool:
-    return described.default is not MISSING or described.default_factory is not MISSING
+def _constructor(model: Any, ordered: Any) -> Callable[..., None]:
+    """Return the `__init__` of *ordered*, which gets None for each optional field left out.
+
+    A default would not do, because a required parameter may follow such a field.
+    """
+    initialize: Callable[..., None] = ordered.__init__
+    names = [each.name for each in fields(model) if each.default_factory is _left_out]
+    if not names:
+        return initialize
+    parameters = enumerate(signature(initialize).parameters)
+    positions = {name: position for position, name in parameters if name in names}
+
+    @wraps(initialize)
+    def with_nones(*arguments: object, **named: object) -> None:
+        for name, position in positions.items():
+            if position >= len(arguments):
+                named.setdefault(name, None)
+        initialize(*arguments, **named)
+
+    return with_nones
+
+
+def _as_written(described: Field[Any]) -> Field[Any]:
+    """Return a copy of a field, with a default only if the user has written one."""
+    written = copy(described)
+    if written.default_factory is _left_out:
+        written.default_factory = MISSING
+    return written
+
+
+def _has_default(described: Field[Any]) -> bool:
+    return described.default is not MISSING or described.default_factory not in (MISSING, _left_out)
+
+
+def _left_out() -> None:
+    """Return the value of a missing field that allows None, and has no default."""
+
+
+def _allows_none(annotation: Any, module: dict[str, Any]) -> bool:
+    """Return whether *annotation* is a union with None. *module* has the global names."""
+    if isinstance(annotation, str):
+        return _source_allows_none(ast.parse(annotation.strip(), mode="eval").body, module)
+    try:
+        annotation = unaliased(annotation)
+    except NameError:  # the alias refers to a class that is defined later
+        return False
+    if get_origin(annotation) is Annotated:
+        return _allows_none(get_args(annotation)[0], module)
+    if get_origin(annotation) in (Union, UnionType):
+        return any(_allows_none(member, module) for member in get_args(annotation))
+    return annotation is None or annotation is NoneType
+
+
+def _source_allows_none(node: ast.expr, module: dict[str, Any]) -> bool:
+    """Read an annotation without evaluating it, because it may name a class that comes later."""
+    match node:
+        case ast.Constant(value):
+            return _allows_none(value, module)
+        case ast.Name(name):
+            return name in module and _allows_none(module[name], module)
+        case ast.BinOp(left, ast.BitOr(), right):
+            return _source_allows_none(left, module) or _source_allows_none(right, module)
+        case ast.Subscript(ast.Name(name) | ast.Attribute(attr=name), ast.Tuple(items)):
+            members = {"Union": items, "Annotated": items[:1]}.get(name, [])
+            return any(_source_allows_none(member, module) for member in members)
+        case ast.Subscript(ast.Name(name) | ast.Attribute(attr=name)):
+            return name == "Optional"
+        case _:
+            return False
 
 
 @final
@@ -128,6 +213,12 @@ class _Name:
 
     def __get__(self, instance: object, owner: type) -> Any:
         if instance is None:
+            # `@dataclass` would take the name for the field's default. It calls no hook of the
+            # class, so only the caller's frame shows that we must refuse.
+            if sys._getframe(1).f_globals.get("__name__") == "dataclasses":  # noqa: SLF001 # pyright: ignore[reportPrivateUsage]
+                raise TypeError(
+                    f"{owner.__name__}: a Record is already a dataclass; remove @dataclass"
+                )
             return self._field.name
         # We get here only if the instance has no value for the field, which happens with
         # `init=False`.

@@ -28,7 +28,7 @@ from uuid import uuid4
 
 from effactor._internal.quoting import error_text, quoted
 from effactor.actors._errors import ActorStopped, AskTimeout
-from effactor.topics._codecs import Codec, Encoded, TopicEnvelope
+from effactor.topics._codecs import ENVELOPE_NAME, Codec, Encoded, TopicEnvelope
 from effactor.topics._errors import Undecodable, Unencodable
 from effactor.topics._topic import Key, Topic
 from effactor_interpreters.runtime.interface.losses import Loss
@@ -49,7 +49,7 @@ def with_envelope_support(codec: Codec) -> Codec:
     """Extend *codec* so that it can also encode its types inside a `TopicEnvelope`."""
     encode = partial(_envelope_to_json, codec.with_hint(_REPLY_HINT))
     extended = codec.with_(
-        TopicEnvelope, name="effactor:Envelope", encode=encode, decode=_envelope_from_json
+        TopicEnvelope, name=ENVELOPE_NAME, encode=encode, decode=_envelope_from_json
     )
     return extended.with_hint(_HINT)
 

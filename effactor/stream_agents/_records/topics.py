@@ -16,7 +16,8 @@ from effactor.programs._program import Pure
 from effactor.programs._structure import slotted
 from effactor.programs._type_hints import format_type
 from effactor.stream_agents._records.decoding import SKIPPED, EventDecoder
-from effactor.stream_agents._records.keys import key_from, key_text
+from effactor.stream_agents._records.keys import ANY_BYTES, event_key_from, key_text
+from effactor.stream_agents._records.models import Record
 from effactor.stream_agents._records.outgoing import SAME_KEY, IncomingEvent, OutgoingEvent
 from effactor.stream_agents._records.replies import OpenAsks, with_envelope_support
 from effactor.stream_agents._records.serdes import FieldFormat, Serde
@@ -54,10 +55,11 @@ else:
 
 V = TypeVar("V")
 
-_SERDE: Final = 'Serde(serializer, deserializer); for "raw" or "text", set value_type'
-# Kafka allows arbitrary bytes as a key. This error handler converts them to a string and back
-# without loss.
-_ANY_BYTES: Final = "surrogateescape"
+_SERDE: Final = 'Serde(serializer, deserializer); for "json", "raw" or "text", set value_type'
+_KEY_SERDE: Final = (
+    "Serde(serializer, deserializer), which strings in JSON need too; for plain text, bytes, "
+    "integers, tuples and models, set key_type"
+)
 
 
 _FORMATS: Final[dict[str, type[object]]] = {"json": object, "raw": bytes, "text": str}
@@ -108,11 +110,13 @@ class AppTopic(Generic[V]):
         if not names:
             raise TypeError("app.topic: names must contain at least one topic")
         check_type(where, "value_serializer", value_serializer, Serde | None, _SERDE)
-        check_type(where, "key_serializer", key_serializer, Serde | None, _SERDE)
+        check_type(where, "key_serializer", key_serializer, Serde | None, _KEY_SERDE)
         self.app: Final = app
         self.topics: Final = names
         self.value_type: Final[Any] = _type_of_values(where, value_type)  #: :meta private:
-        self._key_type = key_type
+        self.key_type: Any = key_type  #: :meta private:
+        # For Faust, `value_type=str` means strings in JSON. The name "text" leaves no such doubt.
+        self._may_warn_of_quotes = value_type is str and value_serializer is None
         self._where = f"topic {names[0]!r}"
         self._value_format = FieldFormat.of(value_serializer, "value")
         self._key_format = FieldFormat.of(key_serializer, "key")
@@ -124,7 +128,7 @@ class AppTopic(Generic[V]):
         if isinstance(value_type, Codec):
             codec = value_type
         elif self.value_type is object:
-            codec = Codec()
+            codec = Codec().with_subclasses_of(Record)
         else:
             codec = Codec(self.value_type)
         self.codec: Codec = codec.including(app.codec)
@@ -194,6 +198,7 @@ class AppTopic(Generic[V]):
             serde = None if self._value_format is None else self._value_format.serde
             target = AppTopic[Any](self.app, (name,), self.value_type, partitions, None, serde)
             target._subject_topic = self._subject_topic or self.name
+            target._may_warn_of_quotes = False
         target.serve(self.codec)
         target.derive_from(self.name)
         target.is_undivided &= self.is_undivided
@@ -206,7 +211,8 @@ class AppTopic(Generic[V]):
 
         :meta private:
         """
-        return EventDecoder(self.deserialized if self.has_serde else None, system, asks)
+        deserialize = self.deserialized if self.has_serde else None
+        return EventDecoder(deserialize, system, asks, warns_of_quotes=self._may_warn_of_quotes)
 
     def send_reply(self, name: str, reply: TopicEnvelope) -> Task[None] | None:
         """Publish *reply* to the reply topic *name*, using this topic's codec.
@@ -252,18 +258,19 @@ class AppTopic(Generic[V]):
 
         :meta private:
         """
-        if not isinstance(key, str):
-            return key
-        if self._key_format is not None:
-            return self._key_format.deserialize(self.name, key.encode(errors=_ANY_BYTES), ())
-        if self._key_type in {None, str, int}:
+        if key is None:
+            return None
+        if self._key_format is not None and isinstance(key, str):
+            return self._key_format.deserialize(self.name, key.encode(errors=ANY_BYTES), ())
+        if self.key_type is None:
             return key
         try:
-            return key_from(key, self._key_type)
+            return event_key_from(str(key), self.key_type)
         except ValueError as error:
+            # The advice comes first, because a dead letter keeps only the start of a long error.
             raise ValueError(
-                f"{self._where}: the key {quoted(key)} is not a valid "
-                f"{format_type(self._key_type)} ({error}); correct key_type="
+                f"{self._where}: correct key_type=, because the key {quoted(key)} is not a valid "
+                f"{format_type(self.key_type)} ({error})"
             ) from None
 
     # ------------------------------------------------------------ writing records
@@ -281,10 +288,15 @@ class AppTopic(Generic[V]):
         """
         if partition is not None:
             whole_number(self._where, "partition", partition, least=0)
-        key_type = self._key_type
+        key_type = self.key_type
         if key_type is not None and not isinstance(key, (get_origin(key_type) or key_type) | None):
             raise TypeError(
                 f"{self._where} must have keys of {format_type(key_type)}, got {quoted(key)}"
+            )
+        if isinstance(key, bytes) and key_type is None and self._key_format is None:
+            raise TypeError(
+                f"{self._where}: the key {quoted(key)} would arrive as text; send a string, or "
+                "declare the topic with key_type=bytes"
             )
         is_tombstone = value is None and key is not None
         if not is_tombstone:
@@ -302,16 +314,34 @@ class AppTopic(Generic[V]):
         """
         key = new_key
         if new_key is SAME_KEY:
-            has_same_format = source._key_format is None and self._key_format is None
-            key = event.key if has_same_format else source.key_from(event.key)
+            # Decode the key and encode it again. Producers may write equal keys differently, as
+            # Faust does with models, and equal keys must meet in one partition.
+            key = source.key_from(event.key)
+        elif isinstance(new_key, bytes):
+            raise TypeError(f"group_by: the key {quoted(key)} is bytes; return key.decode()")
         if self._subject_topic and self.has_serde:
             # Forward the original bytes. Serializing the value again would register a schema, and
             # would drop any fields that our serializer does not know.
-            broker_key = None if key is None else key_text(self._where, key)
+            broker_key = None if key is None else self._key_text(key)
             return OutgoingEvent(self.parts[0], event.data, broker_key, None, event.metadata)
         if event.value is not None:
             self._typed.key_of(event.value)  # raises if the value has the wrong type
         return self._serialized(event.value, key, None, event.metadata)
+
+    def _check_for_other_programs(self, value: object) -> None:
+        """Refuse a value that only effactor would read correctly, by the header with its type."""
+        if type(value) is bytes and self.value_type is object:
+            raise TypeError(
+                f"{self._where} has JSON, so other programs would get {quoted(value)} in Base64; "
+                "send the value without encoding it, or declare the topic with value_type=bytes"
+            )
+        if type(value) is bool and self.value_type is int:
+            raise TypeError(f"{self._where} has messages of int, got {value}; send int(value)")
+
+    def _key_text(self, key: object) -> Key:
+        if isinstance(key, bytes):
+            return key.decode(errors=ANY_BYTES)
+        return key_text(self._where, key)
 
     def _serialized(
         self, value: object, key: object, partition: int | None, metadata: MessageMetadata
@@ -319,17 +349,19 @@ class AppTopic(Generic[V]):
         headers = list(metadata.headers)
         if value is not None and self._value_format is not None:
             value = self._value_format.serialize(self.name, value, headers)
+        elif type(value) in (bytes, bool) and not self.parts[0].source:
+            self._check_for_other_programs(value)
         broker_key: Key | None
         if key is None:
             broker_key = None
         elif self._key_format is None:
-            broker_key = key_text(self._where, key)
+            broker_key = self._key_text(key)
         else:
             key_bytes = self._key_format.serialize(self.name, key, headers)
             if not self._has_checked_key_format:
                 self._key_format.check_repeatable(self.name, key, key_bytes)
                 self._has_checked_key_format = True
-            broker_key = key_bytes.decode(errors=_ANY_BYTES)
+            broker_key = key_bytes.decode(errors=ANY_BYTES)
         if headers or metadata.headers:
             metadata = metadata._replace(headers=headers)
         return OutgoingEvent(self.parts[0], value, broker_key, partition, metadata)
@@ -360,8 +392,8 @@ class AppTopic(Generic[V]):
                 that an ask uses.
 
         Raises:
-            TypeError: If the message has the wrong type, or the key is not a string, integer, tuple
-                or model.
+            TypeError: If the message or the key has the wrong type. Bytes need a topic with
+                `value_type=bytes` or `key_type=bytes`.
             ValueError: If there is no such partition. In memory, it must also be one
                 of those that `app.topic` declares. Also if the timestamp is before 1970 or has no
                 time zone, or the name of a header is reserved.

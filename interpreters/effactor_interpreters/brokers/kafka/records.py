@@ -268,8 +268,11 @@ def _read_faust_envelope(message: Encoded) -> TopicEnvelope | None:
         return None
     if _FAUST_MARK.decode() not in envelope.faust.get("ns", ""):
         return None
+    data = bytes(envelope.value)
+    # A string in an envelope is JSON. Without a type name, a text topic would keep its quotes.
+    type_name = envelope.type or ("str" if data.startswith(b'"') else "")
     return TopicEnvelope(
-        Encoded(envelope.type, bytes(envelope.value), message.headers),
+        Encoded(type_name, data, message.headers),
         correlation_id=envelope.correlation_id,
         reply_to=envelope.reply_to or "",
         error=None if envelope.error is None else RuntimeError(envelope.error),
