@@ -250,6 +250,8 @@ def expected_from_faust(outcome: Outcome) -> str | None:
         case "key_type=tuple[str, int]" | "value_type=dict":
             declared = declared_class(outcome.sample)(json.loads(data))
             return on_purpose("You get the declared type.", declared)
+        case "value_type=Decimal" if type(outcome.sample.item) is float:
+            return on_purpose("A Decimal keeps the digits.", Decimal(data.decode()))
         case _:
             return outcome.faust_read
 

@@ -103,7 +103,7 @@ def generate(seed: int, rounds: int) -> Iterator[Sample]:
     values: list[Callable[[], object]] = [
         *keys,
         lambda: random.choice([True, False]),
-        lambda: random.randrange(-999, 999) / 8,
+        lambda: random.randrange(-999, 999) / random.choice([1, 10]),
         lambda: Decimal(integer()) / 100,
         lambda: UUID(int=random.getrandbits(128)),
         lambda: dt.datetime.fromtimestamp(random.randrange(2**31), dt.UTC),
