@@ -189,6 +189,36 @@ def test_internal_topics_are_replicated_like_their_own_source(cluster: SecuredCl
         assert cluster.config_of(name)["min.insync.replicas"] == "2", name
 
 
+@pytest.mark.parametrize("may_describe", [True, False])
+def test_the_switch_from_faust_needs_the_acls_of_the_guide_or_else_the_log_says_so(
+    cluster: SecuredCluster, caplog: pytest.LogCaptureFixture, *, may_describe: bool
+) -> None:
+    app_id, source = new_names(2)
+    acls = acls_of_the_guide(app_id, [source], [])
+    cluster.allow(acl for acl in acls if may_describe or acl.name != app_id)
+    cluster.create({source: 1})
+    write(cluster, source, 1)
+    write(cluster, source, 2)
+    with kafka.Consumer(cluster.superuser | {"group.id": app_id}) as faust:
+        faust.committed([kafka.TopicPartition(source, 0)], 60)  # waits for the coordinator
+        faust.commit(offsets=[kafka.TopicPartition(source, 0, 1)], asynchronous=False)
+    app = App(app_id, broker=KafkaBroker(cluster.address, config=cluster.login()))
+    handled: list[int] = []
+
+    @app.agent(app.topic(source), name="mail")
+    async def _(stream: StreamT[int]) -> None:
+        async for number in stream:
+            handled.append(number)  # noqa: PERF401 - the stream does not end
+
+    async def run() -> None:
+        async with app:
+            await until(lambda: 2 in handled)
+
+    asyncio.run(run())
+    assert handled == ([2] if may_describe else [1, 2])
+    assert (f"Describe on the group '{app_id}'; if Faust" in caplog.text) != may_describe
+
+
 _MISSING_RIGHTS: Final = {
     "READ TOPIC source": "Read on the topic '{source}'",
     "WRITE TOPIC sink": "Write on the topic '{sink}'",

@@ -61,6 +61,7 @@ def acls_of_the_guide(app: str, reads: Iterable[str], writes: Iterable[str]) -> 
     """Return the rights that the guide lists for an app that *reads* and *writes* other topics."""
     names = {
         "prefix `shop-`": [f"{app}-"],
+        "`shop`": [app],
         "any other topic that the app reads": list(reads),
         "any other topic that the app writes": list(writes),
     }

@@ -455,10 +455,12 @@ class App:
         """Start the agents, tasks and timers, and return when the agents can receive events.
 
         Raises:
-            RuntimeError: If the app already runs.
+            RuntimeError: If the app already runs, also in Faust, or Faust has left unhandled events
+                in its internal topics.
             ActorStopped: If `stop` is called before it has started.
             ValueError: If a table has no owner, several, one with concurrency, or one that was
-                renamed; or if its number of partitions would have to change.
+                renamed; or if its number of partitions would have to change. Also if Faust has run
+                the app, and its tables need a choice of `start` in `KafkaBroker`.
             LookupError: If the changelog of a table was deleted.
         """
         await self._start(self._broker, self._tasks)
@@ -472,7 +474,7 @@ class App:
             # The app was not started, but it has already created an actor system to send messages
             # to other workers. Shut that system down before starting a new one.
             await self.stop()
-        here = self._system = AppSystem(self, broker)
+        here = self._system = AppSystem(self, broker, is_worker=True)
         try:
             await here.start(tasks)
         except BaseException:
@@ -496,7 +498,7 @@ class App:
             if self._broker is None:
                 reason = "has not started, and its broker connects no other processes"
                 raise ActorStopped(self.id, None, f"{reason}; write await app.start()")
-            here = self._system = AppSystem(self, self._broker)
+            here = self._system = AppSystem(self, self._broker, is_worker=False)
         return here
 
     async def stop(self, *, timeout: Duration | None = 10.0) -> None:

@@ -19,6 +19,7 @@ from effactor.stream_agents._app.owners import find_owners
 from effactor.stream_agents._app.timers import Call, Leader
 from effactor.stream_agents._loop.attempts import stray_cancellation_as_error
 from effactor.stream_agents._records.replies import ReplyTopics
+from effactor.topics._broker import StartingAgent
 from effactor.topics._topic import Subscription
 from effactor_interpreters.runtime.interface.services import Services
 from effactor_interpreters.runtime.system.actor_system import ActorSystem
@@ -48,7 +49,7 @@ class AppSystem:
         ended: An error that describes the first agent to end permanently, or None.
     """
 
-    def __init__(self, app: App, broker: Broker | None) -> None:
+    def __init__(self, app: App, broker: Broker | None, *, is_worker: bool) -> None:
         import_optional("App", "msgspec", "msgspec", "json")
         self.actor_system: Final = ActorSystem(
             app.id, broker=broker, renames=app.renames, codec=app.codec, propagate=app.propagate
@@ -56,10 +57,10 @@ class AppSystem:
         self.system: Final = Services(self.actor_system)
         self.system.bind()
         inputs = [name for agent in app.agents.values() for name in agent.topic.topics]
-        self.system.groups.broker.register_app(app.id, inputs)
+        self.system.groups.broker.register_app(app.id, inputs, is_worker=is_worker)
         if app.on_system is not None:
             app.on_system(self.actor_system)
-        self.has_begun: bool = False
+        self.has_begun: Final = is_worker
         self.is_stopping: bool = False
         self.longest_pause: float = inf
         self.instances: list[Instance] = []
@@ -88,7 +89,6 @@ class AppSystem:
 
     async def start(self, tasks: Iterable[tuple[str, Call]]) -> None:
         """Start the agents and *tasks*. Raise `ActorStopped` if the app is stopped meanwhile."""
-        self.has_begun = True
         self.system.make_current()  # `async for` over a `Stream` runs it in the current system
         joining = asyncio.create_task(self._join_groups(), name=f"start of {self._app.id}")
         self._other_tasks.add(joining)  # `stop` cancels the tasks in this set
@@ -110,7 +110,12 @@ class AppSystem:
         await self.system.groups.broker.start()
         tables = self._app.tables
         owners = find_owners(tables.definitions.values(), list(self._app.agents.values()))
-        await tables.open(owners, self.run)
+        agents = [
+            StartingAgent(agent.name, agent.group, agent.topic.topics, agent in owners.values())
+            for agent in self._app.agents.values()
+        ]
+        async with self.system.groups.broker.starting_app(self._app.id, agents):
+            await tables.open(owners, self.run)
         # Agents can send events to each other, so all of them must join their consumer groups
         # before any agent runs.
         for agent in self._app.agents.values():

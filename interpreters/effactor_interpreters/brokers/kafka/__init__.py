@@ -35,6 +35,7 @@ Reading:
 
 * `consumer_group`: shares the partitions of this process among its members; where a new group
   begins; how many records may wait
+* `faust_switch`: where the agents of an app begin that Faust has run, and when it must not start
 * `poll_and_commit`: a consumer group's thread, which commits offsets, handles rebalances, and
   rejoins after a failure
 * `partitions`: counts attempts with the offset; finds the record that blocks the event loop

@@ -27,7 +27,7 @@ class KafkaSettings:
     """The validated arguments of a `KafkaBroker`."""
 
     servers: str
-    start: str
+    start: str | None
     session_timeout: float
     creates: bool
     # Librdkafka settings, whose values may be strings, numbers or callbacks.
