@@ -10,6 +10,7 @@ import asyncio
 import contextlib
 from collections.abc import Awaitable, Callable, Coroutine
 from functools import partial
+from importlib import import_module
 from typing import Any
 
 from benchmarks.actors import Awaited, Get
@@ -43,7 +44,7 @@ async def rows(effort: Effort) -> list[Row]:
             await at_once(effort, system),
             await first_of_two(effort, system),
             await limited(effort, system),
-            await retried(effort, system),
+            *await retried(effort, system),
             *await coordinated(effort, system),
         ]
 
@@ -162,7 +163,8 @@ class _Flaky:
         raise Refused
 
 
-async def retried(effort: Effort, system: ActorSystem) -> Row:
+async def retried(effort: Effort, system: ActorSystem) -> list[Row]:
+    tenacity: Any = import_module("tenacity")
     n = effort.times(5_000)
     ours = _Flaky()
     theirs = _Flaky()
@@ -175,14 +177,24 @@ async def retried(effort: Effort, system: ActorSystem) -> Row:
                 continue
             return
 
+    async def attempt() -> int:
+        return theirs()
+
+    decorate = tenacity.retry(
+        retry=tenacity.retry_if_exception_type(Refused),
+        stop=tenacity.stop_after_attempt(FAILURES + 1),
+    )
     with_retry = await _compared(
         effort,
         system,
         n,
         lambda: free_call(ours).refine(Refused).retry(recurs(FAILURES)),
-        {"loop": loop},
+        {"a loop": loop, "tenacity": decorate(attempt)},
     )
-    return overhead(TOPIC, "retry, three failures, against a loop", with_retry, "ours", "loop")
+    return [
+        overhead(TOPIC, f"retry, three failures, against {other}", with_retry, "ours", other)
+        for other in ("a loop", "tenacity")
+    ]
 
 
 @program

@@ -195,13 +195,16 @@ async def on_ray(effort: Effort) -> list[Row]:
         refs = [await system.spawn(Plain, dispatcher="ray") for _ in range(AT_ONCE)]
         lone = await against_plain(effort.times(200), refs[:1])
         one = asking("one", 1, refs[:1] * AT_ONCE, message)
-        many = await against_plain(effort.times(10), refs, one)
+        concurrent = await system.spawn(Plain, dispatcher="ray", concurrency=AT_ONCE)
+        shared = asking("shared", effort.times(10), [concurrent] * AT_ONCE, message)
+        many = await against_plain(effort.times(10), refs, one, shared)
     at_once = f"{AT_ONCE} asks at once"
     return [
         *made,
-        overhead(TOPIC, "a lone ask, against a Ray actor", lone, "ours", quicker(lone)),
+        overhead(TOPIC, "a lone ask, against a Ray actor", lone, "ours", quicker(lone), 1.8),
         speedup(TOPIC, f"{at_once}, against a Ray actor", many, "ours", quicker(many), 3),
         speedup(TOPIC, f"{at_once} of one actor, against a Ray actor", many, "one", quicker(many)),
+        speedup(TOPIC, f"the same with concurrency={AT_ONCE}", many, "shared", quicker(many)),
     ]
 
 

@@ -1,8 +1,10 @@
 """One worker of `on_kafka.py`: `python -P kafka_workers.py LIBRARY WORK SERVER TOPIC EVENTS`.
 
 It reads JSON into a model, and adds a field to a dict ("read") or to a table with a changelog
-("table"), whose values may be records that it changes in place ("records"). The time runs from the
-end of a warm-up until the worker has committed and stopped.
+("table"). The table may have "windows". Its values may be "records" that the worker changes in
+place, also in "batches", or long lists of "numbers" or "dataclasses". The work "calls" is that of
+"records", but counts function calls. The time runs from the end of a warm-up until the worker has
+committed and stopped.
 Each library is imported only by its worker, because the others have an environment of their own.
 """
 
@@ -11,13 +13,14 @@ import json
 import logging
 import os
 import sys
+import threading
 import time
-from collections import defaultdict
-from collections.abc import Callable
+from collections import Counter, defaultdict
+from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from importlib import import_module
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 from uuid import uuid4
 
 LIBRARY, WORK, SERVER, TOPIC = sys.argv[1:5]
@@ -26,6 +29,9 @@ WARM = EVENTS // 100
 EARLY = EVENTS // 12
 LATE = EVENTS * 10 // 12
 MARKS = frozenset({WARM, EARLY, LATE, EVENTS})
+ITEMS = 1000  # in a long list
+BATCH = 1000
+WINDOW = 365 * 86400  # seconds; no window closes
 
 
 class Meter:
@@ -37,6 +43,17 @@ class Meter:
         self.ended = 0.0
         self.memory: dict[int, int] = {}
         self.at_end: Callable[[], object] = list
+        self.profile = Counter[str]()
+
+    def count_calls(self) -> None:
+        """Count calls as `call_counts.py` does, which the other libraries cannot import."""
+
+        def on_event(_frame: object, event: str, _argument: object) -> None:
+            if EARLY <= self.events < EVENTS:
+                self.profile[event] += 1
+
+        threading.setprofile(on_event)
+        sys.setprofile(on_event)
 
     def count(self) -> None:
         self.events += 1
@@ -54,7 +71,9 @@ class Meter:
     def report(self, total: int) -> None:
         seconds = (self.ended - self.began) / (EVENTS - WARM)
         memory = [self.memory[EARLY], self.memory[LATE]]
-        print(json.dumps({"seconds": seconds, "total": total, "memory": memory}), flush=True)
+        calls = [self.profile[event] / (EVENTS - EARLY) for event in ("call", "c_call")]
+        result = {"seconds": seconds, "total": total, "memory": memory, "calls": calls}
+        print(json.dumps(result), flush=True)
 
 
 @dataclass
@@ -66,36 +85,96 @@ class Account:
 meter = Meter()
 
 
-async def with_agent(app: Any, model: type) -> None:
-    """Run an app of effactor or of Faust."""
-    totals: Any = (
-        app.Table("totals", default=int) if WORK == "table" else defaultdict[str, int](int)
-    )
-    if WORK == "records":
-        totals = app.Table("accounts", default=Account)
-    has_ended = asyncio.Event()
-    meter.at_end = has_ended.set
+async def add_to_numbers(totals: Any, orders: Any) -> None:
+    async for order in orders:
+        totals[order.customer] += order.amount
+        meter.count()
 
-    async def add(orders: Any) -> None:
-        async for order in orders:
-            totals[order.customer] += order.amount
-            meter.count()
 
-    async def add_in_place(orders: Any) -> None:
-        async for order in orders:
-            account = totals[order.customer]
+async def add_to_records(accounts: Any, orders: Any) -> None:
+    async for order in orders:
+        account = accounts[order.customer]
+        account.cents += order.amount
+        account.orders += 1
+        meter.count()
+
+
+async def add_in_batches(accounts: Any, orders: Any) -> None:
+    async for batch in orders.batch(BATCH, within=0.1):
+        for order in batch:
+            account = accounts[order.customer]
             account.cents += order.amount
             account.orders += 1
             meter.count()
 
-    app.agent(app.topic(TOPIC, value_type=model))(add_in_place if WORK == "records" else add)
+
+async def add_to_first_number(lists: Any, orders: Any) -> None:
+    async for order in orders:
+        lists[order.customer][0] += order.amount
+        meter.count()
+
+
+async def add_to_first_record(lists: Any, orders: Any) -> None:
+    async for order in orders:
+        lists[order.customer][0].cents += order.amount
+        meter.count()
+
+
+def many_numbers() -> list[int]:
+    return list(range(ITEMS))
+
+
+def many_accounts() -> list[Account]:
+    return [Account(number) for number in range(ITEMS)]
+
+
+class Work(NamedTuple):
+    """A table, the loop that changes it, and how to read the sum of the amounts from a value."""
+
+    table: Any
+    loop: Callable[[Any, Any], Awaitable[None]]
+    amount_in: Callable[[Any], int]
+
+
+def work_of(app: Any) -> Work:
+    match WORK:
+        case "read":
+            return Work(defaultdict[str, int](int), add_to_numbers, int)
+        case "table":
+            return Work(app.Table("totals", default=int), add_to_numbers, int)
+        case "windows":
+            from effactor.stream_agents import tumbling
+
+            table = app.Table("totals", default=int, windows=tumbling(WINDOW))
+            return Work(table, add_to_numbers, lambda windows: sum(windows.values()))
+        case "numbers":
+            table = app.Table("lists", type=list[int], default=many_numbers)
+            return Work(table, add_to_first_number, lambda numbers: numbers[0])
+        case "dataclasses":
+            table = app.Table("lists", type=list[Account], default=many_accounts)
+            return Work(table, add_to_first_record, lambda accounts: accounts[0].cents)
+        case _:
+            loop = add_in_batches if WORK == "batches" else add_to_records
+            return Work(app.Table("accounts", default=Account), loop, lambda account: account.cents)
+
+
+async def with_agent(app: Any, model: type) -> None:
+    """Run an app of effactor or of Faust."""
+    work = work_of(app)
+    totals = work.table
+    has_ended = asyncio.Event()
+    meter.at_end = has_ended.set
+
+    async def add(orders: Any) -> None:
+        await work.loop(totals, orders)
+
+    app.agent(app.topic(TOPIC, value_type=model))(add)
     await app.start()
     await has_ended.wait()
     await app.stop()
     meter.stop()
     if LIBRARY == "effactor" and WORK != "read":  # only its agent can read the table itself
-        values = (await totals.snapshot()).values()
-        meter.report(sum(value.cents if WORK == "records" else value for value in values))
+        meter.report(sum(map(work.amount_in, (await totals.snapshot()).values())))
         await app.stop()
     else:
         meter.report(sum(totals.values()))
@@ -163,15 +242,51 @@ def quixstreams() -> None:
         totals[order.customer] = account["cents"]
         meter.count()
 
+    def add_to_number_in_list(value: Any, state: Any) -> None:
+        order = Order(**value)
+        numbers = state.get("list") or many_numbers()
+        numbers[0] += order.amount
+        state.set("list", numbers)
+        totals[order.customer] = numbers[0]
+        meter.count()
+
+    def add_to_record_in_list(value: Any, state: Any) -> None:
+        order = Order(**value)
+        accounts = state.get("list") or [vars(account) for account in many_accounts()]
+        accounts[0]["cents"] += order.amount
+        state.set("list", accounts)
+        totals[order.customer] = accounts[0]["cents"]
+        meter.count()
+
+    def amount_of(value: Any) -> int:
+        return Order(**value).amount
+
+    def on_window(window: Any, key: str, _timestamp: int, _headers: object) -> None:
+        totals[key] = window["value"]
+        meter.count()
+
     orders = app.dataframe(app.topic(TOPIC))
-    handle = {"read": read, "table": add, "records": add_to_record}[WORK]
-    orders.update(handle, stateful=WORK != "read")
+    if WORK == "windows":
+        sums = orders.apply(amount_of).tumbling_window(WINDOW * 1000).sum().current()
+        sums.update(on_window, metadata=True)
+    else:
+        handlers = {
+            "read": read,
+            "table": add,
+            "records": add_to_record,
+            "calls": add_to_record,
+            "numbers": add_to_number_in_list,
+            "dataclasses": add_to_record_in_list,
+        }
+        orders.update(handlers[WORK], stateful=WORK != "read")
     app.run()
     meter.stop()
     meter.report(sum(totals.values()))
 
 
 logging.disable(logging.WARNING)
+if WORK == "calls":
+    meter.count_calls()
 if LIBRARY == "quixstreams":
     quixstreams()
 else:

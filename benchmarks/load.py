@@ -7,6 +7,7 @@ that has the same feature, or with the same saga written by hand.
 from __future__ import annotations
 
 import asyncio
+import time
 from collections.abc import Awaitable, Callable
 from functools import partial
 from typing import Any, Final, NamedTuple
@@ -17,6 +18,7 @@ from benchmarks.classic import ClassicActor, Direct, stop_all
 from benchmarks.measuring import Case, Effort, Row, compare, overhead
 from benchmarks.production import Bounded, Layer, Pooled, layered
 from effactor import (
+    Actor,
     ActorRef,
     ActorSystem,
     AskTimeout,
@@ -24,6 +26,7 @@ from effactor import (
     MemoryMailbox,
     free_ask,
     gather,
+    handler,
     pool,
     program,
     recurs,
@@ -34,6 +37,7 @@ TOPIC = "load"
 ASKERS: Final = 1000
 TIMEOUT: Final = 5.0
 ATTEMPTS: Final = 3
+WAIT: Final = 0.001  # seconds, as for a quick query
 
 
 class Timed(Direct):
@@ -51,7 +55,11 @@ class Timed(Direct):
 
 async def rows(effort: Effort) -> list[Row]:
     async with ActorSystem("load") as system:
-        return [*await at_once(effort, system), *await sagas(effort, system)]
+        return [
+            *await at_once(effort, system),
+            *await sagas(effort, system),
+            *await waiting_sagas(effort, system),
+        ]
 
 
 class Askers(NamedTuple):
@@ -196,4 +204,35 @@ async def sagas(effort: Effort, system: ActorSystem) -> list[Row]:
             for way in ("classic actors", "effactor's actors")
         ]
     await stop_all(others)
+    return made
+
+
+class Waiting(Actor[Get]):
+    """Its handler waits, as for a database."""
+
+    @handler
+    async def get(self, message: Get) -> int:
+        await asyncio.sleep(WAIT)
+        return message.number
+
+
+async def waiting_sagas(effort: Effort, system: ActorSystem) -> list[Row]:
+    """Compare the program with `async def`, one saga at a time, with the same waiting actors."""
+    times = effort.times(100)
+    refs: list[Any] = [await system.spawn(Waiting) for _ in range(4)]
+
+    async def as_program() -> None:
+        for _ in range(times):
+            await system.run_free(saga(*refs))
+
+    async def by_hand() -> None:
+        for _ in range(times):
+            await saga_of_asks(*refs)
+
+    cases = Case("program", times, as_program), Case("by hand", times, by_hand)
+    made: list[Row] = []
+    for name, clock in {"CPU time": time.process_time, "latency": time.perf_counter}.items():
+        measured = await compare(effort, *cases, clock=clock)
+        what = f"a saga whose handlers wait 1 ms, against by hand: {name}"
+        made.append(overhead(TOPIC, what, measured, "program", "by hand"))
     return made

@@ -14,9 +14,10 @@ from pathlib import Path
 from runpy import run_path
 from statistics import median
 from tempfile import TemporaryDirectory
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 from uuid import uuid4
 
+from benchmarks.call_counts import Calls
 from benchmarks.measuring import Comparison, Effort, Row
 
 TOPIC = "kafka"
@@ -27,6 +28,7 @@ KEYS: Final = 1000
 WHAT: Final = {"read": "read into a model", "table": "add to a table, exactly once"}
 NEW_KEYS: Final = "add to a table, exactly once, with keys that never repeat"
 RECORDS: Final = "change a record in a table, exactly once"
+BATCHES: Final = "change records, with stream.batch only in effactor"
 TABLE_ROUNDS: Final = 7  # the figure of quixstreams varies by half between rounds
 TARGETS: Final = {
     ("read", "faust"): 10,
@@ -34,6 +36,23 @@ TARGETS: Final = {
     ("table", "faust"): 9,
     ("table", "quixstreams"): 1,
 }
+
+
+class Backlog(NamedTuple):
+    """The events for one kind of value in a table."""
+
+    what: str
+    events: int
+    keys: int
+
+
+OTHER_VALUES: Final = {
+    "windows": Backlog("add to a tumbling window", 100_000, KEYS),
+    "numbers": Backlog("change a list of 1,000 numbers", 50_000, 100),
+    "dataclasses": Backlog("change a list of 1,000 dataclasses", 10_000, 100),
+}
+COUNTED_EVENTS: Final = 100_000
+TINY_EVENTS: Final = 100  # the fewest that have a warm-up
 
 
 def filled(server: str, events: int, *, keys: int = KEYS, partitions: int = 4) -> str:
@@ -54,10 +73,74 @@ def filled(server: str, events: int, *, keys: int = KEYS, partitions: int = 4) -
     return name
 
 
-def sample(python: object, *arguments: object) -> Any:
-    command = [str(each) for each in (python, "-P", HERE / "kafka_workers.py", *arguments)]
-    with TemporaryDirectory() as folder:
-        return json.loads(subprocess.check_output(command, cwd=folder, timeout=900))
+class Workers(NamedTuple):
+    """Runs workers on one server. *peers* is the Python that has the other libraries."""
+
+    server: str
+    peers: Path
+
+    def run(self, library: str, work: str, topic: str, events: int) -> Any:
+        """Return the JSON that a worker reports."""
+        python = sys.executable if library == "effactor" else self.peers
+        arguments = python, "-P", HERE / "kafka_workers.py", library, work, self.server, topic
+        command = [*map(str, arguments), str(events)]
+        with TemporaryDirectory() as folder:
+            return json.loads(subprocess.check_output(command, cwd=folder, timeout=900))
+
+
+def compared(
+    work: str, runs: dict[str, list[Any]], sizes: dict[str, int], target: float | None
+) -> Row:
+    _, other = runs
+    times = Comparison({name: [it["seconds"] for it in runs[name]] for name in runs}, {})
+    ours, theirs = (f"{1 / times.seconds(name):,.0f}" for name in runs)
+    what = f"{work}, against {other}"
+    ratios = [b["seconds"] / a["seconds"] for a, b in zip(*runs.values(), strict=True)]
+    detail = f"{ours} against {theirs} events a second; {min(ratios):.2f} to {max(ratios):.2f}x"
+    lost = sum(abs(it["total"] - sizes[name]) for name in runs for it in runs[name])
+    ratio = times.ratio(other, "effactor")
+    return Row(TOPIC, what, ratio, "x", detail, target, lost=lost)
+
+
+def records(workers: Workers, topic: str, events: int, rounds: int) -> list[Row]:
+    """Compare single events, and lists of events, with the single events of quixstreams."""
+    singly: list[Any] = []
+    theirs: list[Any] = []
+    in_batches: list[Any] = []
+    for _ in range(rounds):
+        singly.append(workers.run("effactor", "records", topic, events))
+        theirs.append(workers.run("quixstreams", "records", topic, events))
+        in_batches.append(workers.run("effactor", "batches", topic, events))
+    sizes = {"effactor": events, "quixstreams": events}
+    return [
+        compared(RECORDS, {"effactor": singly, "quixstreams": theirs}, sizes, 1),
+        compared(BATCHES, {"effactor": in_batches, "quixstreams": theirs}, sizes, 1.5),
+    ]
+
+
+def calls_for_a_record(workers: Workers, effort: Effort) -> Row:
+    """Count function calls, which depend far less on the machine than times do."""
+    events = effort.size(COUNTED_EVENTS, tiny=TINY_EVENTS)
+    topic = filled(workers.server, events)
+    ours = Calls(*workers.run("effactor", "calls", topic, events)["calls"])
+    theirs = Calls(*workers.run("quixstreams", "calls", topic, events)["calls"])
+    what = "function calls to change a record, against quixstreams"
+    detail = (
+        f"{sum(ours):.0f} against {sum(theirs):.0f}; "
+        f"without built-ins {ours.of_python:.0f} against {theirs.of_python:.0f}"
+    )
+    return Row(TOPIC, what, sum(ours) / sum(theirs), "x as many", detail, 1.1, at_least=False)
+
+
+def other_values(workers: Workers, work: str, effort: Effort) -> Row:
+    backlog = OTHER_VALUES[work]
+    events = effort.size(backlog.events, tiny=TINY_EVENTS)
+    topic = filled(workers.server, events, keys=effort.size(backlog.keys, tiny=2))
+    runs: dict[str, list[Any]] = {"effactor": [], "quixstreams": []}
+    for _ in range(max(1, effort.repetitions // 3)):
+        for library, found in runs.items():
+            found.append(workers.run(library, work, topic, events))
+    return compared(backlog.what, runs, dict.fromkeys(runs, events), None)
 
 
 async def rows(effort: Effort) -> list[Row]:
@@ -68,44 +151,30 @@ async def rows(effort: Effort) -> list[Row]:
     results: dict[tuple[str, str], list[Any]] = {(w, name): [] for w in WHAT for name in sizes}
     few = many // 4  # both keep each new key, quixstreams on disk
     with_new_keys: dict[str, list[Any]] = {"effactor": [], "quixstreams": []}
-    with_records: dict[str, list[Any]] = {"effactor": [], "quixstreams": []}
     rounds = max(1, effort.repetitions // 3)
     with node["any_kafka"]() as server:
         topics = {size: filled(server.address, size) for size in (many, many // 10)}
         new_keys = filled(server.address, few, keys=few)
-
-        def run(name: str, work: str, topic: str, size: int) -> Any:
-            python = sys.executable if name == "effactor" else node["PEERS"]
-            return sample(python, name, work, server.address, topic, size)
-
+        workers = Workers(server.address, node["PEERS"])
         for _ in range(rounds):
             for (work, name), found in results.items():
-                found.append(run(name, work, topics[sizes[name]], sizes[name]))
+                found.append(workers.run(name, work, topics[sizes[name]], sizes[name]))
             for name, found in with_new_keys.items():
-                found.append(run(name, "table", new_keys, few))
-        for number in range(TABLE_ROUNDS if rounds > 1 else 1):
-            for name, found in with_records.items():
-                found.append(run(name, "records", topics[many], many))
-                if number >= rounds:
-                    results["table", name].append(run(name, "table", topics[many], many))
+                found.append(workers.run(name, "table", new_keys, few))
+        table_rounds = TABLE_ROUNDS if rounds > 1 else 1
+        for _ in range(rounds, table_rounds):
+            for name in ("effactor", "quixstreams"):
+                results["table", name].append(workers.run(name, "table", topics[many], many))
+        of_values = [
+            *records(workers, topics[many], many, table_rounds),
+            calls_for_a_record(workers, effort),
+            *(other_values(workers, work, effort) for work in OTHER_VALUES),
+        ]
 
     def against(work: str, other: str) -> Row:
         theirs = results[work, other]
         runs = {"effactor": results[work, "effactor"][: len(theirs)], other: theirs}
         return compared(WHAT[work], runs, sizes, TARGETS.get((work, other)))
-
-    def compared(
-        work: str, runs: dict[str, list[Any]], sizes: dict[str, int], target: int | None
-    ) -> Row:
-        _, other = runs
-        times = Comparison({name: [it["seconds"] for it in runs[name]] for name in runs}, {})
-        ours, theirs = (f"{1 / times.seconds(name):,.0f}" for name in runs)
-        what = f"{work}, against {other}"
-        ratios = [b["seconds"] / a["seconds"] for a, b in zip(*runs.values(), strict=True)]
-        detail = f"{ours} against {theirs} events a second; {min(ratios):.2f} to {max(ratios):.2f}x"
-        lost = sum(abs(it["total"] - sizes[name]) for name in runs for it in runs[name])
-        ratio = times.ratio(other, "effactor")
-        return Row(TOPIC, what, ratio, "x", detail, target, lost=lost)
 
     def growth(work: str) -> Row:
         used = [it["memory"] for it in results[work, "effactor"]]
@@ -117,7 +186,7 @@ async def rows(effort: Effort) -> list[Row]:
     others = "faust", "quixstreams"
     return [
         *(against(work, other) for work in WHAT for other in others),
-        compared(RECORDS, with_records, sizes, 1),
+        *of_values,
         compared(NEW_KEYS, with_new_keys, dict.fromkeys(with_new_keys, few), None),
         *map(growth, WHAT),
     ]

@@ -12,6 +12,7 @@ import asyncio
 import json
 import socket
 import subprocess
+import time
 from collections.abc import Generator
 from contextlib import contextmanager
 from dataclasses import asdict, dataclass
@@ -19,13 +20,14 @@ from typing import Any
 
 import redis.asyncio
 
-from benchmarks.measuring import Case, Effort, Row, compare, overhead
+from benchmarks.measuring import Case, Effort, Row, compare, overhead, speedup
 from effactor import Actor, ActorRef, ActorSystem, Message, handler
 from effactor.interpreters import RedisMailbox
 
 TOPIC = "processes"
 
 TARGET = 1.5
+CONCURRENCY = 32  # the most that a Redis mailbox uses
 
 
 @dataclass(frozen=True)
@@ -67,6 +69,40 @@ class Doubler(Actor[Double]):
         return self.countdown.handle(message)
 
 
+class WaitingDoubler(Actor[Double]):
+    """A worker whose handler waits, as for a database."""
+
+    def __init__(self, seconds: float) -> None:
+        self.seconds = seconds
+
+    @handler
+    async def double(self, message: Double) -> int:
+        """Reply after the wait."""
+        await asyncio.sleep(self.seconds)
+        return 2 * message.number
+
+
+async def with_concurrency(effort: Effort, url: str, wait: float) -> Row:
+    """Compare the wall-clock time of many asks at once, with and without `concurrency=`."""
+    count = effort.size(100, tiny=2)
+
+    def case(name: str, ref: ActorRef[Any]) -> Case:
+        async def ask_all() -> None:
+            await asyncio.gather(*(ref.ask(Double(number)) for number in range(count)))
+
+        return Case(name, count, ask_all)
+
+    async with ActorSystem("web") as web, ActorSystem("shop") as shop:
+        cases: list[Case] = []
+        for name, concurrency in {"concurrent": CONCURRENCY, "serial": 1}.items():
+            mailbox = RedisMailbox(url, name)
+            await shop.spawn(lambda: WaitingDoubler(wait), mailbox=mailbox, concurrency=concurrency)
+            cases.append(case(name, mailbox.ref(web)))
+        measured = await compare(effort, *cases, clock=time.perf_counter)
+    what = f"concurrency={CONCURRENCY} on Redis, if the handler waits {wait * 1000:g} ms"
+    return speedup(TOPIC, what, measured, "concurrent", "serial")
+
+
 async def work_by_hand(client: Any, countdown: Countdown) -> None:
     """Handle the entries of the stream "by-hand", until the task is cancelled."""
     while True:
@@ -95,6 +131,7 @@ async def rows(effort: Effort) -> list[Row]:
         worker.cancel()
         await asyncio.wait([worker])
         await client.aclose()
+        made += [await with_concurrency(effort, url, wait) for wait in (0, 0.005)]
     return made
 
 

@@ -86,6 +86,7 @@ async def large_table(server: str, effort: Effort) -> list[Row]:
         await usage_of_workers(client, server, 1)  # which fills the table
         repetitions = range(max(1, effort.repetitions // 3))
         samples = [await usage_of_workers(client, server, WORKERS) for _ in repetitions]
+        of_one_key = await cost_of_a_key(client, server, keys)
         totals = await client.totals.snapshot()
     finally:
         await client.app.stop()
@@ -99,6 +100,23 @@ async def large_table(server: str, effort: Effort) -> list[Row]:
     return [
         Row(TOPIC, f"memory of {what}", memory, "MB", peak_detail, 90, at_least=False, lost=lost),
         Row(TOPIC, f"start of {what}", seconds, "s", "of processor time", 2, at_least=False),
+        *of_one_key,
+    ]
+
+
+async def cost_of_a_key(client: Counting, server: str, keys: int) -> list[Row]:
+    """Compare a worker that restores the whole table with a worker whose table is empty."""
+    full = max(await usage_of_workers(client, server, 1), key=lambda usage: usage.seconds)
+    other = counting(server, filled(server, 0, partitions=PARTITIONS))
+    try:
+        empty = max(await usage_of_workers(other, server, 1), key=lambda usage: usage.seconds)
+    finally:
+        await other.app.stop()
+    size = (full.memory - empty.memory) / keys
+    seconds = full.seconds - empty.seconds
+    return [
+        Row(TOPIC, "memory for each key of a table of numbers", size, "bytes", f"{keys:,} keys"),
+        Row(TOPIC, f"restoring a table of {keys:,} keys", seconds, "s", "of processor time"),
     ]
 
 

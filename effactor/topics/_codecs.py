@@ -264,7 +264,27 @@ class Codec:
                 return self._extended_by(type(message)).encode(message)
             hint = self._hint or f"; write Codec({type(message).__name__})"
             raise Unencodable(message, f"its type is not declared{hint}")
-        writers, read = self._formats[form.name]
+        data, _ = self.round_trip(form.name, message)
+        return Encoded(form.name, data)
+
+    def writes_as(self, name: str, message: object, data: bytes) -> bool:
+        """Return whether the first encoder of the type *name* writes *message* as *data*.
+
+        If *message* was decoded from *data*, this proves a round trip without decoding again.
+
+        :meta private:
+        """
+        try:
+            return self._formats[name].writers[0](message) == data
+        except Exception:  # `round_trip` tries the other encoders, and explains a failure
+            return False
+
+    def round_trip(self, name: str, message: object) -> tuple[bytes, Any]:
+        """Encode *message* as the type *name*. Return its JSON, and the copy decoded from that.
+
+        :meta private:
+        """
+        writers, read = self._formats[name]
         # If all encoders fail, we report the first one's error. That is usually msgspec's error,
         # which has the most detail.
         first_reason = ""
@@ -272,9 +292,10 @@ class Codec:
         for write in writers:
             try:
                 data = write(message)
-                reason = why_changed(message, read(data))
+                copy = read(data)
+                reason = why_changed(message, copy)
                 if not reason:
-                    return Encoded(form.name, data)
+                    return data, copy
             except (MemoryError, Unencodable):
                 # Pass these errors on unchanged. An `Unencodable` comes from a nested `encode` call
                 # for the value inside a `TopicEnvelope`, and already describes the problem.

@@ -68,6 +68,8 @@ def _path_to_failure(message: object, encode: Callable[[Any], object]) -> Path:
 
 def why_changed(message: object, arrived: object) -> str:
     """Describe how *arrived*, the decoded copy of *message*, differs. Return "" if it is equal."""
+    if _is_equal(message, arrived):
+        return ""
     path = _first_difference(message, arrived)
     if path is None:
         return ""
@@ -97,9 +99,10 @@ def _parts(value: Any) -> dict[object, object]:
 
 
 def _first_difference(one: object, other: object) -> Path | None:
-    """Return the path to the first difference between two values, or None if they are equal."""
-    if _is_equal(one, other):
-        return None
+    """Return the path to the first difference between two values, for which `==` is false.
+
+    Return None if they have the same content nevertheless.
+    """
     if isinstance(one, datetime) and isinstance(other, datetime):
         # Compare the ISO strings. In the hour that repeats when daylight saving time ends, `==` is
         # always false between different time zones, even for the same instant.
@@ -117,6 +120,8 @@ def _first_difference(one: object, other: object) -> Path | None:
     if not parts and canonical(one) != canonical(other):
         return []
     for step, part in parts.items():
+        if _is_equal(part, others[step]):
+            continue
         path = _first_difference(part, others[step])
         if path is not None:
             return [step, *path]

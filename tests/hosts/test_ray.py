@@ -12,6 +12,7 @@ import sys
 from importlib import import_module
 from pathlib import Path
 from typing import Any
+from unittest.mock import Mock, patch
 
 import pytest
 from ray_cluster import INSIDE, add_node, isolated, new_cluster
@@ -20,6 +21,7 @@ from waiting import until
 from effactor import Actor, ActorRef, ActorSystem, pool
 from effactor.errors import AskLost
 from effactor.interpreters import RayHosts
+from effactor_interpreters.runtime.state.hosts import LinkPacket
 
 ROOT = Path(__file__).parents[2]
 
@@ -28,6 +30,10 @@ pytestmark = pytest.mark.process
 
 def ray() -> Any:
     return import_module("ray")
+
+
+def handle_class() -> Any:
+    return import_module("effactor_interpreters.hosts.ray")._RayActorHost
 
 
 def process(pid: int) -> Any:
@@ -103,6 +109,42 @@ def test_without_its_extra_one_line_says_what_to_install(monkeypatch: pytest.Mon
     monkeypatch.setitem(sys.modules, "ray", None)
     with pytest.raises(ModuleNotFoundError, match=re.escape("pip install 'effactor[ray]'")):
         RayHosts(1)
+
+
+async def test_results_that_overtake_each_other_are_received_in_the_order_of_the_host() -> None:
+    polled = asyncio.Queue[object]()
+    exchanged = asyncio.Queue[object]()
+    actor = Mock()
+    actor.run.remote.return_value = asyncio.Future[None]()
+    actor.poll.remote = polled.get
+    actor.exchange.remote.return_value = exchanged.get()
+    host = handle_class()(Mock(), actor, 1)
+    host.send(LinkPacket(b"request", []))
+    polled.put_nowait((1, [b"second"]))
+    polled.put_nowait((2, [b"third"]))
+    await until(polled.empty)
+    exchanged.put_nowait((0, [b"first"]))
+    received = [(await host.receive()).data for _ in range(3)]
+    host.kill()
+    assert received == [b"first", b"second", b"third"]
+
+
+class Repeater(Actor[int]):
+    def on_receive(self, message: int) -> bytes:
+        return b"x" * message
+
+
+@pytest.mark.ray
+async def test_a_quick_reply_costs_one_call_of_ray_and_a_large_one_arrives_whole() -> None:
+    handle = handle_class()
+    async with ActorSystem(dispatchers={"ray": RayHosts(1)}) as system:
+        repeater = await system.spawn(Repeater, dispatcher="ray")
+        receive = handle._receive_in_order
+        with patch.object(handle, receive.__name__, autospec=True, side_effect=receive) as results:
+            for size in range(20):
+                assert await repeater.ask(size) == b"x" * size
+        assert results.call_count == 20
+        assert len(await repeater.ask(20_000_000)) == 20_000_000
 
 
 @pytest.mark.ray
@@ -188,6 +230,24 @@ async def test_a_handler_that_exits_ends_its_host() -> None:
         probe = await system.spawn(Probe, dispatcher="ray")
         with pytest.raises(AskLost):
             await probe.ask("exit", timeout=60)
+
+
+@pytest.mark.campaign
+@pytest.mark.ray
+@pytest.mark.parametrize("concurrency", [1, 3])
+async def test_a_lost_host_loses_as_many_asks_as_the_concurrency_of_its_actor(
+    tmp_path: Path, concurrency: int
+) -> None:
+    async with ActorSystem(dispatchers={"ray": RayHosts(1)}) as system:
+        probe = await system.spawn(Probe, dispatcher="ray", concurrency=concurrency)
+        pid, _ = await probe.ask("where")
+        asks = [probe.ask_nowait(tmp_path) for _ in range(5)]
+        await until((tmp_path / str(pid)).exists)
+        process(pid).kill()
+        await asyncio.wait(asks, return_when=asyncio.FIRST_COMPLETED)
+        (tmp_path / "go").touch()
+        replies = await asyncio.gather(*asks, return_exceptions=True)
+    assert list(map(type, replies)) == [AskLost] * concurrency + [tuple] * (5 - concurrency)
 
 
 class Toucher(Actor[Path]):

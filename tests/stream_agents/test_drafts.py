@@ -14,7 +14,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from effactor.interpreters import MemoryBroker, simulate
-from effactor.stream_agents import App, Record, StreamT, tumbling
+from effactor.stream_agents import App, Record, StreamT, hopping, tumbling
 
 if TYPE_CHECKING:
     from collections.abc import Callable, MutableMapping
@@ -257,3 +257,26 @@ def test_a_default_that_one_event_has_read_is_no_value_for_the_next() -> None:
     if run.error is not None:
         raise run.error
     assert seen == [(False, [])] * 3
+
+
+@pytest.mark.parametrize(("size", "step"), [(3, 3), (4, 2), (5, 3)])
+def test_the_windows_of_an_event_do_not_depend_on_the_previous_event(size: int, step: int) -> None:
+    times = [time for pair in product(range(10, 15), repeat=2) for time in pair]
+    found: list[list[float]] = []
+    app = App("shop")
+    table = app.Table("counts", default=int, windows=hopping(size, step, time=float, late=100))
+
+    @app.agent(name="count", tables=[table])
+    async def agent(stream: StreamT[int]) -> None:
+        async for _ in stream:
+            starts = [start.timestamp() for start in table["a"]]
+            found.append(starts)
+
+    async def scenario(_: Simulation) -> None:
+        async with app:
+            for time in times:
+                await agent.cast(time, key="a")
+            await asyncio.sleep(1)
+
+    assert simulate(scenario).error is None
+    assert found == [[at for at in range(0, time + 1, step) if time < at + size] for time in times]

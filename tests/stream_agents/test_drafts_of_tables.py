@@ -72,3 +72,57 @@ def test_each_event_checks_anew_whether_an_assignment_would_lose_a_field() -> No
     draft.assign("a", Visit("Bob"))
     with pytest.raises(Undecodable, match="no field 'room'"):
         draft.encoded()
+
+
+def commit(draft: Draft) -> None:
+    draft.store.load(draft.encoded())
+    draft.reset()
+
+
+@pytest.mark.parametrize("assigns", [False, True])
+def test_each_further_event_of_a_key_decodes_its_value_once(*, assigns: bool) -> None:
+    decoded: list[int] = []
+
+    @dataclass
+    class Count:
+        number: int
+
+        def __post_init__(self) -> None:
+            decoded.append(self.number)
+
+    draft = draft_of(Count, a=b'{"number":0}')
+    for _ in range(3):
+        count = draft.get("a")
+        count.number += 1
+        if assigns:
+            draft.assign("a", count)
+        commit(draft)
+    assert decoded == [0, 1, 2, 3]
+
+
+@pytest.mark.parametrize("was_encoded", [False, True])
+def test_the_next_event_sees_no_change_of_a_failed_event(*, was_encoded: bool) -> None:
+    draft = draft_of(list[list[int]], a=b"[[1]]")
+    draft.get("a")[0].append(2)
+    commit(draft)
+    draft.get("a")[0].append(3)
+    if was_encoded:  # as when the value of another table fails the event
+        draft.encoded()
+    draft.reset()
+    assert draft.get("a") == [[1, 2]]
+
+
+def test_reading_is_no_change_although_the_decoded_value_has_other_json() -> None:
+    draft = draft_of(list[float], default=list)
+    draft.get("a").append(1)
+    commit(draft)
+    draft.get("a")
+    assert draft.encoded() == {}
+
+
+def test_the_spare_copies_of_many_keys_do_not_pile_up() -> None:
+    draft = draft_of(list[str])
+    for key in range(100):
+        draft.assign(str(key), ["x" * 100_000])
+        commit(draft)
+    assert len(draft.store.spares.by_key) <= 3

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import re
+from bisect import insort
 from collections import Counter
 from contextlib import suppress
 from dataclasses import dataclass, field
@@ -23,7 +24,7 @@ from waiting import until
 
 from effactor.interpreters import KafkaBroker, MemoryBroker, simulate
 from effactor.schedules import spaced
-from effactor.stream_agents import App, Record, StreamT, tumbling
+from effactor.stream_agents import App, Record, StreamT, Table, tumbling
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Sequence
@@ -39,6 +40,7 @@ MOST_UPSETS: Final = 3
 MAX_ATTEMPTS: Final = MOST_UPSETS + 4  # each upset may cost a healthy event an attempt
 
 WAYS_TO_FAIL: Final = ["raises", "breaks", "returns", "is caught", "in a step"]
+WAYS_TO_EDIT: Final = ["in place", "and assigns", "and keeps it", "only reads"]
 
 
 class Item(Record):
@@ -51,6 +53,7 @@ class Item(Record):
     is_poison: bool = False
     is_slow: bool = False
     is_counted: bool = True  # in the windows
+    edit: str = "in place"  # one of `WAYS_TO_EDIT`
     is_partner: bool = False  # whether it is of the other side of the join
 
 
@@ -59,6 +62,27 @@ class Account:
     """It is equal to itself after each change, as a class that compares by its id is."""
 
     effects: list[int] = field(default_factory=list[int], compare=False)
+
+
+@dataclass
+class Total:
+    amount: int = 0
+    effects: list[int] = field(default_factory=list[int])
+
+
+@dataclass
+class Ledger:
+    """The agent changes its nested records in place, before it may fail."""
+
+    total: Total = field(default_factory=Total)
+    by_parity: list[Total] = field(default_factory=lambda: [Total(), Total()])
+    by_effect: dict[str, Total] = field(default_factory=dict[str, Total])
+
+    def add(self, effect: int) -> None:
+        own = self.by_effect.setdefault(str(effect), Total())
+        for total in (self.total, self.by_parity[effect % 2], own):
+            total.amount += effect
+            insort(total.effects, effect)
 
 
 @dataclass(frozen=True)
@@ -91,6 +115,7 @@ def plans(draw: st.DrawFn) -> Plan:
                 item.fault = ""
             item.is_poison = bool(item.fault) and draw(st.booleans())
             item.is_slow = draw(st.booleans())
+            item.edit = draw(st.sampled_from(WAYS_TO_EDIT))
             item.is_counted = draw(st.booleans())
         items.append(item)
     kinds = st.sampled_from(["stop", "cancel", "crash", "second worker"])
@@ -104,6 +129,7 @@ class Effects(NamedTuple):
 
     debits: dict[str, int]
     credits: dict[str, list[int]]
+    ledgers: dict[str, Ledger]
     sent: list[int]
     yielded: list[int]
     windows: list[tuple[str, float, int]]  # each key, start and count, closed or open
@@ -129,6 +155,28 @@ def crash(app: App) -> None:
         member.acknowledge = refuse
         member.commit = refuse
         member.take = take_nothing
+
+
+class Editor:
+    """Changes the ledgers of one worker."""
+
+    def __init__(self, ledgers: Table[Ledger]) -> None:
+        self.ledgers = ledgers
+        self.kept: list[Ledger] = []
+
+    def edit(self, item: Item, effect: int) -> None:
+        ledger = self.ledgers[item.key]
+        if item.edit != "only reads":
+            ledger.add(effect)
+        if item.edit == "and assigns":
+            self.ledgers[item.key] = ledger
+        if item.edit == "and keeps it":
+            self.kept.append(ledger)
+
+    def change_kept_ledgers(self) -> None:
+        """Change the objects of earlier events, which must not change the table."""
+        while self.kept:
+            self.kept.pop().add(-1)
 
 
 class Run:
@@ -195,21 +243,25 @@ class Run:
 
         self.debits = debits = app.Table("debits", default=int)
         self.credits = credits_ = app.Table("credits", default=Account)
-        tables: list[Any] = [debits, credits_]
+        self.ledgers = ledgers = app.Table("ledgers", default=Ledger)
+        tables: list[Any] = [debits, credits_, ledgers]
         if self.plan.has_windows:
             windows = tumbling(WINDOW, time=Item.at)
             tables.append(app.Table("w", default=int, windows=windows, on_window_close=report))
-        self.windows = tables[2:]
+        self.windows = tables[3:]
+        editor = Editor(ledgers)
 
         async def handle(stream: StreamT[Item]) -> AsyncIterator[int]:
             while True:
                 with suppress(Caught):
                     async for unit in self.units(app, stream):
+                        editor.change_kept_ledgers()
                         ways: list[str] = []
                         for item, effect in self.effects_of(unit):
                             debits[item.key] += effect
+                            editor.edit(item, effect)
                             await sent.send(value=effect)
-                            for table in tables[2:] * item.is_counted:
+                            for table in tables[3:] * item.is_counted:
                                 table[item.key] += 1
                             await asyncio.sleep(0.05 * item.is_slow)
                             if self.fails(item, *WAYS_TO_FAIL[:-1]):
@@ -250,7 +302,10 @@ class Run:
             units = [(a, b) for a in own for b in alive if b.is_partner and a.key == b.key]
         effects = [each for unit in units for each in self.effects_of(unit)]
         by_key: dict[str, list[int]] = {}
+        ledgers: dict[str, Ledger] = {}
         for item, effect in effects:
+            if item.edit != "only reads":
+                ledgers.setdefault(item.key, Ledger()).add(effect)
             by_key.setdefault(item.key, []).append(effect)
         numbers = sorted(effect for _, effect in effects)
         counted = [item for item in own if plan.has_windows and item.is_counted]
@@ -258,6 +313,7 @@ class Run:
         return Effects(
             debits={key: sum(each) for key, each in by_key.items()},
             credits={key: sorted(each) for key, each in by_key.items()},
+            ledgers=ledgers,
             sent=numbers,
             yielded=numbers,
             windows=sorted((key, start, count) for (key, start), count in counts.items()),
@@ -274,6 +330,7 @@ class Run:
         return Effects(
             debits=await self.debits.snapshot(),
             credits={key: sorted(each) for key, each in credits_.items()},
+            ledgers=await self.ledgers.snapshot(),
             sent=sorted(self.heard["sent"]),
             yielded=sorted(self.heard["yielded"]),
             windows=sorted(windows),

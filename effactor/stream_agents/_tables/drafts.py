@@ -14,6 +14,7 @@ fail a whole batch, whose events have already replied, instead of the event that
 from __future__ import annotations
 
 from copy import deepcopy
+from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar, final
 
 from effactor.stream_agents._tables.values import SCALARS, attributes_of, may_be_mutable
@@ -31,7 +32,8 @@ NO_VALUE: Final[Any] = object()
 """A sentinel for a key that is missing or deleted."""
 
 
-class _TrackedValue(NamedTuple):
+@dataclass(slots=True, eq=False)
+class _TrackedValue:
     """A mutable value given to user code, with a snapshot for detecting in-place changes.
 
     Attributes:
@@ -154,13 +156,22 @@ class Draft:
         return tracked.value
 
     def _stored_value(self, key: str, data: bytes) -> Any:
-        value = self.decode(data)
+        store = self.store
+        json = store.json_of(data)
+        value = store.spares.take(key, json) if key in store.spares.by_key else None
+        if value is None:
+            value = self.decode(json)
         if type(value) in SCALARS:
             self._read_whole.add(key)
         elif may_be_mutable(value):
-            tracked = self._track(value)
+            # A decoded value can have other JSON than it came from, for example if a `float` field
+            # was stored as `1`. Merely reading such a value must not count as a change.
+            if store.table.values.writes_as(value, json):
+                tracked = _TrackedValue(value, json, attributes_of(value))
+            else:
+                tracked = self._track(value)
             self._tracked[key] = tracked
-            if tracked.json == self.store.json_of(data):
+            if tracked.json == json:
                 self._read_whole.add(key)
         return value
 
@@ -175,10 +186,10 @@ class Draft:
         self._copies.append(_Copies(values, dict(values), parts))
         return values
 
-    def decode(self, data: bytes) -> Any:
-        """Decode a stored entry into a new object."""
+    def decode(self, json: bytes) -> Any:
+        """Decode the JSON of a stored entry into a new object."""
         try:
-            return self.store.decode(data)
+            return self.store.table.values.decode(json)
         except Undecodable as error:
             self._report(error)
             raise
@@ -187,11 +198,18 @@ class Draft:
         if self._on_undecodable is not None:
             self._on_undecodable(error)
 
-    def _json_of(self, value: Any) -> bytes | None:
+    def _json_of(self, value: Any, *, spare_for: str | None = None) -> bytes | None:
+        """Return the JSON of *value*, or None if it cannot be encoded.
+
+        Encoding also makes a copy, which we keep for the next event of the key *spare_for*.
+        """
         try:
-            return self.store.table.values.json_of(value)
+            json, copy = self.store.table.values.round_trip(value)
         except Unencodable:
             return None  # not an error yet: the agent may fix the value before the event ends
+        if spare_for is not None:
+            self.store.spares.keep(spare_for, json, copy)
+        return json
 
     def _track(self, value: Any) -> _TrackedValue:
         json = self._json_of(value)
@@ -274,10 +292,14 @@ class Draft:
         entries: Entries = {}
         for key, value in self._assigned.items():
             self._check_replaceable(key)
-            entries[key] = None if value is NO_VALUE else self.store.entry_for(values.encode(value))
+            if value is NO_VALUE:
+                entries[key] = None
+            else:
+                json = None if type(value) in SCALARS else self._json_of(value, spare_for=key)
+                entries[key] = self.store.entry_for(values.encode(value, json))
         for key, tracked in self._tracked.items():
             values.check_attributes(tracked.value, tracked.attributes)
-            json = self._json_of(tracked.value)
+            json = self._json_of(tracked.value, spare_for=key)
             if tracked.differs_from(json, values):
                 self._check_replaceable(key)
                 entries[key] = self.store.entry_for(values.encode(tracked.value, json))

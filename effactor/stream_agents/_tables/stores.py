@@ -30,6 +30,7 @@ from effactor.stream_agents._records.keys import (
     is_json,
     table_key,
 )
+from effactor.stream_agents._tables.spares import Spares
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Mapping
@@ -156,6 +157,7 @@ class TableStore:
         is_lost: Whether the broker has rejected an entry.
         has_stored: Whether the changelog partition is known to have entries.
         placements: The ways of partitioning tuple keys that were checked against the stored keys.
+        spares: Decoded copies of the values that recent events have used.
     """
 
     def __init__(
@@ -173,6 +175,7 @@ class TableStore:
         self.is_lost: bool = False
         self.has_stored: bool = False
         self.placements: Final[set[KeyPlacement]] = set()
+        self.spares: Final = Spares()
 
     # ------------------------------------------------------------ the changelog
 

@@ -113,10 +113,20 @@ class ValueCodec:
 
         Unlike `encode`, this does not check that the JSON decodes to the same class.
         """
+        data, _ = self.round_trip(value)
+        return data
+
+    def round_trip(self, value: Any) -> tuple[bytes, Any]:
+        """Return `json_of(value)`, and a new object that was decoded from that JSON."""
         try:
-            return self._codec.encode([value]).data[1:-1]
+            data, (copy,) = self._codec.round_trip("list", [value])
         except Unencodable as error:
             raise Unencodable(value, f"{self._where}: {error.reason}") from error
+        return data[1:-1], copy
+
+    def writes_as(self, value: Any, data: bytes) -> bool:
+        """Return whether *value*, just decoded from *data*, is known to have that JSON again."""
+        return self._codec.writes_as("list", [value], b"[%b]" % data)
 
     def encode(self, value: Any, known: bytes | None = None) -> bytes:
         """Return the JSON to store for *value*.
@@ -187,7 +197,7 @@ class ValueCodec:
             Undecodable: If *data* cannot be decoded, or has a non-empty field that its class lacks.
         """
         value = self.decode(data)
-        if type(value) in SCALARS:
+        if type(value) in SCALARS or b"{" not in data:  # only a JSON object has fields
             return
         try:
             known = self.json_of(value)

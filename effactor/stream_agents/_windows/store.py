@@ -14,7 +14,7 @@ from contextlib import suppress
 from datetime import datetime
 from functools import partial
 from inspect import isawaitable
-from typing import TYPE_CHECKING, Final, final
+from typing import TYPE_CHECKING, Final, NamedTuple, final
 
 from typing_extensions import TypeVar, override
 
@@ -26,7 +26,7 @@ from effactor.stream_agents._windows.dead_letters import ClosedWindow
 from effactor.stream_agents._windows.event_time import NEVER, EventTimeStore
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
+    from collections.abc import Iterable, Mapping
 
     from effactor.stream_agents._tables.changes import Changes
     from effactor.stream_agents._tables.drafts import Draft
@@ -46,6 +46,20 @@ Inner = TypeVar("Inner")
 _OLDEST_OPEN_KEY: Final = f"{MARK}open"  # the metadata key for the start of the oldest open window
 _WINDOWS: Final = f"{MARK}windows"  # the metadata key for the window size and step
 _START_LENGTH: Final = len(NEVER.isoformat(timespec="microseconds"))
+
+
+class _Period(NamedTuple):
+    """A range of event times in which no window starts or ends, so its events share their windows.
+
+    Attributes:
+        since: The first time in the range.
+        until: The first time after the range.
+        key_prefixes: How the changelog keys of each window begin, by its start, oldest first.
+    """
+
+    since: datetime
+    until: datetime
+    key_prefixes: dict[datetime, str]
 
 
 @final
@@ -75,6 +89,8 @@ class Windowed(EventTimeStore):
         self._dead_lettered: dict[str, str] = {}
         self._by_start: dict[datetime, dict[str, str]] = {}
         self._windows = windows
+        self._stored_oldest_open = NEVER
+        self._period = _Period(NEVER, NEVER, {})  # of the previous event, and usually of the next
         size = windows.size.total_seconds()
         self._shape = json.dumps([size, windows.step.total_seconds()]).encode()
 
@@ -100,6 +116,12 @@ class Windowed(EventTimeStore):
     @override
     def has_key(self, text: str) -> bool:
         return text in self.by_key
+
+    @override
+    def load(self, entries: Mapping[str, bytes | None]) -> None:
+        super().load(entries)
+        if mark := entries.get(_OLDEST_OPEN_KEY):
+            self._stored_oldest_open = datetime.fromisoformat(mark.decode())
 
     @override
     def put(self, key: str, data: bytes | None) -> None:
@@ -133,13 +155,30 @@ class Windowed(EventTimeStore):
 
     # ------------------------------------------------------------ the windows of an event
 
-    def starts(self, changes: Changes) -> list[datetime]:
-        """Return the starts of the open windows that contain the current event, oldest first."""
+    def windows_of_event(self, changes: Changes, text: str) -> dict[datetime, str]:
+        """Return `{start: changelog key}` for the current event's open windows, oldest first.
+
+        *text* is the encoded table key.
+        """
         timing = changes.timings.get(self) or self.record_time(changes, self._time_of(changes))
         if changes.is_tick:
-            return []
+            return {}
+        if not self._period.since <= timing.time < self._period.until:
+            self._period = self._period_around(timing.time)
         oldest = self._oldest_open(timing)
-        return [start for start in self._windows.starts(timing.time) if start >= oldest]
+        prefixes = self._period.key_prefixes
+        return {start: prefix + text for start, prefix in prefixes.items() if start >= oldest}
+
+    def _period_around(self, time: datetime) -> _Period:
+        step = self._windows.step
+        starts = self._windows.starts(time)
+        last_start = starts[-1]
+        next_end = starts[0] + self._windows.size
+        return _Period(
+            since=max(last_start, next_end - step),
+            until=min(last_start + step, next_end),
+            key_prefixes={start: self.window_key("", start) for start in starts},
+        )
 
     @override
     def advance_time(self, changes: Changes) -> None:
@@ -158,16 +197,11 @@ class Windowed(EventTimeStore):
             return changes.timestamp or self.now()
         return self._windows.time(changes.value)
 
-    @property
-    def _stored_oldest_open(self) -> datetime:
-        mark = self.marks.get(_OLDEST_OPEN_KEY)
-        return NEVER if mark is None else datetime.fromisoformat(mark.decode())
-
     def _oldest_open(self, timing: EventTiming) -> datetime:
         """Return the start of the oldest window that is still open at `timing.watermark`."""
-        if timing.watermark == NEVER:
+        if self._windows.is_open(self._stored_oldest_open, timing.watermark):
             return self._stored_oldest_open
-        return max(self._stored_oldest_open, self._windows.oldest_open(timing.watermark))
+        return self._windows.oldest_open(timing.watermark)
 
     # ------------------------------------------------------------ closing windows
 

@@ -138,8 +138,7 @@ class WindowedTable(BaseTable, Collection[Any], Generic[V]):
                 f"{self._table.where}: on_window_close has no event whose windows it could use; "
                 "send the value to a topic, and change the table in an agent of that topic"
             )
-        starts = _store_of(draft).starts(changes)
-        return {start: Windowed.window_key(text, start) for start in starts}
+        return _store_of(draft).windows_of_event(changes, text)
 
     def windows(self, key: Any) -> dict[datetime, V]:
         """Return a read-only dict with a key's value in each open window, by window start."""

@@ -4,9 +4,12 @@ Only a private function of `atexit` runs the exit hooks. `RayHosts.start` checks
 
 Design:
 
-- Async Ray actors reorder calls, so at most one `push` and one `pull` are in flight. Each carries
-  the data that has accumulated since the previous one. A large buffer is split over many calls,
-  because Ray holds the GIL while it copies a buffer.
+- Async Ray actors reorder calls, so at most one `exchange` and one `poll` are in flight. Each
+  carries the data that has accumulated since the previous one. A large buffer is split over many
+  calls, because Ray holds the GIL while it copies a buffer.
+- A quick reply returns with the `exchange` that brought its request, so such an ask costs one Ray
+  call. All other data of the host returns with a `poll`. The two results can overtake each other,
+  so the host numbers them.
 - Ray neither restarts a host nor retries a call. After any Ray error a batch may be missing, so
   the host is killed, even if Ray says that it may come back.
 - A host runs its exit hooks within a call, and the home then kills it. If Ray ended the process,
@@ -17,7 +20,7 @@ Design:
 The `is_initialized` checks before calls can go if Ray stops connecting automatically:
 https://github.com/ray-project/ray/blob/ray-2.61.0/python/ray/_private/auto_init_hook.py
 
-The limit of one `push` and one `pull` can go if async actors ever accept
+The limit of one `exchange` and one `poll` can go if async actors ever accept
 `allow_out_of_order_execution=False`:
 https://github.com/ray-project/ray/blob/ray-2.61.0/python/ray/actor.py
 """
@@ -29,7 +32,9 @@ import atexit
 import faulthandler
 import os
 import sys
+from collections import deque
 from importlib import import_module
+from itertools import count
 from threading import Thread, current_thread
 from typing import Any, Final, NamedTuple, TypeAlias, final
 
@@ -60,6 +65,12 @@ _ATEXIT: Final = PrivateNames("RayHosts", PYTHON, Defined("atexit", "_run_exitfu
 
 _BYTES_OF_A_CALL: Final = 4 * PIECE_SIZE
 
+_TURNS_FOR_A_REPLY: Final = 6
+"""For how many turns of the host's event loop an `exchange` waits for a reply.
+
+That is enough for a handler that does not wait. A timer would delay the home's next messages.
+"""
+
 
 class _BufferStart(NamedTuple):
     """Announces a large buffer that belongs to the next packet. The data follows in pieces."""
@@ -77,16 +88,21 @@ _Part: TypeAlias = _BufferStart | bytes | None
 """
 
 
+_NumberedParts: TypeAlias = tuple[int, list[_Part]]
+"""What the host returns from a call: a sequence number, and its outgoing data."""
+
+
 class _PipeEnd:
     """One end of a pipe that carries packets through Ray's remote calls.
 
-    Data is transferred by calling `pull` on one end, and passing the result to the other end's
-    `push`.
+    Data is transferred by calling `_take_parts` on one end, and passing the result to the other
+    end's `_receive_parts`.
     """
 
     def __init__(self) -> None:
         self._incoming = asyncio.Queue[LinkPacket | None]()
-        self._outgoing = asyncio.Queue[_Part | memoryview]()
+        self._outgoing = deque[_Part | memoryview]()
+        self._needs_call = asyncio.Event()  # wakes the task that transfers the outgoing data
         self._arriving: ArrivingBuffer | None = None
         # The buffers that have fully arrived. We keep them until the pickled part of their packet
         # arrives.
@@ -95,26 +111,34 @@ class _PipeEnd:
     def send(self, packet: LinkPacket) -> None:
         for buffer in packet.buffers:
             view = view_of(buffer)
-            self._outgoing.put_nowait(_BufferStart(view.nbytes, view.readonly))
-            for piece in pieces_of(view):
-                self._outgoing.put_nowait(piece)
-        self._outgoing.put_nowait(packet.data)
+            self._outgoing.append(_BufferStart(view.nbytes, view.readonly))
+            self._outgoing.extend(pieces_of(view))
+        self._outgoing.append(packet.data)
+        self._request_call()
+
+    def _request_call(self) -> None:
+        self._needs_call.set()
 
     async def receive(self) -> LinkPacket | None:
         return await self._incoming.get()
 
-    async def pull(self) -> list[_Part]:
+    def _take_parts(self) -> list[_Part]:
+        """Remove as much outgoing data as one call may carry."""
         parts: list[_Part] = []
         size = 0
-        while not parts or (size < _BYTES_OF_A_CALL and not self._outgoing.empty()):
-            part = await self._outgoing.get()
+        while self._outgoing and size < _BYTES_OF_A_CALL:
+            part = self._outgoing.popleft()
             if isinstance(part, memoryview | bytes):
                 part = bytes(part)
                 size += len(part)
             parts.append(part)
+        if self._outgoing:
+            self._needs_call.set()
+        else:
+            self._needs_call.clear()
         return parts
 
-    async def push(self, parts: list[_Part]) -> None:
+    def _receive_parts(self, parts: list[_Part]) -> None:
         for part in parts:
             if part is None:
                 self._incoming.put_nowait(None)
@@ -132,6 +156,35 @@ class _PipeEnd:
 
 class EffactorHost(_PipeEnd):
     """The Ray actor that serves as a host. Ray's own tools show this class name to users."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._numbers = count()
+        self._is_exchanging = False
+
+    @override
+    def _request_call(self) -> None:
+        if not self._is_exchanging:
+            super()._request_call()
+
+    async def exchange(self, parts: list[_Part]) -> _NumberedParts:
+        """Receive *parts*, and return what the host sends right away, which may be nothing."""
+        self._receive_parts(parts)
+        self._is_exchanging = True
+        for _ in range(_TURNS_FOR_A_REPLY):
+            if self._outgoing:
+                break
+            await asyncio.sleep(0)
+        self._is_exchanging = False
+        return next(self._numbers), self._take_parts()
+
+    async def poll(self) -> _NumberedParts:
+        """Wait for outgoing data that no `exchange` takes along, and return it."""
+        await self._needs_call.wait()
+        return next(self._numbers), self._take_parts()
+
+    async def ping(self) -> None:
+        """Do nothing. The result shows that Ray has started the host."""
 
     async def run(self, grace_period: float) -> None:
         """Serve as a host until the pipe closes, and then run the exit hooks."""
@@ -181,19 +234,27 @@ class _RayActorHost(_PipeEnd):
         self._actor = actor
         self._how_it_ended = "has ended"
         self._has_ended = asyncio.Event()
-        jobs = actor.run.remote(grace_period), self._push(), self._pull(), self._watch()
+        self._early_results: dict[int, list[_Part]] = {}
+        self._next_number = 0
+        jobs = actor.run.remote(grace_period), self._exchange(), self._poll(), self._watch()
         self._jobs: list[asyncio.Future[None]] = [asyncio.ensure_future(job) for job in jobs]
         for job in self._jobs:
             job.add_done_callback(self._job_ended)
 
-    async def _push(self) -> None:
-        while (parts := await self.pull()) and self._ray.is_initialized():
-            await self._actor.push.remote(parts)
-            parts.clear()  # free the sent data before waiting for more
+    async def _exchange(self) -> None:
+        while await self._needs_call.wait() and self._ray.is_initialized():
+            self._receive_in_order(await self._actor.exchange.remote(self._take_parts()))
 
-    async def _pull(self) -> None:
+    async def _poll(self) -> None:
         while self._ray.is_initialized():
-            await self.push(await self._actor.pull.remote())
+            self._receive_in_order(await self._actor.poll.remote())
+
+    def _receive_in_order(self, result: _NumberedParts) -> None:
+        number, parts = result
+        self._early_results[number] = parts
+        while self._next_number in self._early_results:
+            self._receive_parts(self._early_results.pop(self._next_number))
+            self._next_number += 1
 
     async def _watch(self) -> None:
         # Poll to find out whether the user has called `ray.shutdown()`. We have observed with Ray
@@ -214,7 +275,8 @@ class _RayActorHost(_PipeEnd):
         self.kill()
 
     def close(self) -> None:
-        self._outgoing.put_nowait(None)
+        self._outgoing.append(None)
+        self._request_call()
         self._incoming.put_nowait(None)
 
     def kill(self) -> None:
@@ -301,7 +363,7 @@ class RayHosts(Hosts):
         actor = self._class.remote()
         host = _RayActorHost(self._ray, actor, self.grace_period)
         try:
-            await asyncio.wait_for(actor.push.remote([]), self._timeout)
+            await asyncio.wait_for(actor.ping.remote(), self._timeout)
         except BaseException as error:
             host.kill()
             if isinstance(error, TimeoutError) and self._ray.is_initialized():
