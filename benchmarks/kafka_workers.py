@@ -15,7 +15,7 @@ import os
 import sys
 import threading
 import time
-from collections import Counter, defaultdict
+from collections import defaultdict
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from importlib import import_module
@@ -32,6 +32,11 @@ MARKS = frozenset({WARM, EARLY, LATE, EVENTS})
 ITEMS = 1000  # in a long list
 BATCH = 1000
 WINDOW = 365 * 86400  # seconds; no window closes
+SLOWDOWN = 10 if WORK == "calls" else 1
+"""Counting slows a worker down, so it would save its table after fewer events than it really does.
+
+To make up for that, both libraries wait this many times longer between two saves.
+"""
 
 
 class Meter:
@@ -43,7 +48,7 @@ class Meter:
         self.ended = 0.0
         self.memory: dict[int, int] = {}
         self.at_end: Callable[[], object] = list
-        self.profile = Counter[str]()
+        self.profile = defaultdict[str, int](int)
 
     def count_calls(self) -> None:
         """Count calls as `call_counts.py` does, which the other libraries cannot import."""
@@ -187,6 +192,8 @@ async def effactor() -> None:
         customer: str
         amount: int
 
+    consumer: Any = import_module("effactor.stream_agents._loop.consumer")
+    consumer._ACKNOWLEDGE_INTERVAL *= SLOWDOWN  # noqa: SLF001 - no option sets it
     await with_agent(App(uuid4().hex, broker=f"kafka://{SERVER}"), Order)
 
 
@@ -217,6 +224,7 @@ def quixstreams() -> None:
         consumer_group=uuid4().hex,
         auto_offset_reset="earliest",
         loglevel=None,
+        commit_interval=5 * SLOWDOWN,
         processing_guarantee="at-least-once" if WORK == "read" else "exactly-once",
     )
     totals = defaultdict[str, int](int)

@@ -352,11 +352,10 @@ class Codec:
         # The topic has several types, so we must rely on the message's own type name.
         if cls is object:
             return encoded
-        named_class = self._classes.get(encoded.type_name) or self._class_formerly_named(
-            encoded.type_name
-        )
-        if named_class is not None and issubclass(named_class, (cls, TopicEnvelope)):
-            return encoded
+        if name := encoded.type_name:
+            named_class = self._classes.get(name) or self._class_formerly_named(name)
+            if named_class is not None and issubclass(named_class, (cls, TopicEnvelope)):
+                return encoded
         form = self._forms_by_class.get(cls)
         return encoded if form is None else Encoded(form.name, encoded.data)
 

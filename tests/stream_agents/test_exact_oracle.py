@@ -255,7 +255,8 @@ class Run:
             while True:
                 with suppress(Caught):
                     async for unit in self.units(app, stream):
-                        editor.change_kept_ledgers()
+                        if self.plan.last != "join":  # the pairs of an event share their objects
+                            editor.change_kept_ledgers()
                         ways: list[str] = []
                         for item, effect in self.effects_of(unit):
                             debits[item.key] += effect

@@ -242,13 +242,8 @@ class Changes(EventAttempt):
             raise self.tables.failure
         if self._used_stale_store:
             raise StaleStore
-        for store, draft in self._replica_drafts.items():
-            draft.check_copies()
-            if draft.changed_values():
-                raise RuntimeError(
-                    f"{store.table.where}: a value of the replica was changed in place; only the "
-                    "table's agent can change it, with an event of the same key"
-                )
+        if self._replica_drafts:
+            self._check_replicas()
         found: dict[Draft, Entries] = {}
         for draft in self.drafts.values():
             store = draft.store
@@ -260,6 +255,15 @@ class Changes(EventAttempt):
                     # Raises if the entry is too large for the broker.
                     self.tables.prepare(store, key, data)
         return found
+
+    def _check_replicas(self) -> None:
+        for store, draft in self._replica_drafts.items():
+            draft.check_copies()
+            if draft.changed_values():
+                raise RuntimeError(
+                    f"{store.table.where}: a value of the replica was changed in place; only the "
+                    "table's agent can change it, with an event of the same key"
+                )
 
     @override
     def commit(self) -> None:

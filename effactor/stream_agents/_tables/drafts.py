@@ -39,7 +39,7 @@ class _TrackedValue:
     Attributes:
         json: The value's original JSON. None if it could not be encoded, which can happen with a
             default value that the agent has yet to fill in.
-        attributes: The value's original attribute names, if it is a dataclass.
+        attributes: The value's original attribute names.
         copy: A deep copy of the original value, kept only if `json` is None.
     """
 
@@ -115,15 +115,18 @@ class Draft:
     def reset(self) -> None:
         """Clear the current event's state, after the event has committed or failed."""
         self.read.clear()
-        self._assigned.clear()
         self._read_whole.clear()
-        self._reassigned.clear()
-        self._copies.clear()
-        self._growth = 0
         self.keys_to_pop = ()
+        if self._assigned:
+            self._assigned.clear()
+            self._reassigned.clear()
+            self._growth = 0
         if self._tracked:
             self._tracked.clear()
+        if self._tracked_defaults:
             self._tracked_defaults.clear()
+        if self._copies:
+            self._copies.clear()
 
     def _entry(self, key: str) -> bytes | None:
         if key not in self.read:
@@ -137,12 +140,12 @@ class Draft:
         """
         if key in self._tracked:
             return self._tracked[key].value
-        value = self._assigned.get(key, NO_VALUE)
-        if value is not NO_VALUE:
-            return value
-        data = None if key in self._assigned else self._entry(key)
-        if data is not None:
-            return self._stored_value(key, data)
+        if key not in self._assigned:
+            data = self._entry(key)
+            if data is not None:
+                return self._stored_value(key, data)
+        elif self._assigned[key] is not NO_VALUE:
+            return self._assigned[key]
         default = self.store.table.default
         if default is None:
             return NO_VALUE

@@ -38,6 +38,8 @@ def may_be_mutable(value: Any) -> bool:
     """Return whether *value* may be mutable. Unknown types are assumed to be mutable."""
     if type(value) in SCALARS:
         return False
+    if value.__hash__ is None:  # as for lists, dicts and most records
+        return True
     if isinstance(value, tuple | frozenset):
         return any(may_be_mutable(part) for part in value)  # pyright: ignore[reportUnknownVariableType]
     settings = getattr(value, "__dataclass_params__", None)
@@ -47,9 +49,7 @@ def may_be_mutable(value: Any) -> bool:
 
 
 def attributes_of(value: Any) -> tuple[str, ...]:
-    """Return the names in a dataclass instance's `__dict__`, or () for any other value."""
-    if not hasattr(value, "__dataclass_fields__"):
-        return ()
+    """Return the names in the `__dict__` of *value*, if it has one."""
     return tuple(getattr(value, "__dict__", ()))
 
 
@@ -140,10 +140,10 @@ class ValueCodec:
             return b"%d" % value
         if not self._has_searched_value:
             self._search_first_value(value)
-        cls = class_of(value)
         data = self.json_of(value) if known is None else known
-        if cls is self._class or cls in SCALARS:
+        if type(value) is self._class or type(value) in SCALARS:
             return data
+        cls = class_of(value)
         decoded_class: type[Any] = class_of(self.decode(data))
         if decoded_class is not cls:
             what = f"a {cls.__name__} would be a {decoded_class.__name__} after a restart"
@@ -159,7 +159,7 @@ class ValueCodec:
         if not self._has_searched_value:
             self._search_first_value(value)
         names = attributes_of(value)
-        if names == earlier:
+        if names == earlier or not hasattr(value, "__dataclass_fields__"):
             return
         cls = class_of(value)
         for name in names:
