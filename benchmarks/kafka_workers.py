@@ -20,7 +20,7 @@ from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from importlib import import_module
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import Any
 from uuid import uuid4
 
 LIBRARY, WORK, SERVER, TOPIC = sys.argv[1:5]
@@ -29,6 +29,7 @@ WARM = EVENTS // 100
 EARLY = EVENTS // 12
 LATE = EVENTS * 10 // 12
 MARKS = frozenset({WARM, EARLY, LATE, EVENTS})
+COUNTED = range(EARLY, EVENTS // 2)  # ends early, because the last events were read in advance
 ITEMS = 1000  # in a long list
 BATCH = 1000
 WINDOW = 365 * 86400  # seconds; no window closes
@@ -54,7 +55,7 @@ class Meter:
         """Count calls as `call_counts.py` does, which the other libraries cannot import."""
 
         def on_event(_frame: object, event: str, _argument: object) -> None:
-            if EARLY <= self.events < EVENTS:
+            if self.events in COUNTED:
                 self.profile[event] += 1
 
         threading.setprofile(on_event)
@@ -76,7 +77,7 @@ class Meter:
     def report(self, total: int) -> None:
         seconds = (self.ended - self.began) / (EVENTS - WARM)
         memory = [self.memory[EARLY], self.memory[LATE]]
-        calls = [self.profile[event] / (EVENTS - EARLY) for event in ("call", "c_call")]
+        calls = [self.profile[event] / len(COUNTED) for event in ("call", "c_call")]
         result = {"seconds": seconds, "total": total, "memory": memory, "calls": calls}
         print(json.dumps(result), flush=True)
 
@@ -133,7 +134,8 @@ def many_accounts() -> list[Account]:
     return [Account(number) for number in range(ITEMS)]
 
 
-class Work(NamedTuple):
+@dataclass
+class Work:
     """A table, the loop that changes it, and how to read the sum of the amounts from a value."""
 
     table: Any

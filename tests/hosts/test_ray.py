@@ -241,7 +241,7 @@ async def test_a_lost_host_loses_as_many_asks_as_the_concurrency_of_its_actor(
     async with ActorSystem(dispatchers={"ray": RayHosts(1)}) as system:
         probe = await system.spawn(Probe, dispatcher="ray", concurrency=concurrency)
         pid, _ = await probe.ask("where")
-        asks = [probe.ask_nowait(tmp_path) for _ in range(5)]
+        asks = [asyncio.ensure_future(probe.ask_nowait(tmp_path)) for _ in range(5)]
         await until((tmp_path / str(pid)).exists)
         process(pid).kill()
         await asyncio.wait(asks, return_when=asyncio.FIRST_COMPLETED)
