@@ -16,7 +16,7 @@ from worlds import FakeClockLoop
 
 from effactor.errors import RunStuck, StoreFailed
 from effactor_interpreters.durable.sql.replica_leases import Lease, SimulatedLease, leases_of
-from effactor_interpreters.durable.sql.run_ownership import DUE, ENDED
+from effactor_interpreters.durable.sql.run_ownership import DUE, ENDED, replica_names
 from effactor_interpreters.storage.postgres import PostgresDatabase
 from effactor_interpreters.storage.transactions import execute
 
@@ -85,6 +85,10 @@ class Server:
         if trouble is not None:
             await trouble()
         return self._tables.write(make())
+
+    async def read(self, make: Callable[[], Transaction[A]]) -> A | tuple[()]:
+        """SQLite has no table of locks, so only the names of the replicas can be read."""
+        return self._tables.write(make()) if make is replica_names else ()
 
     def times_of(self, options: dict[str, bool]) -> list[int]:
         return [request.at for request in self.requests[1:] if request.options == options]

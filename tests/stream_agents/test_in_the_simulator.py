@@ -96,6 +96,14 @@ def test_the_typo_is_reported_and_not_the_assertion_that_it_breaks() -> None:
     assert isinstance(simulate(scenario).error, NameError)
 
 
+def test_a_failure_names_the_error_that_an_agent_has_retried() -> None:
+    async def scenario(sim: Simulation) -> None:
+        await scenario_of(raising([OSError("no paper")]))(sim)
+        raise AssertionError("no receipt")
+
+    assert "earlier, the agent mail raised OSError: no paper" in str(explore(scenario, schedules=1))
+
+
 def test_no_failures_forbids_even_an_error_that_a_retry_overcomes() -> None:
     async def scenario(sim: Simulation) -> None:
         sim.no_failures()
@@ -235,6 +243,17 @@ def test_a_trace_names_the_agent_its_topic_and_each_event() -> None:
     assert [each.subject for each in trace if each.target == "orders"] == ORDERS
     for diagram in (trace.to_mermaid(), trace.to_html()):
         assert {"mail", "orders", "ann", "bob"} <= set(re.findall(r"\w+", diagram))
+
+
+def test_only_the_agent_has_its_name_in_reports() -> None:
+    async def scenario() -> None:
+        app = App("shop")
+        app.agent(name="agents.mail")(raising([]))
+        async with app:
+            await asyncio.sleep(1)
+
+    names = simulate(scenario).clients.values()
+    assert [name for name in names if name.startswith("/mail")] == ["/mail#1"]
 
 
 def test_a_trace_shows_only_the_sends_that_have_committed() -> None:

@@ -190,6 +190,7 @@ class UnreceivedErrors:
         permitted: The exception classes that the test has allowed.
         allowed: Counts the tolerated errors, keyed by class name and the reason for tolerating
             them.
+        retried: The latest error after which a stream agent was to make another attempt.
         is_timeout_early: Whether asyncio's latest timeout overtook other pending events.
         is_after_final_stop: Whether the simulator has begun to stop the actors. From then on,
             only the errors of hooks count.
@@ -198,6 +199,7 @@ class UnreceivedErrors:
     def __init__(self, participants: Participants, record: RunRecord, max_delay: float) -> None:
         self.permitted: tuple[type[BaseException], ...] = ()
         self.allowed: dict[str, int] = {}
+        self.retried: TaskError | None = None
         self.is_timeout_early: bool = False
         self.is_after_final_stop: bool = False
         self._participants = participants
@@ -225,6 +227,7 @@ class UnreceivedErrors:
             "the loop"
         )
         is_final = is_dead_letter or isinstance(error, TYPOS)
+        self.retried = None if is_final else TaskError(agent, error)
         if not self.is_after_final_stop:
             self._add_and_fail_now(_Finding(error, advice, "" if is_final else " (retried)"))
 

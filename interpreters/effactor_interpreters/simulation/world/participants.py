@@ -81,7 +81,8 @@ class Clients:
     def call(self, path: str, name: str) -> str:
         """Give *path* a numbered display name based on *name*, such as `pay#2`, and return it."""
         function = name.rpartition(".")[2]  # anyio uses qualified names, such as `shop.Shop.serve`
-        name = function if function.isidentifier() else name.replace("/", "|")
+        is_qualified = function.isidentifier() and " " not in name
+        name = function if is_qualified else name.replace("/", "|")
         self._counts[name] = self._counts.get(name, 0) + 1
         numbered = f"{name}#{self._counts[name]}"
         self.names[path] = f"/{numbered}"
