@@ -22,23 +22,23 @@ from effactor._internal import defaults
 from effactor._internal.applications import add_application
 from effactor._internal.arguments import Duration, check_type
 from effactor._internal.typevars import A, E, In, M, Out, R
+from effactor.actors._behavior import Behavior
 from effactor.actors._behavior_builder import behavior_of
 from effactor.actors._checks import is_name
 from effactor.actors._context import Orchestration, Scheduling
+from effactor.actors._envelope import Asking, Envelope, Middleware, SendOptions
+from effactor.actors._mailboxes import Mailbox
+from effactor.actors._message import Message, Query
 from effactor.actors._ref import ActorRef
 from effactor.actors._spawn_options import DEFAULT, Props, SpawnOptions, props
+from effactor.actors._subscribed import SubscriptionLike, TopicLike
 from effactor.actors._supervision import StopMode, StopPolicy, SupervisorStrategy
 from effactor.programs._forgotten import warn_of_forgotten_steps
+from effactor.programs._program import Program
 
 if TYPE_CHECKING:
-    from effactor.actors._behavior import Behavior
     from effactor.actors._context import AnAgent
-    from effactor.actors._envelope import Asking, Envelope, Middleware, SendOptions
-    from effactor.actors._mailboxes import Mailbox
-    from effactor.actors._message import Message, Query
-    from effactor.actors._subscribed import SubscriptionLike, TopicLike
     from effactor.actors._task import Task, TaskResult
-    from effactor.programs._program import Program
 
 M_contra = TypeVar("M_contra", contravariant=True, default=Any)
 

@@ -5,18 +5,16 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import os
+from collections.abc import Iterator
 from pathlib import Path
 from traceback import TracebackException, extract_tb
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 import click
 
 from effactor._internal.shown_errors import without_secrets
 from effactor.errors import EffactorError
 from effactor_interpreters.fibers.user_code import OWN_FOLDERS, is_user_file
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
 
 _LIBRARY_PATHS: Final = (
     *OWN_FOLDERS,

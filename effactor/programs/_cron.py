@@ -8,12 +8,12 @@ from typing import TYPE_CHECKING, Final, NamedTuple, cast
 from effactor._internal.arguments import check_type, import_optional
 from effactor._internal.quoting import quoted
 from effactor.programs._do import Do, program
+from effactor.programs._program import Program
 from effactor.programs._time_random_log import Sleep, free_now
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from effactor.programs._program import Program
 
 _ANY_TIME: Final = datetime(2000, 1, 1, tzinfo=UTC)
 _MARGIN: Final = 0.001  # extra seconds to sleep, so that clock rounding cannot wake us early

@@ -18,7 +18,6 @@ from functools import cached_property, partial
 from textwrap import dedent
 from types import SimpleNamespace
 from typing import (
-    TYPE_CHECKING,
     Any,
     Final,
     Generic,
@@ -36,16 +35,20 @@ from effactor._internal.quoting import quoted
 from effactor._internal.typevars import R, V
 from effactor.actors._errors import ActorStopped, AskFailed, HandlerFailed, MessageDropped
 from effactor.programs._call import free_call
+from effactor.programs._program import Program
 from effactor.stream_agents._app.streams import StreamT
+from effactor.stream_agents._loop.agent_loop import AgentLoop
 from effactor.stream_agents._loop.attempts import Attempts
 from effactor.stream_agents._loop.consumer import EventConsumer
 from effactor.stream_agents._records.handling import active_attempt, send
 from effactor.stream_agents._records.topics import AppTopic
 from effactor.stream_agents._tables.assignment import AssignedTables
+from effactor.stream_agents._tables.stores import TableDefinition
 from effactor.stream_agents._tables.table import BaseTable
 from effactor.stream_agents._windows.resent import ResentWindows
 from effactor.stream_agents._windows.watermarks import advance_watermarks
 from effactor.streams._sources import stream_of
+from effactor.streams._stream import Stream
 from effactor.topics._broker import Resent
 from effactor.topics._codecs import TopicEnvelope
 from effactor.topics._metadata import (
@@ -57,12 +60,6 @@ from effactor.topics._metadata import (
 )
 from effactor.topics._topic import Topic
 from effactor.topics._topic import topic as named_topic
-
-if TYPE_CHECKING:
-    from effactor.programs._program import Program
-    from effactor.stream_agents._loop.agent_loop import AgentLoop
-    from effactor.stream_agents._tables.stores import TableDefinition
-    from effactor.streams._stream import Stream
 
 Many: TypeAlias = Iterable[V] | AsyncIterable[V]
 """The values for `map` and `join`: an iterable or an async iterable."""

@@ -11,7 +11,7 @@ from contextlib import asynccontextmanager, suppress
 from datetime import UTC, datetime, tzinfo
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final, Protocol, Self, TypedDict, Unpack, final, overload
+from typing import Any, Final, Protocol, Self, TypedDict, Unpack, final, overload
 
 from typing_extensions import TypeVar, override
 
@@ -28,30 +28,28 @@ from effactor._internal.quoting import quoted
 from effactor._internal.typevars import R, V
 from effactor.actors._errors import ActorStopped
 from effactor.programs._forgotten import warn_of_forgotten_steps
+from effactor.schedules._schedule import Schedule
 from effactor.stream_agents._app.agents import StreamAgent, is_generator_agent, types_of
+from effactor.stream_agents._app.streams import StreamT
 from effactor.stream_agents._app.system import AppSystem
 from effactor.stream_agents._app.table_options import define_table
 from effactor.stream_agents._app.timers import Call, cron, every
 from effactor.stream_agents._records.keys import check_key_type
 from effactor.stream_agents._records.reply_rules import ReplyRules
+from effactor.stream_agents._records.serdes import Serde
 from effactor.stream_agents._records.topics import AppTopic
 from effactor.stream_agents._tables.app_tables import AppTables
+from effactor.stream_agents._tables.stores import TableDefinition
 from effactor.stream_agents._tables.table import BaseTable, definition_of
 from effactor.stream_agents._tables.table import (
     Table as PlainTable,  # inside `App`, the name `Table` refers to the method
 )
+from effactor.stream_agents._windows.kinds import Windows
+from effactor.stream_agents._windows.table import WindowedTable
 from effactor.topics._broker import Broker, check_not_redis
 from effactor.topics._codecs import Codec
 from effactor.topics._topic import MAX_ATTEMPTS, PAUSE, Prefix, check_attempts
-
-if TYPE_CHECKING:
-    from effactor.schedules._schedule import Schedule
-    from effactor.stream_agents._app.streams import StreamT
-    from effactor.stream_agents._records.serdes import Serde
-    from effactor.stream_agents._tables.stores import TableDefinition
-    from effactor.stream_agents._windows.kinds import Windows
-    from effactor.stream_agents._windows.table import WindowedTable
-    from effactor_interpreters.runtime.system.actor_system import ActorSystem
+from effactor_interpreters.runtime.system.actor_system import ActorSystem
 
 C = TypeVar("C", bound="Callable[[], Awaitable[Any]]")
 D = TypeVar("D", default=Any)

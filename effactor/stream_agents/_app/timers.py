@@ -16,6 +16,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable
+from datetime import tzinfo
 from functools import partial
 from typing import TYPE_CHECKING, Final, TypeAlias, final
 from uuid import uuid4
@@ -26,8 +27,6 @@ from effactor.stream_agents._loop.attempts import Attempts
 from effactor.stream_agents._loop.consumer import EventConsumer
 
 if TYPE_CHECKING:
-    from datetime import tzinfo
-
     from effactor.stream_agents._app.app import App
 
 Call: TypeAlias = Callable[[], Awaitable[object]]

@@ -2,17 +2,14 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, Generic, final
+from datetime import datetime
+from typing import Any, Generic, final
 
 from typing_extensions import override
 
 from effactor._internal.quoting import quoted
 from effactor._internal.typevars import V
-
-if TYPE_CHECKING:
-    from datetime import datetime
-
-    from effactor.stream_agents._loop.consumer import EventConsumer
+from effactor.stream_agents._loop.consumer import EventConsumer
 
 
 @final

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from asyncio import Task
+from collections.abc import AsyncIterator
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final, Generic, final, get_origin
 from uuid import uuid4
@@ -35,21 +37,17 @@ from effactor.topics._metadata import (
     checked_metadata,
 )
 from effactor.topics._topic import Key, Subscription, Topic, topic
+from effactor_interpreters.runtime.interface.services import Services
 
 if TYPE_CHECKING:
-    from asyncio import Task
-    from collections.abc import AsyncIterator
-
     from effactor import stream_agents
     from effactor.streams._running import Acknowledge
     from effactor.streams._sources import Opened
     from effactor.topics._broker import Batch
-    from effactor.topics._topic import Topic
     from effactor_interpreters.runtime.interface.consumer_groups import (
         ConsumerMember,
         OpenedMessages,
     )
-    from effactor_interpreters.runtime.interface.services import Services
 else:
     stream_agents = lazy_module("effactor.stream_agents")
 

@@ -24,6 +24,7 @@ from effactor.stream_agents._loop.failures import StaleStore
 from effactor.stream_agents._records.handling import CURRENT_ATTEMPT, EventAttempt
 from effactor.stream_agents._records.keys import KeyPlacement, depth_of, event_keys_for
 from effactor.stream_agents._tables.drafts import Draft
+from effactor.stream_agents._tables.stores import Entries, TableDefinition, TableStore
 from effactor.topics._broker import Output, StoredDeadLetter
 from effactor_interpreters.runtime.interface.losses import Loss
 
@@ -34,13 +35,7 @@ if TYPE_CHECKING:
     from effactor.stream_agents._loop.consumer import EventConsumer
     from effactor.stream_agents._records.batches import Position
     from effactor.stream_agents._tables.assignment import AssignedTables
-    from effactor.stream_agents._tables.stores import (
-        Entries,
-        EventTiming,
-        TableDefinition,
-        TableStore,
-        TimedStore,
-    )
+    from effactor.stream_agents._tables.stores import EventTiming, TimedStore
     from effactor.topics._codecs import Encoded
     from effactor.topics._topic import Key
 

@@ -15,13 +15,14 @@ from typing_extensions import TypeVar, override
 
 from effactor.stream_agents._loop.failures import NotInEvent
 from effactor.stream_agents._records.handling import active_attempt
+from effactor.stream_agents._tables.app_tables import AppTables
 from effactor.stream_agents._tables.changes import Changes, current_changes
 from effactor.stream_agents._tables.drafts import NO_VALUE, Draft
+from effactor.stream_agents._tables.stores import TableDefinition
 
 if TYPE_CHECKING:
-    from effactor.stream_agents._tables.app_tables import AppTables
     from effactor.stream_agents._tables.replicas import TableReplica
-    from effactor.stream_agents._tables.stores import TableDefinition, TableStore
+    from effactor.stream_agents._tables.stores import TableStore
 
 V = TypeVar("V")
 W = TypeVar("W")

@@ -9,12 +9,10 @@ from typing import TYPE_CHECKING, Any, Generic, NoReturn, cast, final
 from typing_extensions import TypeVar, override
 
 from effactor._internal.quoting import quoted
+from effactor.stream_agents._tables.drafts import Draft
 from effactor.stream_agents._tables.table import BaseTable
 from effactor.stream_agents._tables.values import may_be_mutable
 from effactor.stream_agents._windows.store import Windowed
-
-if TYPE_CHECKING:
-    from effactor.stream_agents._tables.drafts import Draft
 
 V = TypeVar("V")
 W = TypeVar("W")

@@ -8,12 +8,14 @@ from __future__ import annotations
 
 import sys
 from collections import Counter, deque
+from collections.abc import Mapping
 from copy import copy
-from typing import TYPE_CHECKING, Any, Final, Never
+from typing import Any, Final, Never
 
 from typing_extensions import override
 
 from effactor._internal.arguments import count
+from effactor.actors._errors import Deadlock
 from effactor.programs._again import in_rounds
 from effactor.programs._effects import Effect
 from effactor.programs._errors import Livelock
@@ -33,11 +35,6 @@ from effactor_interpreters.fibers.parallel import BranchGroup, group_of, number_
 from effactor_interpreters.fibers.source_lines import line_of
 from effactor_interpreters.fibers.synchronous import VirtualOwner
 from effactor_interpreters.fibers.user_code import is_user_file
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from effactor.actors._errors import Deadlock
 
 
 def dry_run(

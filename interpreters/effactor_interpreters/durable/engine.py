@@ -5,7 +5,9 @@ from __future__ import annotations
 import asyncio
 import logging
 import re
+from collections.abc import Awaitable, Callable, Iterator, Sequence
 from dataclasses import dataclass, fields, replace
+from datetime import datetime
 from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, Protocol, final
 
 from typing_extensions import override
@@ -17,21 +19,18 @@ from effactor.programs._signals import is_reserved
 from effactor.topics._errors import Undecodable
 from effactor_interpreters.durable.metrics import RunMetrics, run_metrics_of
 from effactor_interpreters.durable.performer import LOG
+from effactor_interpreters.durable.plain_json import StoredValue
 from effactor_interpreters.durable.run_steps import EngineStep
 from effactor_interpreters.fibers.context_variables import using_values
 from effactor_interpreters.fibers.synchronous import error_of
 from effactor_interpreters.storage.values import shown
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Iterator, Sequence
-    from datetime import datetime
-
     from effactor_interpreters.durable.events import JournalEvent
     from effactor_interpreters.durable.held_exceptions import HeldException, Repair, RunRaised
     from effactor_interpreters.durable.own_permits import OwnPermitWarnings
     from effactor_interpreters.durable.performer import Performer, StepOutcome
     from effactor_interpreters.durable.permits import LimitWaits
-    from effactor_interpreters.durable.plain_json import StoredValue
     from effactor_interpreters.durable.programs import ProgramCall, Programs
     from effactor_interpreters.durable.state_machine import Machine
     from effactor_interpreters.durable.steps import DurableStep, JournalName

@@ -7,6 +7,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Protocol
 
+from effactor_interpreters.fibers.timer_handle import TimerHandle
+from effactor_interpreters.runtime.state.step_hooks import StepHooks
+
 if TYPE_CHECKING:
     import asyncio
     from collections import deque
@@ -18,14 +21,12 @@ if TYPE_CHECKING:
 
     from effactor.actors._errors import ActorStopped, Deadlock, HandlerFailed
     from effactor.actors._ref import HowToStop
-    from effactor_interpreters.fibers.timer_handle import TimerHandle
     from effactor_interpreters.runtime.state.cell import Cell
     from effactor_interpreters.runtime.state.envelope import MessageEnvelope
     from effactor_interpreters.runtime.state.hosts import Hosts, RunningHost
     from effactor_interpreters.runtime.state.parts import Part
     from effactor_interpreters.runtime.state.replicas import KillableReplica, ReplicaState
     from effactor_interpreters.runtime.state.replies import Reply
-    from effactor_interpreters.runtime.state.step_hooks import StepHooks
     from effactor_interpreters.runtime.state.stream_observer import StreamObserver
     from effactor_interpreters.runtime.state.system import System
     from effactor_interpreters.runtime.state.system_names import SystemNames

@@ -24,6 +24,7 @@ Rejected: always forking for each run. With Prefect's server, that takes three t
 from __future__ import annotations
 
 import sqlite3
+from collections.abc import Callable, Collection, Iterable, Sequence
 from contextlib import ExitStack, suppress
 from dataclasses import replace
 from functools import partial
@@ -77,6 +78,7 @@ from effactor_interpreters.testing.races.pairs import (
     Start,
 )
 from effactor_interpreters.testing.races.private_names import missing_private_name
+from effactor_interpreters.testing.races.recording import RecordedRequest
 from effactor_interpreters.testing.races.report import (
     FoundRun,
     finding_in_words,
@@ -99,10 +101,7 @@ from effactor_interpreters.testing.races.statements import bare_name
 from effactor_interpreters.testing.server_options import without_passwords
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Collection, Iterable, Sequence
-
     from effactor_interpreters.simulation.scenario.simulation import Simulation
-    from effactor_interpreters.testing.races.recording import RecordedRequest
 
 _UNTRIED_WRITES: Final = "not every switch before a write was tried; raise --effactor-schedules"
 _ONLY_ONCE: Final = "if a mock or a cache in memory answers only once, let it answer twice"

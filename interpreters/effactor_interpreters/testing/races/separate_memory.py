@@ -17,18 +17,16 @@ from __future__ import annotations
 import gc
 import sys
 from collections import deque
+from collections.abc import Container
 from contextlib import suppress
 from functools import cache
 from itertools import chain
 from operator import is_
 from types import CellType, FunctionType, ModuleType, SimpleNamespace
-from typing import TYPE_CHECKING, Any, Final, TypeAlias
+from typing import Any, Final, TypeAlias
 
 from effactor_interpreters.fibers.user_code import is_user_file
 from effactor_interpreters.simulation.exploration.trials import without_gc
-
-if TYPE_CHECKING:
-    from collections.abc import Container
 
 _Holder: TypeAlias = Any
 """An object of any class, whose contents `_contents_of` can read."""

@@ -20,6 +20,7 @@ Rejected:
 
 from __future__ import annotations
 
+import asyncio
 import sys
 from contextlib import contextmanager
 from functools import partial
@@ -35,7 +36,6 @@ from effactor_interpreters.simulation.sandbox.threads.calls import SimulatedPool
 from effactor_interpreters.testing.races.serial_outcomes import NAMES
 
 if TYPE_CHECKING:
-    import asyncio
     from collections.abc import Generator
 
     from effactor_interpreters.simulation.sandbox.loop import SimulatedTask

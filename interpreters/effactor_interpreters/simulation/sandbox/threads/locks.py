@@ -45,6 +45,7 @@ from weakref import ref
 
 from effactor._internal.private_names import PYTHON, Defined, PrivateNames, Used
 from effactor_interpreters.fibers.user_code import is_user_file
+from effactor_interpreters.simulation.internals.patches import Patches
 from effactor_interpreters.simulation.sandbox.threads.calls import ThreadWait
 from effactor_interpreters.simulation.sandbox.threads.lock_holders import LOCK, RLOCK, kind_of
 from effactor_interpreters.simulation.sandbox.threads.scheduler import current_threads
@@ -53,7 +54,6 @@ if TYPE_CHECKING:
     from collections.abc import Callable
     from types import FrameType
 
-    from effactor_interpreters.simulation.internals.patches import Patches
     from effactor_interpreters.simulation.sandbox.threads.lock_holders import AnyLock, LockHolders
     from effactor_interpreters.simulation.sandbox.threads.scheduler import SimulatedThreads
 
