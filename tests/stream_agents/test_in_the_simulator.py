@@ -6,6 +6,7 @@ import asyncio
 import re
 from collections import Counter
 from collections.abc import AsyncIterator
+from contextlib import suppress
 from datetime import UTC, datetime
 from typing import Any, Final
 
@@ -13,10 +14,10 @@ import pytest
 from effort import SEED, scaled
 from fragments import blocks
 
-from effactor.errors import MissingAnswer
+from effactor.errors import MessageDropped, MissingAnswer
 from effactor.faults import Faults
-from effactor.interpreters import Simulation, dry_run, explore, replay, simulate
-from effactor.stream_agents import App, Record, StreamT, tumbling
+from effactor.interpreters import MemoryBroker, Simulation, dry_run, explore, replay, simulate
+from effactor.stream_agents import App, Record, Serde, StreamT, tumbling
 
 
 class Order(Record):
@@ -123,6 +124,42 @@ def test_an_error_that_an_ask_receives_does_not_fail_the_test() -> None:
     assert simulate(scenario).ok
 
 
+def test_a_typo_in_a_task_group_fails_the_test_at_its_first_attempt() -> None:
+    group = ExceptionGroup("tasks", [NameError()])
+    assert isinstance(simulate(scenario_of(raising([group]))).error, ExceptionGroup)
+
+
+def test_a_typo_in_a_deserializer_fails_the_test() -> None:
+    async def scenario() -> None:
+        app = App("shop")
+        serde = Serde(lambda *_: b"ann", lambda data, _: data.customer)
+        agent = app.agent(app.topic("orders", value_serializer=serde), name="mail")(raising([]))
+        async with app:
+            await agent.cast(Order("ann"))
+            await asyncio.sleep(1)
+
+    assert isinstance(simulate(scenario).error, AttributeError)
+
+
+def test_an_error_fails_the_test_if_another_agent_has_answered_its_ask() -> None:
+    async def late(orders: StreamT[Order]) -> None:
+        async for _ in orders:
+            await asyncio.sleep(5)
+            raise KeyError
+
+    async def scenario() -> None:
+        app = App("shop")
+        orders = app.topic("orders", value_type=Order)
+        app.agent(orders, name="mail")(raising([]))
+        agent = app.agent(orders)(late)
+        async with app:
+            with suppress(MessageDropped):
+                await agent.ask(Order("ann"))
+            await asyncio.sleep(10)
+
+    assert isinstance(simulate(scenario).error, KeyError)
+
+
 async def close_a_window(on_window_close: Any) -> None:
     app = App("shop")
     sales = app.Table("sales", default=int, on_window_close=on_window_close, windows=tumbling(1))
@@ -181,6 +218,43 @@ def test_the_second_receipt_of_the_guide_is_found_and_its_fix_passes(kind: str) 
 @pytest.mark.parametrize("faults", [Faults(crash=["other"]), Faults(drop=True)], ids=str)
 def test_other_faults_repeat_no_event(faults: Faults) -> None:
     assert explore(receipts_by("wrong"), faults=faults, schedules=30).ok
+
+
+@pytest.mark.parametrize("name", ["mail", "agents.mail"])
+def test_a_fault_takes_either_name_and_passes_except_and_spares_a_stopping_app(name: str) -> None:
+    most_calls: list[int] = []
+
+    async def scenario() -> None:
+        app = App("shop", broker=MemoryBroker())
+        totals = app.Table("totals", default=int)
+        calls: list[int] = []
+        alerts: list[Exception] = []
+        is_at_last = asyncio.Event()
+
+        @app.agent(name="agents.mail")
+        async def mail(orders: StreamT[int]) -> None:
+            try:
+                async for order in orders:
+                    calls.append(order)
+                    totals["ann"] += order
+                    if order == 2:
+                        is_at_last.set()
+                        await asyncio.sleep(5)
+            except Exception as error:
+                alerts.append(error)
+
+        async with app:
+            await mail.cast(1, key="ann")
+            await mail.cast(2, key="ann")
+            await is_at_last.wait()
+        assert not alerts
+        assert await totals.snapshot() == {"ann": 3}
+        most_calls.append(len(calls))
+        await app.stop()
+
+    verdict = explore(scenario, faults=Faults(crash=[name]), schedules=60)
+    assert verdict.ok, str(verdict)
+    assert max(most_calls) == 3
 
 
 def test_a_fault_can_repeat_on_window_close() -> None:
@@ -245,6 +319,18 @@ def test_a_trace_names_the_agent_its_topic_and_each_event() -> None:
         assert {"mail", "orders", "ann", "bob"} <= set(re.findall(r"\w+", diagram))
 
 
+def test_a_trace_shows_each_event_as_it_was_then() -> None:
+    async def mail(orders: StreamT[Order]) -> None:
+        async for order in orders:
+            for name in "xy":
+                order.customer = name
+                await orders.topic.app.topic("receipts").send(value=order)
+
+    trace = simulate(scenario_of(mail)).trace
+    assert [each.subject for each in trace if each.source == "orders"] == ORDERS
+    assert "".join(each.subject.customer for each in trace if each.target == "receipts") == "xy" * 3
+
+
 def test_only_the_agent_has_its_name_in_reports() -> None:
     async def scenario() -> None:
         app = App("shop")
@@ -280,6 +366,7 @@ def test_a_dry_run_names_free_ask_by_its_agent_and_takes_an_answer_for_ask() -> 
     mail = app.agent(name="mail")(raising([]))
     asking = price.free_ask(Order("ann"))
     assert "call price.ask(Order(customer='ann'))" in str(dry_run(asking))
+    assert "key=0" in str(dry_run(price.free_ask(Order("ann"), key=0)))
     assert "returns 7" in str(dry_run(asking, answers={price.ask: 7}))
     with pytest.raises(MissingAnswer, match=r"answers=\{mail.ask: "):
         dry_run(asking.then(mail.free_ask(Order("ann"))), answers={price.ask: 7})

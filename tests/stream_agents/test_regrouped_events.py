@@ -87,7 +87,9 @@ async def test_an_event_may_use_the_keys_that_it_has_listed_and_the_next_event_m
             totals[customer] += 1
             hours[customer] += 1
             if command == "list":
-                assert all(hours.windows(key) for key in hours)
+                keys = list(hours)
+                assert keys == list(totals)
+                assert all(map(hours.windows, keys))
                 yield dict(totals.items()), sum(totals.values())
             elif command == "clear":
                 totals.clear()

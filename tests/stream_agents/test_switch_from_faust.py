@@ -250,6 +250,24 @@ async def test_an_agent_without_a_table_continues_in_the_topic_of_its_through(sh
         await shop.expect(copy=[2, 3])
 
 
+@pytest.mark.campaign
+async def test_an_agent_that_counts_again_reads_both_sides_of_its_join(shop: Shop) -> None:
+    payments = shop.create(f"{shop.name}-payments")
+    shop.write(payments, 1, 2, 3)
+    shop.commit(payments, 1)
+    app = shop.app("earliest")
+    counts = app.Table("counts", default=int)
+
+    @app.agent(app.topic(shop.orders), name="pair")
+    async def _(stream: StreamT[int]) -> None:
+        async for order, _ in (stream & app.topic(payments).stream()).join((str, str), within=600):
+            counts[str(order)] += 1
+            shop.handled["pair"].append(order)
+
+    async with app:
+        await shop.expect(pair=[1, 2, 3])
+
+
 async def test_a_client_that_sends_before_the_first_start_does_not_choose(shop: Shop) -> None:
     client = shop.app("now")
     await client.agents["mail"].cast(4, partition=0)

@@ -355,6 +355,8 @@ class StreamT(_Refusing, Generic[V_co]):
         following = consumer.next
         if following is None:
             self._check_before_loop(where)
+            broker = consumer.system.groups.broker
+            broker.register_forwarding(self.topic.app.id, consumer.group, topic.name)
             following = EventConsumer(topic, consumer.group, rules=consumer.rules)
             consumer.forward_to(following)
             forward = partial(_forward, Units(consumer, self._steps), topic, key)

@@ -10,7 +10,7 @@ from __future__ import annotations
 import asyncio
 from functools import cached_property
 from math import inf
-from typing import TYPE_CHECKING, Final, final
+from typing import TYPE_CHECKING, Any, Final, final
 
 from effactor._internal.arguments import import_optional
 from effactor.actors._errors import ActorStopped
@@ -131,7 +131,7 @@ class AppSystem:
         cancelled immediately.
         """
         tasks = self._agent_tasks if agent else self._other_tasks
-        work = self.call_and_report(name, call)
+        work: Any = self.call_and_report(name, call)
         work.__name__ = name  # the simulator's traces name a task after its coroutine
         task = asyncio.create_task(work, name=name, context=self.system.new_context())
         tasks.add(task)

@@ -233,6 +233,8 @@ class AgentLoop:
                     return item
                 if consumer.listed.add(item) or consumer.taken <= consumer.one_by_one_until:
                     return consumer.begin_list()
+        except CallOver:
+            raise
         except BaseException as error:
             if not is_waiting:  # being cancelled while waiting for an event is not a failure
                 self.fail(error)
@@ -249,7 +251,8 @@ class AgentLoop:
         """Let the simulator undo the current unit, as if its worker had died before the commit."""
         # After the app's stop, no worker would be left to get the event again.
         if self._loses_commit and not consumer.is_over and self._loses_commit():
-            raise StaleStore("a simulated fault makes this event come again")
+            self.fail(StaleStore())
+            raise CallOver  # no `except Exception` would see a real crash either
 
     async def _open(self) -> None:
         """Open the loop when it asks for its first item, or raise if the loop is being misused."""

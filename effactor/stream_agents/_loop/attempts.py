@@ -204,6 +204,8 @@ class Attempts:
             # Put back any events that `stream.batch` has collected but not yet delivered.
             consumer.rewind()
         events = consumer.unhandled()
+        asks = list(consumer.asks.waiting.values())
+        is_unheard = any(self._here.replies.has_ended(ask) for ask in asks)
         if isinstance(error, StaleStore) or (
             events and not consumer.has_tables_for(events[0].batch)
         ):
@@ -215,7 +217,8 @@ class Attempts:
         elif len(events) > 1 and consumer.handled >= consumer.one_by_one_until:
             text = "%s: %d events failed together, and are tried one by one: %s"
             consumer.system.log.warning(text, self._name, len(events), quoted(error))
-            self._report(error)
+            if len(asks) < len(events):
+                self._report(error)
             consumer.one_by_one_until = consumer.taken
             consumer.rewind()
         elif not events:
@@ -225,6 +228,11 @@ class Attempts:
             # All senders have received the error, and can retry if they want to. So treat the
             # events as handled.
             consumer.commit()
+            if is_unheard:
+                # The ask has timed out, or another agent of the same topic has answered it.
+                text = "%s: an event failed after its ask had ended, and is not tried again: %s"
+                consumer.system.log.warning(text, self._name, quoted(error), exc_info=error)
+                self._report(error, is_dead_letter=True)
         else:
             self._on_event_failure(consumer, events[0], error)
 

@@ -528,9 +528,8 @@ class EventConsumer:
                 return False
             self.unit = None
             self._outputs += unit.outputs
-            if self._observer is not None:
-                for topic, value in unit.sent:
-                    self._observer.on_sent(topic, value)
+            for trace in unit.traced_sends:
+                trace()
             if unit.span is not None:
                 unit.span.end()
         if self.asks.waiting:

@@ -103,6 +103,11 @@ class EventDecoder:
             self.data = message
             return self._deserialize(message, batch.topic, batch.metadata_of(index))
         except Undecodable as error:
+            observer = self._system.stream_observer
+            is_asked = self._asks is not None and number in self._asks.waiting
+            if observer is not None and self._deserialize is not None and not is_asked:
+                name = str(member.rules.group)
+                observer.on_error(name, error.__cause__ or error, is_dead_letter=True)
             if self._asks is not None:
                 self._asks.refuse(number, str(error))
             position.dead_letter(message, position.id, str(error), Loss.UNDECODABLE)

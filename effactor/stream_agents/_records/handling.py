@@ -16,7 +16,7 @@ from effactor.topics._metadata import NO_METADATA, MessageMetadata
 from effactor_interpreters.fibers.topic_spans import in_publish_span
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Sequence
+    from collections.abc import Awaitable, Callable, Sequence
 
     from effactor.stream_agents._records.batches import Position
     from effactor.topics._topic import Key, Topic
@@ -48,12 +48,12 @@ class EventAttempt:
         has_failed: Whether the attempt was rolled back.
         is_filtered: Whether `stream.filter` has dropped the event.
         outputs: The messages to publish when the event is acknowledged.
-        sent: In a simulation, the topics and the values of *outputs*, for the trace.
+        traced_sends: In a simulation, the functions that add *outputs* to the trace.
         span: The OpenTelemetry span, or None.
     """
 
     listed: Sequence[Position] = ()
-    sent: Sequence[tuple[str, object]] = ()
+    traced_sends: Sequence[Callable[[], None]] = ()
     is_tick: bool = False
     has_failed: bool = False
     is_filtered: bool = False
@@ -125,11 +125,12 @@ async def send(
         if event is None or event.system.groups.broker is not broker:
             waits = broker.publish(topic, message, key, None, partition, metadata)
             if system.stream_observer is not None:
-                system.stream_observer.on_sent(topic.name, message)
+                system.stream_observer.prepare_send(topic.name, message)()
             return waits
         event.outputs.append(Output(broker.prepare(topic, message, key, partition, metadata)))
         if system.stream_observer is not None:
-            event.sent = [*event.sent, (topic.name, message)]
+            trace = system.stream_observer.prepare_send(topic.name, message)
+            event.traced_sends = [*event.traced_sends, trace]
         return None
 
     tracer = system.carrier.tracer

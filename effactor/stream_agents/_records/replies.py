@@ -179,11 +179,18 @@ class ReplyTopics:
     def _send_request(self, ask: _WaitingAsk, event: OutgoingEvent) -> None:
         topic, request, key, partition, metadata = event
         stored = self._broker.publish(topic, request, key, None, partition, metadata)
+        if self._system.stream_observer is not None:
+            self._system.stream_observer.prepare_send(topic.name, request)()
         if stored is not None:
             sending = self._wait_in_task(stored, ask.fail)
             # Cancel the send when the caller stops waiting. Otherwise the event could be stored
             # late, after the caller's next event with the same key.
             ask.reply.add_done_callback(lambda _: sending.cancel())
+
+    def has_ended(self, request: TopicEnvelope) -> bool:
+        """Return whether this process has sent *request*, and no longer waits for its reply."""
+        ask = self._waiting.get(request.correlation_id)
+        return request.reply_to == self._own_topic and (ask is None or ask.reply.done())
 
     def send(self, name: str, reply: TopicEnvelope, codec: Codec) -> Task[None] | None:
         """Send *reply* to the topic *name*, using *codec* for the envelope and its value.

@@ -70,14 +70,14 @@ class SwitchPoint:
     Attributes:
         topics: The topics that Faust or an agent reads, by name.
         without_tables: The groups that continue at Faust's offsets.
-        with_tables: Maps each other group to the topics that it counts again from the oldest
-            record. It begins at the end of all other `topics`. That includes the topic of a
-            `through`, which has Faust's copies of the events that the agent now forwards again.
+        with_tables: The other groups.
+        recounts: Whether those count again from the oldest record. Otherwise they begin at the end.
     """
 
     topics: dict[str, TopicAtSwitch]
     without_tables: list[str]
-    with_tables: dict[str, list[str]]
+    with_tables: list[str]
+    recounts: bool
 
     @property
     def committed(self) -> Offsets:
@@ -87,9 +87,15 @@ class SwitchPoint:
 
 @final
 class FaustSwitch:
-    """The switch of one app, as one process sees it."""
+    """The switch of one app, as one process sees it.
+
+    Attributes:
+        forwarded: Each group with a topic to which it forwards its own events. That topic has
+            Faust's copies of those events, so a group that counts again begins at its end.
+    """
 
     def __init__(self, connection: Connection, app_id: str) -> None:
+        self.forwarded: Final[set[tuple[str, str]]] = set()
         self._connection = connection
         self._admin = connection.admin
         self._offsets = connection.committed_offsets
@@ -129,7 +135,7 @@ class FaustSwitch:
             how = f"continues at the offsets of Faust's group {self._app_id}, {starts}"
             if missing := sorted(found.ends.keys() - starts.keys()):
                 how += f"; Faust has none for the partitions {missing}, so these are read in full"
-        elif name in point.with_tables[group]:
+        elif point.recounts and (group, name) not in self.forwarded:
             starts = {}
             how = "counts again from the oldest record, and repeats its sends and calls"
         else:
@@ -209,11 +215,11 @@ class FaustSwitch:
                 layout = await self._admin.describe(name)
                 ends = await self._admin.offsets(name)
                 topics[name] = TopicAtSwitch(layout.id, committed.get(name, {}), ends)
-        recounts = self._connection.settings.start == "earliest"
         return SwitchPoint(
             topics,
             without_tables=[agent.group for agent in agents if not agent.has_tables],
-            with_tables={agent.group: list(agent.topics) if recounts else [] for agent in owners},
+            with_tables=[agent.group for agent in owners],
+            recounts=self._connection.settings.start == "earliest",
         )
 
     async def _refuse_versions(self, groups: list[str], inputs: set[str]) -> None:

@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import Protocol
 
 
 class StreamObserver(Protocol):
     """Follows the events of all apps in a simulation. Each method is called by the acting task."""
 
-    def on_sent(self, topic: str, value: object) -> None:
-        """Record that an event has been sent to a topic."""
+    def prepare_send(self, topic: str, value: object) -> Callable[[], None]:
+        """Return a function that records the send of *value*, as that value is now."""
+        ...
 
     def on_received(self, topic: str, value: object) -> None:
         """Record that an agent has taken an event from a topic."""

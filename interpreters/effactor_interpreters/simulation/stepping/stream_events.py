@@ -6,6 +6,9 @@ committed, and comes again. So three kinds of faults all have that effect.
 
 from __future__ import annotations
 
+from collections.abc import Callable
+from copy import deepcopy
+from functools import partial
 from typing import TYPE_CHECKING, Final, final
 
 from effactor._internal.quoting import quoted
@@ -38,12 +41,13 @@ class StreamEvents:
         self._record = record
         self._unreceived = unreceived
 
-    def on_sent(self, topic: str, value: object) -> None:
+    def prepare_send(self, topic: str, value: object) -> Callable[[], None]:
         event = value.value if isinstance(value, TopicEnvelope) else value
-        self._record.note("publish", self._participants.sender(), topic, event)
+        sender = self._participants.sender()
+        return partial(self._record.note, "publish", sender, topic, _copy_of(event))
 
     def on_received(self, topic: str, value: object) -> None:
-        self._record.note("tell", topic, self._participants.sender(), value)
+        self._record.note("tell", topic, self._participants.sender(), _copy_of(value))
 
     def on_error(self, agent: str, error: BaseException, *, is_dead_letter: bool) -> None:
         if self._record.has_ended:
@@ -57,4 +61,16 @@ class StreamEvents:
         injector = self.injector
         if injector is None:
             return False
-        return any(injector.traced_call(kind, f"/{agent}", (LOST_COMMIT,)) for kind in _FAULTS)
+        function = agent.rpartition(".")[2]  # an agent's default name begins with its module
+        return any(
+            injector.traced_call(kind, f"/{agent}", (LOST_COMMIT,), alias=f"/{function}")
+            for kind in _FAULTS
+        )
+
+
+def _copy_of(value: object) -> object:
+    """Copy an event for the trace. Each reader decodes its own object, and so may change it."""
+    try:
+        return deepcopy(value)
+    except Exception:  # a `Serde` may return any object
+        return value

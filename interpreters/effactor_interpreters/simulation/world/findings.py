@@ -226,7 +226,7 @@ class UnreceivedErrors:
             f"the agent {agent} {what} this error, which no sender received: fix it, catch it in "
             "the loop"
         )
-        is_final = is_dead_letter or isinstance(error, TYPOS)
+        is_final = is_dead_letter or any(isinstance(each, TYPOS) for each in _errors_in(error))
         self.retried = None if is_final else TaskError(agent, error)
         if not self.is_after_final_stop:
             self._add_and_fail_now(_Finding(error, advice, "" if is_final else " (retried)"))
