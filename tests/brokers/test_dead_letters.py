@@ -133,7 +133,9 @@ def test_the_default_outlasts_a_minute_and_then_the_message_is_kept(kind: str) -
 
         tool = await operator(shop)
         (dead_letter,) = await tool.dead_letters("jobs")
-        assert (dead_letter.topic, dead_letter.message) == ("jobs", Encoded("str", b'"bad"'))
+        is_of_app = kind in {"agent", "stream"}  # whose topics have plain text, as on Kafka
+        stored = Encoded("", b"bad") if is_of_app else Encoded("str", b'"bad"')
+        assert (dead_letter.topic, dead_letter.message) == ("jobs", stored)
         assert dead_letter.id in dead_letter.reason
         assert await tool.dead_letters("other") == await tool.dead_letters(group="others") == []
         shop.fails = lambda _: False

@@ -5,8 +5,7 @@ import asyncio
 import subprocess
 import sys
 import threading
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from collections.abc import Callable
 from pathlib import Path
 from types import ModuleType, SimpleNamespace
 from typing import Any, Final
@@ -368,17 +367,7 @@ class Transfer(Record):
     at: float
 
 
-@contextmanager
-def logging_errors() -> Iterator[None]:
-    """Note the class of an exception, which an agent would only log and retry."""
-    try:
-        yield
-    except Exception as error:
-        log.append(type(error))
-        raise
-
-
-@pair("actors/tables-and-joins.md", "largest[key]", wrong=TypeError, right=[300])
+@pair("actors/tables-and-joins.md", "largest[key]", wrong="TypeError", right=[300])
 def test_the_value_of_a_window_is_changed_with_map(code: str, expected: object) -> None:
     app = App("shop")
     largest = app.Table("largest", default=int, windows=tumbling(60, time=Transfer.at))
@@ -386,8 +375,7 @@ def test_the_value_of_a_window_is_changed_with_map(code: str, expected: object) 
     @app.agent(tables=[largest])
     async def keep_largest(stream: StreamT[Transfer]) -> None:
         async for sale in stream:
-            with logging_errors():
-                evaluate(code, largest=largest, key=sale.account, cents=sale.cents)
+            evaluate(code, largest=largest, key=sale.account, cents=sale.cents)
 
     async def scenario() -> object:
         async with app:
@@ -395,7 +383,7 @@ def test_the_value_of_a_window_is_changed_with_map(code: str, expected: object) 
                 await keep_largest.cast(Transfer("Ada", cents, at=0))
             await asyncio.sleep(10)
             windows = await largest.snapshot()
-            return log[0] if log else list(windows["Ada"].values())
+            return list(windows["Ada"].values())
 
     assert simulated(scenario) == expected
 
