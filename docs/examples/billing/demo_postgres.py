@@ -142,8 +142,11 @@ async def bill(service: httpx.AsyncClient, killer: Killer) -> dict[str, int]:
     while True:
         killer.check_the_others()
         with suppress(httpx.TransportError):  # a request may meet the kill
-            state = (await service.put(f"/days/{DAY}")).raise_for_status().json()["state"]
-            counts: dict[str, int] = (await service.get(f"/days/{DAY}")).raise_for_status().json()
+            # With the default timeout of 5 seconds, a busy machine shows no progress for minutes.
+            started = await service.put(f"/days/{DAY}", timeout=60)
+            state = started.raise_for_status().json()["state"]
+            invoices = await service.get(f"/days/{DAY}", timeout=60)
+            counts: dict[str, int] = invoices.raise_for_status().json()
             if state != "running" or time.monotonic() > next_report:
                 print(f"day/{DAY}: {state}, {counts}", flush=True)
                 next_report = time.monotonic() + 10
