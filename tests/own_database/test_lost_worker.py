@@ -103,6 +103,7 @@ async def test_the_takeover_frees_the_rows_for_which_all_threads_wait_and_ends_n
     bank: Bank, route: str, postgres_server: PostgresNode, tmp_path: Path
 ) -> None:
     unrelated_account = 3
+    await bank.value("INSERT INTO account VALUES (3, 0) RETURNING 1")
     gate = Gate()
     calls: list[int] = []
 
@@ -136,7 +137,7 @@ async def test_the_takeover_frees_the_rows_for_which_all_threads_wait_and_ends_n
                 gate.is_open.set()
                 for run in [*"abcd", "unrelated"]:
                     await durable.result(run)
-    assert await bank.cents() == 6
+    assert await bank.cents() == 7
     assert calls.count(unrelated_account) == 1
 
 
