@@ -13,8 +13,10 @@ from typing import Any, Final
 import pytest
 from effort import SEED, scaled
 from fragments import blocks
+from lives import life, simulated
 
-from effactor.errors import MessageDropped, MissingAnswer
+from effactor import free_sleep
+from effactor.errors import MessageDropped, MissingAnswer, RunStuck
 from effactor.faults import Faults
 from effactor.interpreters import MemoryBroker, Simulation, dry_run, explore, replay, simulate
 from effactor.stream_agents import App, Record, Serde, StreamT, tumbling
@@ -370,3 +372,13 @@ def test_a_dry_run_names_free_ask_by_its_agent_and_takes_an_answer_for_ask() -> 
     assert "returns 7" in str(dry_run(asking, answers={price.ask: 7}))
     with pytest.raises(MissingAnswer, match=r"answers=\{mail.ask: "):
         dry_run(asking.then(mail.free_ask(Order("ann"))), answers={price.ask: 7})
+
+
+@simulated
+async def test_a_replay_notices_that_free_ask_goes_to_another_agent() -> None:
+    app = App("shop")
+    mail, bill = (app.agent(name=name)(raising([])) for name in ("mail", "bill"))
+    async with app:
+        await life(mail.free_ask(Order("ann")).exit().then(free_sleep(100)), seconds=10)
+        with pytest.raises(RunStuck, match=r"bill\.ask"):
+            await life(bill.free_ask(Order("ann")).exit().then(free_sleep(100)))

@@ -104,3 +104,16 @@ async def test_an_event_may_use_the_keys_that_it_has_listed_and_the_next_event_m
         for command in ("peek", "clear"):
             with pytest.raises(ValueError, match="uses the key 'ann'"):
                 await agent.put(command, key="bob")
+
+
+async def test_through_refuses_a_key_of_bytes_that_would_arrive_as_text() -> None:
+    app = App("shop")
+
+    @app.agent(app.topic("orders", key_type=bytes), name="copy")
+    async def copy(stream: StreamT[int]) -> None:
+        async for _ in stream.through(app.topic("untyped")):
+            pass
+
+    async with copy.test_context() as agent:
+        with pytest.raises(TypeError, match="key_type=bytes"):
+            await agent.put(1, key=b"ann")

@@ -327,7 +327,8 @@ class StreamAgent(Generic[V, R]):
         async def ask(value: V, *, key: object = None, timeout: Duration | None = None) -> R:
             return await self._ask(TopicEnvelope(value), key, None, timeout)
 
-        ask.__qualname__ = f"{self.name}.ask"
+        ask.__name__ = f"{self.name}.ask"  # by this name, a durable run tells two agents apart
+        ask.__qualname__ = ask.__name__
         ask.__annotations__ = {"return": types_of(self.function).get("replies", Any)}
         vars(ask)["__effactor_stands_for__"] = self.ask
         return ask

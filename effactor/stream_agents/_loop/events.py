@@ -21,7 +21,8 @@ class Event(Generic[V]):
         key: Its key, or None.
         topic: Name of the topic. A `group_by` changes neither this, nor the partition and offset.
         partition: Number of the partition.
-        offset: Number of the event in its partition. The numbers grow, and may have gaps.
+        offset: Number of the event in its partition. The numbers grow, and may have gaps. The
+            offset is negative if the event was resent as a dead letter between two `group_by`.
     """
 
     __slots__ = (

@@ -291,11 +291,6 @@ class AppTopic(Generic[V]):
             raise TypeError(
                 f"{self._where} must have keys of {format_type(key_type)}, got {quoted(key)}"
             )
-        if isinstance(key, bytes) and key_type is None and self._key_format is None:
-            raise TypeError(
-                f"{self._where}: the key {quoted(key)} would arrive as text; send a string, or "
-                "declare the topic with key_type=bytes"
-            )
         is_tombstone = value is None and key is not None
         if not is_tombstone:
             self._typed.key_of(value)  # raises if the value has the wrong type
@@ -337,9 +332,14 @@ class AppTopic(Generic[V]):
             raise TypeError(f"{self._where} has messages of int, got {value}; send int(value)")
 
     def _key_text(self, key: object) -> Key:
-        if isinstance(key, bytes):
-            return key.decode(errors=ANY_BYTES)
-        return key_text(self._where, key)
+        if not isinstance(key, bytes):
+            return key_text(self._where, key)
+        if self.key_type is None:
+            raise TypeError(
+                f"{self._where}: the key {quoted(key)} would arrive as text; send a string, or "
+                "declare the topic with key_type=bytes"
+            )
+        return key.decode(errors=ANY_BYTES)
 
     def _serialized(
         self, value: object, key: object, partition: int | None, metadata: MessageMetadata

@@ -204,7 +204,7 @@ def check_start(start: StartRun, stored: JournalEntry | None, programs: Programs
 
     Raises:
         WorkflowRefused: If the program is not among *programs*, or its arguments do not fit it or
-            cannot be stored. The workflow must not catch this, and continue without the run.
+            cannot be stored. If the workflow could catch this, it would skip the run in silence.
     """
     if stored is not None and _is_entry_of(start, stored, programs.values):
         return

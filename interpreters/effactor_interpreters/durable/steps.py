@@ -253,12 +253,10 @@ def advice_for_unstorable(operation: Any, reason: str) -> str:
     if class_of(operation) is not Call:
         return f"a durable step needs values that can be stored: {reason}"
     mocks = sys.modules.get("unittest.mock")
-    if mocks is not None:
-        function = _unwrapped(operation.function, (), {}).function
-        if issubclass(class_of(function), mocks.NonCallableMock) and not hasattr(
-            function, "__name__"
-        ):
-            return "its function is a mock; patch it with autospec=True, which keeps its name"
+    function = _unwrapped(operation.function, (), {}).function
+    is_mock = mocks is not None and issubclass(class_of(function), mocks.NonCallableMock)
+    if is_mock and not hasattr(function, "__name__"):
+        return "its function is a mock; patch it with autospec=True, which keeps its name"
     return f"a durable step needs a named function, and values as its arguments: {reason}"
 
 

@@ -358,7 +358,7 @@ class Decider:
             number = machine.next_number
             self._end_cancelled(machine, state, now)
             self._cancel_children(machine, now)
-            orders = self._orders(machine, state, now)
+            orders = self._orders(machine, state)
             if machine.next_number == number:
                 break
         self._report_repetitions(orders.steps, state)
@@ -495,7 +495,7 @@ class Decider:
                 self._cancelled_children.append(step.operation.child)
                 machine.complete(step.position, outcome, now)
 
-    def _orders(self, machine: Machine, state: WorkflowState, now: float) -> _Orders:
+    def _orders(self, machine: Machine, state: WorkflowState) -> _Orders:
         """Choose the steps to start. Steps beyond the size limit wait for a later decision."""
         running = {
             position: step
