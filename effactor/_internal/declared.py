@@ -131,7 +131,7 @@ def _of_pydantic(name: str, info: Any) -> DeclaredField:
 def content_of(container: Any) -> object:
     """Return the value inside a container from the `returns` library, such as a `Success`."""
     _RETURNS.check()
-    return container._inner_value  # noqa: SLF001
+    return container._inner_value
 
 
 def _of_struct(cls: Any) -> tuple[DeclaredField, ...]:

@@ -111,7 +111,7 @@ def _enclosing_locals(qualname: str, scope: Mapping[str, Any]) -> Iterator[dict[
     """Yield the locals of each running function that encloses *qualname*, innermost first."""
     # `sys._getframe` is documented. We need it as long as we inspect the stack:
     # https://docs.python.org/3/library/sys.html#sys._getframe
-    frame = sys._getframe(1)  # noqa: SLF001  # pyright: ignore[reportPrivateUsage]
+    frame = sys._getframe(1)
     while True:
         function = f"{frame.f_code.co_qualname}.<locals>."
         if frame.f_globals is scope and qualname.startswith(function):

@@ -197,7 +197,7 @@ class Behavior:
         """
         other = copy.copy(self)
         other.become_cache = {}
-        other._fill(rules, {**self._stated_priorities, **priorities}, None)  # noqa: SLF001
+        other._fill(rules, {**self._stated_priorities, **priorities}, None)
         return other
 
     @property

@@ -68,8 +68,8 @@ class CancellationToken:
     def _source(self) -> CancellationToken | None:
         """Return the nearest cancelled token among this token and its ancestors, or None."""
         token: CancellationToken | None = self
-        while token is not None and not token._cancelled:  # noqa: SLF001 - of its own class
-            token = token._parent  # noqa: SLF001 - the same
+        while token is not None and not token._cancelled:
+            token = token._parent
         return token
 
     @property
@@ -81,7 +81,7 @@ class CancellationToken:
     def reason(self) -> str:
         """The reason given to `cancel`; may be empty."""
         source = self._source()
-        return "" if source is None else source._reason  # noqa: SLF001 - of its own class
+        return "" if source is None else source._reason
 
     def cancel(self, reason: str = "") -> bool:
         """Cancel the linked messages and call the callbacks, in the order they were added.

@@ -142,7 +142,7 @@ def unhandled_by(target: str, message: object, handled: tuple[type[Any], ...]) -
     error = Unhandled(target, message, tuple(each.__name__ for each in handled))
     # If the class itself is among them, then a guard has refused the message.
     if type(message).__name__ in error.handled and type(message) not in handled:
-        error._has_namesake = True  # noqa: SLF001  # pyright: ignore[reportPrivateUsage]
+        error._has_namesake = True
     return error
 
 

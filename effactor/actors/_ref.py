@@ -600,7 +600,7 @@ def _restore(path: str, incarnation: int | None) -> ActorRef[Any]:
 
 def binding_of(ref: ActorRef[Any]) -> Binding:
     """Return the runtime object to which *ref* delegates its methods."""
-    return ref._binding  # noqa: SLF001  # pyright: ignore[reportPrivateUsage]
+    return ref._binding
 
 
 def clear_cached_methods(ref: ActorRef[Any]) -> None:

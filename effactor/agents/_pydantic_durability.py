@@ -284,7 +284,7 @@ class _AnyModelOrToolset(durable_exec.BaseDurabilityCapability[Any]):
             # tools concurrently, so their checkpoints cannot be identified by order.
             named = copy(self)
             named.toolset_name = leaf.id or f"toolset {next(positions)}"
-            return named._wrap_leaf_toolset(leaf) or named._build_function_toolset(leaf)  # noqa: SLF001
+            return named._wrap_leaf_toolset(leaf) or named._build_function_toolset(leaf)
 
         return toolset.visit_and_replace(with_checkpoints)
 

@@ -155,7 +155,7 @@ class Codec:
             for form in _forms_of(declared):
                 _add_form(forms, form)
             if isinstance(declared, Codec):
-                renames.update(declared._renames)  # noqa: SLF001
+                renames.update(declared._renames)
         object.__setattr__(self, "_forms", tuple(forms.values()))
         object.__setattr__(self, "_renames", tuple(renames.items()))
 
@@ -444,7 +444,7 @@ class Codec:
             if cls is None or not issubclass(cls, self._open_bases):
                 return None
             codec = self if cls in self._forms_by_class else self._extended_by(cls)
-            self._subclass_formats[name] = codec._formats[codec._forms_by_class[cls].name]  # noqa: SLF001
+            self._subclass_formats[name] = codec._formats[codec._forms_by_class[cls].name]
         return self._subclass_formats[name]
 
     def _as_named_by_faust(self, plain: Any, data: bytes) -> Any:
@@ -536,7 +536,7 @@ def _forms_of(given: Any) -> Iterator[_Form]:
         yield given
         return
     if isinstance(given, Codec):
-        yield from given._forms  # noqa: SLF001 # pyright: ignore[reportPrivateUsage] - of this module
+        yield from given._forms
         return
     given = NoneType if given is None else unaliased(given)
     cls: Any = typing.get_origin(given) or given

@@ -4,8 +4,6 @@ What it has in common with other brokers is in test_all_brokers.py: order within
 at least once (3), dead letters (8), and leases and attempts within a process (9).
 """
 
-# pyright: reportPrivateUsage=false
-
 from __future__ import annotations
 
 import asyncio

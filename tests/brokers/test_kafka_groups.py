@@ -1,7 +1,5 @@
 """The invariants of Kafka's consumer groups, transactions and changelogs, with their faults."""
 
-# pyright: reportPrivateUsage=false
-
 from __future__ import annotations
 
 import asyncio

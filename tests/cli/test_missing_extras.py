@@ -11,7 +11,7 @@ import pytest
 from shell import Shell
 
 import effactor.__main__
-from effactor.cli._main import _COMMANDS  # pyright: ignore[reportPrivateUsage]
+from effactor.cli._main import _COMMANDS
 
 
 class Need(NamedTuple):

@@ -251,7 +251,7 @@ async def test_a_run_continues_after_its_file_has_failed(file: Path, fault: str)
 
     main = as_main(free_call(fails).map(len))
     async with process(main, path=file) as durable:
-        file_store: Any = durable._store  # pyright: ignore[reportPrivateUsage]
+        file_store: Any = durable._store
         connection = file_store.database._connection
         with (
             closing(sqlite3.connect(file, isolation_level=None)) as other,

@@ -234,7 +234,7 @@ async def test_prune_deletes_the_checkpoints_of_ended_runs_only(engine: Engine) 
         await durable.start(hanging(), id=engine.id)
         await until(lambda: OUTSIDE.hangs)
         await until(is_pruned)
-        store = durable._store  # pyright: ignore[reportPrivateUsage]
+        store = durable._store
         assert store is not None
         rows = await store.database.read(partial(execute, "SELECT name FROM effactor_checkpoints"))
     assert [name for [name] in rows] == ["pay"]

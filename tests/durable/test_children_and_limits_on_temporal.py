@@ -139,7 +139,7 @@ async def test_a_ticket_that_a_paused_worker_takes_after_its_return_is_revoked(
     engine: Engine, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     perform = StoredLimits.perform
-    is_valid = StoredLimits._is_valid  # pyright: ignore[reportPrivateUsage]
+    is_valid = StoredLimits._is_valid
     taken_late = asyncio.Event()
     was_checked = asyncio.Event()
 

@@ -146,7 +146,7 @@ async def test_a_run_whose_task_is_cancelled_by_other_code_is_resumed() -> None:
         await asyncio.sleep(1)
         replica = engine_of(durable).replica
         assert replica is not None
-        replica._runs["r"].task.cancel()  # pyright: ignore[reportPrivateUsage]
+        replica._runs["r"].task.cancel()
         await asyncio.sleep(60)
         assert (await durable.status("r")).state == "succeeded"
 

@@ -240,7 +240,7 @@ async def test_a_lease_ends_if_the_database_has_lost_its_last_renewal(
         await lease.take()
         go_back = "UPDATE effactor_replicas SET expires = expires - $1"
         await tables.write(execute(go_back, lost_seconds))
-        await lease._renew()  # pyright: ignore[reportPrivateUsage]
+        await lease._renew()
         assert lease.is_valid() is (lost_seconds == 0)
 
 
@@ -316,7 +316,7 @@ async def test_a_takeover_that_makes_a_run_stuck_logs_an_error(
         await tables.write(expire("bob"))
         has_taken_over = asyncio.Event()
         tables.database.hints.listen(run_ownership.DUE, has_taken_over.set)
-        await lease._renew()  # pyright: ignore[reportPrivateUsage]
+        await lease._renew()
         await has_taken_over.wait()
     errors = [record.getMessage() for record in caplog.records if record.levelname == "ERROR"]
     assert errors == [str(MISFIT)]

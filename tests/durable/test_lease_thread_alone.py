@@ -163,7 +163,7 @@ def test_within_one_block_only_a_new_line_at_which_the_loop_stays_gets_a_further
     lines: str, warnings_at: str
 ) -> None:
     """Each letter is the line at which one check finds the loop."""
-    block = lease_thread._Block()  # pyright: ignore[reportPrivateUsage]
+    block = lease_thread._Block()
     found = [line if block.add_check(((line, 1),)) else "." for line in lines]
     assert "".join(found) == warnings_at
 

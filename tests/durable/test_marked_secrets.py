@@ -144,7 +144,7 @@ async def add_pages(shown: Shown, durable: Durable, redact: str | None = None) -
             pages += [link for link in dict.fromkeys(links) if link not in pages]
     for status in await durable.runs():
         history = await durable.history(status.id)
-        shown.add("history", history, history._repr_html_())  # pyright: ignore[reportPrivateUsage]
+        shown.add("history", history, history._repr_html_())
 
 
 def add_commands(shown: Shown, shell: Shell, database: str, runs: list[str]) -> None:

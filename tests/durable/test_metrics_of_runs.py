@@ -445,7 +445,7 @@ async def test_a_due_run_ages_while_no_worker_polls(engine: Engine) -> None:
     meters = Meters()
     async with measured(engine, meters.provider, ship) as durable:
         await meters.until("runs.due.age", {"s": 0})
-        worker = durable._engine._worker  # type: ignore[attr-defined]  # pyright: ignore[reportPrivateUsage, reportAttributeAccessIssue, reportUnknownMemberType, reportUnknownVariableType]
+        worker = durable._engine._worker  # type: ignore[attr-defined]  # pyright: ignore[reportAttributeAccessIssue, reportUnknownMemberType, reportUnknownVariableType]
         worker.leave()  # pyright: ignore[reportUnknownMemberType]
         await worker.ended  # pyright: ignore[reportUnknownMemberType]
         await durable.start(ship(), id="r")

@@ -73,7 +73,7 @@ async def lease(server: SlowServer, clocks: Clocks) -> ServerLease:
 
 
 async def renew(lease: ServerLease) -> None:
-    await lease._renew()  # pyright: ignore[reportPrivateUsage]
+    await lease._renew()
 
 
 async def test_a_lease_is_counted_from_the_request_to_join(

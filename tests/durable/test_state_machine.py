@@ -38,7 +38,7 @@ async def machine_of(body: Program[Any, Any, Any], *later: JournalEvent) -> Asyn
     """A machine that has not yet replayed its start and the *later* events."""
     main = as_main(body)
     async with outsider(main) as durable:
-        environment = durable._environment  # pyright: ignore[reportPrivateUsage]
+        environment = durable._environment
         call = environment.programs.call_of("start", main(), "seed")
         start = JournalEvent(0, NOW, "start", call.name, call.text, call.body)
         with closing(Machine("r", environment, [start, *later])) as machine:

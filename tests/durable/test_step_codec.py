@@ -165,7 +165,7 @@ def test_a_partial_is_encoded_as_its_parts() -> None:
 
 @pytest.mark.parametrize(
     "function",
-    [unused, lambda: None, Gateway().pay, GATEWAY._reset, partial(unused)],  # pyright: ignore[reportPrivateUsage]
+    [unused, lambda: None, Gateway().pay, GATEWAY._reset, partial(unused)],
     ids=["unused", "lambda", "not shared", "private", "partial"],
 )
 def test_what_is_not_listed_is_refused_with_the_way_out(function: Callable[[], None]) -> None:

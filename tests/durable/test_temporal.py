@@ -563,6 +563,6 @@ def test_signals_that_again_carries_over_come_before_newer_ones() -> None:
     start = JournalEvent(0, 0.0, "start", "main")
     state = WorkflowState(journal=[start, JournalEvent(1, 0.0, "signal", "add", body="1")])
     state.receive_signal("add", [SignalItem("add", "2").payload()])
-    state._begin_again(ProgramCall("main", "main()", "", "[]"), [1])  # pyright: ignore[reportPrivateUsage]
+    state._begin_again(ProgramCall("main", "main()", "", "[]"), [1])
     signals = [news.body for news in state.inbox.values() if isinstance(news, SignalItem)]
     assert signals == ["1", "2"]

@@ -6,9 +6,6 @@ A plan of Postgres depends on its statistics, which autovacuum gathers at moment
 So these tests have a server without autovacuum, and gather the statistics at each bad moment.
 """
 
-# Some statements have no function that returns their transaction.
-# pyright: reportPrivateUsage=false
-
 from __future__ import annotations
 
 from contextlib import suppress

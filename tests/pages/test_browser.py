@@ -56,7 +56,7 @@ class Site:
         async with ActorSystem() as system, Durable(system, self.file, [approval]) as durable:
             await durable.start(approval({HOSTILE: ["y" * 300]}, name=HOSTILE), id=run)
             await until_it_waits(durable, run)
-            return (await durable.history(run))._repr_html_()  # pyright: ignore[reportPrivateUsage]
+            return (await durable.history(run))._repr_html_()
 
     def select(self, sql: str) -> list[Any]:
         with closing(sqlite3.connect(self.file)) as connection:

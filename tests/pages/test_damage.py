@@ -364,7 +364,7 @@ async def test_a_child_ends_although_the_row_of_its_parent_is_damaged(where: str
 
 
 def test_a_joining_replica_finds_damaged_rows_without_reading_all_runs() -> None:
-    statements = (run_ownership._MARK_UNKNOWN_STATES, run_ownership._WAKE_WITHOUT_TIME)  # pyright: ignore[reportPrivateUsage]
+    statements = (run_ownership._MARK_UNKNOWN_STATES, run_ownership._WAKE_WITHOUT_TIME)
     with closing(sqlite3.connect(":memory:")) as database:
         database.executescript(for_sqlite(creation_script()))
         for sql in statements:

@@ -163,7 +163,7 @@ def test_a_notebook_gets_the_timeline() -> None:
 
 def test_without_jinja_a_notebook_gets_the_text(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setitem(sys.modules, "jinja2", None)
-    assert history_of(order())._repr_html_() is None  # pyright: ignore[reportPrivateUsage]
+    assert history_of(order())._repr_html_() is None
 
 
 @program

@@ -524,7 +524,7 @@ def test_a_waiter_polls_rarely_only_if_a_notification_will_wake_it(
 ) -> None:
     database = Mock(hints=Mock(backend=backend))
     status = LeaseStatus(holder, expires=200, backend=None, now=100 + waited)
-    assert leases._poll_pause(database, status, 100) == pause  # pyright: ignore[reportPrivateUsage]
+    assert leases._poll_pause(database, status, 100) == pause
 
 
 @simulated

@@ -369,7 +369,7 @@ async def test_a_message_that_changes_nothing_neither_encodes_nor_writes_the_sta
 ) -> None:
     texts: list[str] = []  # all that is encoded or passed to SQLite
     dumps = Values.dumps
-    by_name = sqlite._by_name  # pyright: ignore[reportPrivateUsage]
+    by_name = sqlite._by_name
 
     def record_dumps(self: Values, *arguments: Any) -> str:
         texts.append(dumps(self, *arguments))

@@ -202,7 +202,7 @@ def test_attributes_beside_the_fields_are_kept_but_no_caches() -> None:
 
 def test_a_pydantic_model_comes_back_without_its_validators() -> None:
     user = User.model_validate({"userName": "ada", "age": 3})
-    user._mood = "t"  # pyright: ignore[reportPrivateUsage]
+    user._mood = "t"
     assert round_trip(user) == user
     assert round_trip(user).model_fields_set == {"name", "age"}
     older = VALUES.dumps(user).replace('{"_mood":"t"}', "{}")

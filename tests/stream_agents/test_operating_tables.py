@@ -1,7 +1,5 @@
 """What deployments and operators do to stored tables is noticed, and never counted wrongly."""
 
-# pyright: reportPrivateUsage=false
-
 from __future__ import annotations
 
 import asyncio

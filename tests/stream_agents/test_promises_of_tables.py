@@ -4,8 +4,6 @@ The first promise, one owner, needs no broker and is in `test_owners_of_tables.p
 that windows close and keys expire without an event, is in `test_time_in_tables.py`.
 """
 
-# pyright: reportPrivateUsage=false
-
 from __future__ import annotations
 
 import asyncio

@@ -1,7 +1,5 @@
 """No event is handled with a table that may be incomplete or stale, whatever the broker does."""
 
-# pyright: reportPrivateUsage=false
-
 from __future__ import annotations
 
 import asyncio

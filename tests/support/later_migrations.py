@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 def forget_migrations() -> None:
     schema.all_changes.cache_clear()
     postgres_schema.in_schema.cache_clear()
-    postgres_schema._table_names.cache_clear()  # pyright: ignore[reportPrivateUsage]
+    postgres_schema._table_names.cache_clear()
 
 
 @contextmanager

@@ -137,7 +137,7 @@ async def let_fail(durable: Durable, call: Program[Any, Any, Any], run: str = "r
 
 
 def engine_of(durable: Durable) -> SqlEngine:
-    engine = durable._engine  # pyright: ignore[reportPrivateUsage]
+    engine = durable._engine
     assert isinstance(engine, SqlEngine)
     return engine
 

@@ -87,8 +87,8 @@ class Registry(Mapping[str, Any]):
 
     def _add_source(self, source: Names) -> None:
         if isinstance(source, Registry):
-            self._by_given_name |= source._by_given_name  # noqa: SLF001 - the same class
-            for short, qualified_names in source._qualified_by_short_name.items():  # noqa: SLF001
+            self._by_given_name |= source._by_given_name
+            for short, qualified_names in source._qualified_by_short_name.items():
                 for qualified in qualified_names:
                     self._add(source[qualified], qualified, short)
         elif isinstance(source, ModuleType):

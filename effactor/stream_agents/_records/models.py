@@ -215,7 +215,7 @@ class _Name:
         if instance is None:
             # `@dataclass` would take the name for the field's default. It calls no hook of the
             # class, so only the caller's frame shows that we must refuse.
-            if sys._getframe(1).f_globals.get("__name__") == "dataclasses":  # noqa: SLF001 # pyright: ignore[reportPrivateUsage]
+            if sys._getframe(1).f_globals.get("__name__") == "dataclasses":
                 raise TypeError(
                     f"{owner.__name__}: a Record is already a dataclass; remove @dataclass"
                 )

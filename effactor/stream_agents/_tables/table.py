@@ -124,7 +124,7 @@ class BaseTable:
 
 
 def definition_of(table: BaseTable) -> TableDefinition:
-    return table._table  # noqa: SLF001 # pyright: ignore[reportPrivateUsage] - of this module
+    return table._table
 
 
 def _replica_draft(store: TableStore, changes: Changes | None) -> Draft:

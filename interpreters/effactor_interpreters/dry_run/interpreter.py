@@ -135,7 +135,7 @@ def dry_run(
 
 def _where() -> str:
     """Name the current call of `dry_run`, with its line if the user has written it."""
-    caller = sys._getframe(2)  # noqa: SLF001  # pyright: ignore[reportPrivateUsage]
+    caller = sys._getframe(2)
     return f"dry_run at {line_of(caller)}" if is_user_file(caller.f_code.co_filename) else "dry_run"
 
 

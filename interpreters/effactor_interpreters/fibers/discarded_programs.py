@@ -193,7 +193,7 @@ class DiscardWatcher:
         if self._candidate is not None:
             self.check_candidate()
         if constructor is None:
-            constructor = sys._getframe(1)  # noqa: SLF001  # pyright: ignore[reportPrivateUsage]
+            constructor = sys._getframe(1)
         frame = constructor.f_back
         returning: FrameType | None = None  # the outermost frame of the user that returns the node
         while frame is not None:

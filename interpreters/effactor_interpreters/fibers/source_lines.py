@@ -78,7 +78,7 @@ def line_of_operation() -> str:
     fiber keeps its do-blocks in a local variable.
     """
     # `sys._getframe` is documented: https://docs.python.org/3/library/sys.html#sys._getframe
-    frame: FrameType | None = sys._getframe(1)  # noqa: SLF001  # pyright: ignore[reportPrivateUsage]
+    frame: FrameType | None = sys._getframe(1)
     while frame is not None and not is_user_file(frame.f_code.co_filename):
         if frame.f_code.co_qualname == "Fiber.start":
             fiber: Fiber = frame.f_locals["self"]

@@ -52,10 +52,8 @@ if TYPE_CHECKING:
     from effactor_interpreters.hosts.watchdog import HostWork
     from effactor_interpreters.runtime.state.envelope import ItemSink, MessageTrail
 
-# Rebuilding an envelope requires access to its private fields.
-# pyright: reportPrivateUsage=false
 # Remote calls take no keyword arguments, so booleans are positional.
-# ruff: noqa: SLF001, FBT001
+# ruff: noqa: FBT001
 
 
 class ForwardedEnvelope(NamedTuple):

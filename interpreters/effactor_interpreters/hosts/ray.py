@@ -215,7 +215,7 @@ def _run_exit_hooks() -> None:
     # can be removed if Ray stops registering that hook:
     # https://github.com/ray-project/ray/blob/ray-2.61.0/python/ray/_private/worker.py
     atexit.unregister(import_module("ray").shutdown)
-    atexit._run_exitfuncs()  # noqa: SLF001  # pyright: ignore[reportPrivateUsage]
+    atexit._run_exitfuncs()
 
 
 @final

@@ -46,7 +46,7 @@ class Traffic:
         redis-py only reports complete replies, so we hook into its stream reader.
         """
         _REDIS.check()
-        reader = connection._reader  # noqa: SLF001
+        reader = connection._reader
         feed_data = reader.feed_data
 
         def count_and_feed(data: bytes) -> None:
@@ -54,7 +54,7 @@ class Traffic:
             feed_data(data)
 
         reader.feed_data = count_and_feed
-        self._transport = connection._writer.transport  # noqa: SLF001
+        self._transport = connection._writer.transport
 
     def counters(self) -> ByteCounters:
         return ByteCounters(self._received, self._unsent())

@@ -81,7 +81,7 @@ def is_in_django_tests() -> bool:
     _TEST_STATE.check()
     # Checking for `mail.outbox` would not work, because the "locmem" email backend creates it
     # outside of tests too.
-    return hasattr(test_utils._TestState, "saved_data")  # noqa: SLF001
+    return hasattr(test_utils._TestState, "saved_data")
 
 
 def is_model_or_queryset(cls: type[Any]) -> bool:

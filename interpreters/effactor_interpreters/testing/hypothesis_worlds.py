@@ -202,7 +202,7 @@ class World:
         if run.error is None:
             self._ran.append(run.token)
             # `sys._getframe` is documented: https://docs.python.org/3/library/sys.html#sys._getframe
-            caller = sys._getframe(1)  # noqa: SLF001  # pyright: ignore[reportPrivateUsage]
+            caller = sys._getframe(1)
             if run.value is False and not isinstance(scenario, Program) and drops_result(caller):
                 ignored = f"the scenario has returned False, and {call_site()} ignores that"
                 report_warnings([f'{ignored}; write "assert" in place of its "return"'])
@@ -397,7 +397,7 @@ def worlds(
             source = draw(st.randoms(use_true_random=False))
         unused = complain_later(report_unused, key=line)
         world = World()
-        world._settings = _WorldSettings(source, strategy, schedules, max_steps, conditions, unused)  # noqa: SLF001  # pyright: ignore[reportPrivateUsage]
+        world._settings = _WorldSettings(source, strategy, schedules, max_steps, conditions, unused)
         return world
 
     return drawn()

@@ -56,9 +56,6 @@ _UNITTEST: Final = PrivateNames(
 )
 
 
-# ruff: noqa: SLF001
-
-
 Internals: TypeAlias = Any
 """A pytest object whose private attributes we use. Their types differ between pytest versions."""
 

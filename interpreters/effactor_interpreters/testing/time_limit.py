@@ -130,7 +130,7 @@ class TimeLimit:
             hooks.pytest_timeout_cancel_timer(item=item)
             undo.callback(hooks.pytest_timeout_set_timer, item=item, settings=self._settings)
             if self._settings.method == "thread" or not has_alarm:
-                later = self._settings._replace(timeout=self.seconds + _GRACE_PERIOD)  # pyright: ignore[reportPrivateUsage] - of a named tuple
+                later = self._settings._replace(timeout=self.seconds + _GRACE_PERIOD)
                 hooks.pytest_timeout_set_timer(item=item, settings=later)
                 undo.callback(hooks.pytest_timeout_cancel_timer, item=item)
             if has_alarm:

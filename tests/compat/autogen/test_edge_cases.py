@@ -294,7 +294,7 @@ async def test_unused_channels_and_idle_agents_are_forgotten(world: World) -> No
     engine.start()
     for number in range(2000):
         await engine.publish_message(Note(), MessageChannel("nobody", str(number)))
-    assert engine._recipients.cache_info().currsize < 2000  # pyright: ignore[reportPrivateUsage]
+    assert engine._recipients.cache_info().currsize < 2000
     await engine.send_message(Note(), ONE)
     assert list(await engine.save_state()) == ["one/default"]
     await asyncio.sleep(100)

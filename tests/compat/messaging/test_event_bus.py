@@ -130,7 +130,7 @@ async def test_types_without_subscribers_take_no_memory() -> None:
     bus = a_bus(Archive().hears)
     bus.unsubscribe("another", print)  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
     await bus.publish("a third", MESSAGE)
-    assert list(bus._subscribers) == ["created"]  # pyright: ignore[reportPrivateUsage]
+    assert list(bus._subscribers) == ["created"]
 
 
 async def test_a_subscriber_may_unsubscribe_while_it_is_called() -> None:

@@ -203,7 +203,7 @@ async def tokens(play: Play) -> None:
     await play.finish()
     for token in cancelled:
         play.ledger.demand(
-            not token._callbacks,  # pyright: ignore[reportPrivateUsage] - it looks inside
+            not token._callbacks,
             "nothing stays linked to a token",
             token,
         )

@@ -131,7 +131,7 @@ class ErrorTranslator:
         """
         # `_TIMED_OUT` is public. Its underscore marks an error code that the client generates:
         # https://github.com/confluentinc/confluent-kafka-python/blob/v2.16.2/src/confluent_kafka/cimpl.pyi
-        cause = cause or KafkaError(KafkaError._TIMED_OUT)  # noqa: SLF001
+        cause = cause or KafkaError(KafkaError._TIMED_OUT)
         has_no_answer = _NO_ANSWER.match(cause.name())
         if has_no_answer and self.last_report and monotonic() < self._reported_at + _MINUTE:
             cause = self.last_report

@@ -232,7 +232,7 @@ class _Stack:
     def __init__(self, thread: int) -> None:
         # This function is documented despite its underscore:
         # https://docs.python.org/3/library/sys.html#sys._current_frames
-        innermost = sys._current_frames().get(thread)  # noqa: SLF001  # pyright: ignore[reportPrivateUsage]
+        innermost = sys._current_frames().get(thread)
         frames = [] if innermost is None else list(walk_stack(innermost))
         self._frames = [
             FrameSummary(frame.f_code.co_filename, line, frame.f_code.co_name, lookup_line=False)

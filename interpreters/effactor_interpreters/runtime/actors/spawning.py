@@ -265,6 +265,6 @@ def revive(cell: Cell) -> Cell:
     ref = cell.ref
     made = create(cell.system, cell.parent, factory, ref.name, props)
     made.ref = ref
-    ref._binding = made  # noqa: SLF001  # pyright: ignore[reportPrivateUsage]
+    ref._binding = made
     clear_cached_methods(ref)
     return made

@@ -72,7 +72,7 @@ class TaskDriver(Driver):
             # The loop is closed, so we cannot cancel the task. Silence the "Task was destroyed but
             # it is pending" message. Use a public switch if `Task.__del__` ever gets one:
             # https://github.com/python/cpython/blob/v3.11.17/Lib/asyncio/tasks.py
-            task._log_destroy_pending = False  # noqa: SLF001
+            task._log_destroy_pending = False
             task.get_coro().close()
 
     @override

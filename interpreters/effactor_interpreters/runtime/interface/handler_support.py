@@ -93,5 +93,5 @@ def support_of(actor: Actor[Any]) -> HandlerSupport:
     """Return the `HandlerSupport` of an actor. The actor must have been spawned."""
     # `actor._cell` is loosely typed, because `effactor` cannot import `ActorCell`. We avoid `cast`
     # to save a function call.
-    cell: ActorCell = actor._cell  # type: ignore[assignment]  # noqa: SLF001  # pyright: ignore[reportAssignmentType, reportPrivateUsage]
+    cell: ActorCell = actor._cell  # type: ignore[assignment]  # pyright: ignore[reportAssignmentType]
     return cell

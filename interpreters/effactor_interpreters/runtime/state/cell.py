@@ -118,7 +118,7 @@ class Cell(FiberOwner, TurnTaker["System"]):
         """Make *actor* this cell's instance."""
         self.actor = actor
         self.behavior = type(actor).__effactor_behavior__
-        actor._cell = self  # noqa: SLF001  # pyright: ignore[reportPrivateUsage]
+        actor._cell = self
 
     # ------------------------------------------------------------ the actor's properties
 

@@ -18,8 +18,6 @@ Rejected:
   stay outside of the simulation.
 """
 
-# ruff: noqa: SLF001 - the queue and the connection of aiosqlite have no public names
-
 from __future__ import annotations
 
 import sqlite3

@@ -21,8 +21,6 @@ https://github.com/psycopg/psycopg/blob/3.3.11/psycopg/psycopg/waiting.py
 https://github.com/psycopg/psycopg/blob/3.3.11/psycopg/psycopg/errors.py
 """
 
-# ruff: noqa: SLF001 - psycopg's timeout has no public name
-
 from __future__ import annotations
 
 import asyncio

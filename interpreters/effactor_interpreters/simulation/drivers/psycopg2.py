@@ -18,8 +18,6 @@ https://github.com/psycopg/psycopg2/blob/2.9.13/lib/__init__.py
 https://github.com/psycopg/psycopg2/blob/2.9.13/lib/pool.py
 """
 
-# ruff: noqa: SLF001 - the function that connects has no public name
-
 from __future__ import annotations
 
 import sys

@@ -15,8 +15,6 @@ https://github.com/redis/redis-py/blob/v8.2.1/redis/connection.py
 https://github.com/redis/redis-py/blob/v8.2.1/redis/asyncio/connection.py
 """
 
-# ruff: noqa: SLF001 - see above
-
 from __future__ import annotations
 
 import asyncio

@@ -31,9 +31,6 @@ https://github.com/python/cpython/blob/v3.13.0/Lib/asyncio/unix_events.py
 https://github.com/python/cpython/blob/v3.14.0/Lib/asyncio/events.py
 """
 
-# ruff: noqa: SLF001
-# pyright: reportPrivateUsage=false
-
 from __future__ import annotations
 
 import asyncio

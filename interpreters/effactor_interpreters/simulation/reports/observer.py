@@ -218,7 +218,7 @@ class StepObserver:
         # Python 3.12 only sends opcode events if some frame asked for them before `sys.settrace`
         # was called. This line can be removed when we drop support for 3.12. See:
         # https://github.com/python/cpython/issues/103615
-        sys._getframe().f_trace_opcodes = True  # noqa: SLF001  # pyright: ignore[reportPrivateUsage]
+        sys._getframe().f_trace_opcodes = True
         sys.settrace(self._on_call)
         if self.focus is not None:
             # Trace threads only if we know which workflows race. Tracing all threads would cost too
@@ -558,7 +558,7 @@ def _thread_stacks(world: SimulatedWorld, path: str) -> Iterator[list[FrameType]
     # We need the private `sys._current_frames` until Python has a public way to read another
     # thread's stack:
     # https://docs.python.org/3/library/sys.html#sys._current_frames
-    frames = sys._current_frames()  # noqa: SLF001  # pyright: ignore[reportPrivateUsage]
+    frames = sys._current_frames()
     for call in world.threads.calls:
         if call.path == path and call.thread is not None and call.thread.ident in frames:
             yield [frame for frame, _ in traceback.walk_stack(frames[call.thread.ident])][::-1]

@@ -31,7 +31,7 @@ def call_site() -> str:
 
 def calling_frame() -> FrameType:
     """Return the frame whose line `call_site` reports."""
-    frame = sys._getframe(1)  # noqa: SLF001  # pyright: ignore[reportPrivateUsage]
+    frame = sys._getframe(1)
     library: FrameType | None = None
     while frame.f_back is not None:
         file = frame.f_code.co_filename

@@ -73,7 +73,7 @@ def refuse_in_durable_body(call: ImpureCall) -> None:
     """
     if current_scope.get() is not PROGRAM_BODY:
         return
-    innermost = sys._getframe(1)  # noqa: SLF001  # pyright: ignore[reportPrivateUsage]
+    innermost = sys._getframe(1)
     body = body_frame(innermost)
     if body is None:
         return

@@ -35,7 +35,7 @@ def refuse_in_body(action: str) -> None:
     """
     if not is_simulated():
         return
-    body = body_frame(sys._getframe())  # noqa: SLF001  # pyright: ignore[reportPrivateUsage]
+    body = body_frame(sys._getframe())
     if body is not None:
         raise escape(
             "I/O in the body of a program",
@@ -62,7 +62,7 @@ def _is_opened_by_user(caller: FrameType) -> bool:
 def _check_open(_file: object = None, mode: object = "r", *_: object, **_more: object) -> None:
     if set(str(mode)) & set("wax+"):
         refuse_in_body(_CHANGES_FILE)
-    elif _is_opened_by_user(sys._getframe(2)):  # noqa: SLF001  # pyright: ignore[reportPrivateUsage]
+    elif _is_opened_by_user(sys._getframe(2)):
         refuse_in_body("opens a file")
 
 

@@ -172,7 +172,7 @@ class UntriedDelays:
             return
         # Frame 1 is the method that returns the time. `sys._getframe` is documented:
         # https://docs.python.org/3/library/sys.html#sys._getframe
-        frame = sys._getframe(1).f_back  # noqa: SLF001  # pyright: ignore[reportPrivateUsage]
+        frame = sys._getframe(1).f_back
         while frame is not None:
             module = frame.f_globals.get("__name__", "")
             if module not in _CLOCK_MODULES:

@@ -150,7 +150,7 @@ class ValueReader:
             return self._checked_reference(self.vocabulary.extension.from_parts(parts))
         if not _names_a_class(key[1:], content):
             raise UnknownTag(key)
-        return self.inside_object._read_instance(key[1:], content)  # noqa: SLF001 - the same class
+        return self.inside_object._read_instance(key[1:], content)
 
     def _read_hidden(self, data: object) -> object:
         try:

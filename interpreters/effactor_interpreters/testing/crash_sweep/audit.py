@@ -154,7 +154,7 @@ class Audit:
         # If the private `sys._getframe` is ever removed, use its public wrapper
         # `inspect.currentframe()`:
         # https://github.com/python/cpython/blob/v3.11.17/Lib/inspect.py
-        caller = sys._getframe(1)  # noqa: SLF001  # pyright: ignore[reportPrivateUsage]
+        caller = sys._getframe(1)
         is_for_a_dict = any(frame.f_code.co_name == "__hash__" for frame in _body_frames(caller))
         if not is_for_a_dict and not _has_fixed_hash(value):
             self._forbid(caller, _CALL_OF_HASH)

@@ -156,7 +156,7 @@ class LockstepThread:
             if is_suspended() or may_take_long():
                 continue
             seconds_left -= CHECK_INTERVAL
-            frame = sys._current_frames()[self._thread.ident or 0]  # noqa: SLF001  # pyright: ignore[reportPrivateUsage]
+            frame = sys._current_frames()[self._thread.ident or 0]
             line = (frame.f_code, frame.f_lineno)
             if seconds_left < 0 or line in _blocked_at:
                 _blocked_at.add(line)

@@ -3,7 +3,6 @@
 It calls private methods of `RLock`, which `locks.install` checks. `locks` links to their source.
 """
 
-# ruff: noqa: SLF001 - an `RLock` has no public way to be released whole
 from __future__ import annotations
 
 import _thread

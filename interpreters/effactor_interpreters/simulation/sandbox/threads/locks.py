@@ -28,8 +28,7 @@ Rejected:
 https://docs.python.org/3/library/sys.html#sys._getframe
 """
 
-# ruff: noqa: SLF001, FBT001, FBT002, FBT003 - these are methods of `threading`, with its attributes
-# pyright: reportPrivateUsage=false
+# ruff: noqa: FBT001, FBT002, FBT003 - these are methods of `threading`
 
 from __future__ import annotations
 

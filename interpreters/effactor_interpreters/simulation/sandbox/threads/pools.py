@@ -13,9 +13,6 @@ Rejected:
   releases, so we run their own code on one item at a time.
 """
 
-# ruff: noqa: SLF001 - an executor has no public way to read its settings
-# pyright: reportPrivateUsage=false
-
 from __future__ import annotations
 
 import sys

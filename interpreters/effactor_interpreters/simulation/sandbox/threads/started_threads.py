@@ -11,8 +11,6 @@ Invariants:
   thread, and join it in a finalizer.
 """
 
-# ruff: noqa: SLF001 - a thread has no public way to be run by somebody else
-
 from __future__ import annotations
 
 import sys
