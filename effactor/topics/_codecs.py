@@ -75,6 +75,8 @@ class TopicEnvelope:
         reply_to: Name of the topic for the reply; "" for none.
         error: The exception of the agent, or None.
         dropped: The reason for a missing reply, or "".
+        asked_group: The consumer group of the agent that must reply. It is "" in a request of
+            another system, such as Faust, to which every agent of the topic replies.
     """
 
     value: Any = field(compare=False)
@@ -82,6 +84,7 @@ class TopicEnvelope:
     reply_to: str = ""
     error: Exception | None = field(default=None, compare=False)
     dropped: str = ""
+    asked_group: str = ""
 
 
 class Conversion(NamedTuple):

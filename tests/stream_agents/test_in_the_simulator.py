@@ -16,7 +16,7 @@ from fragments import blocks
 from lives import life, simulated
 
 from effactor import free_sleep
-from effactor.errors import MessageDropped, MissingAnswer, RunStuck
+from effactor.errors import AskTimeout, MissingAnswer, RunStuck
 from effactor.faults import Faults
 from effactor.interpreters import MemoryBroker, Simulation, dry_run, explore, replay, simulate
 from effactor.stream_agents import App, Record, Serde, StreamT, tumbling
@@ -143,7 +143,7 @@ def test_a_typo_in_a_deserializer_fails_the_test() -> None:
     assert isinstance(simulate(scenario).error, AttributeError)
 
 
-def test_an_error_fails_the_test_if_another_agent_has_answered_its_ask() -> None:
+def test_an_error_fails_the_test_if_its_ask_has_timed_out() -> None:
     async def late(orders: StreamT[Order]) -> None:
         async for _ in orders:
             await asyncio.sleep(5)
@@ -151,12 +151,10 @@ def test_an_error_fails_the_test_if_another_agent_has_answered_its_ask() -> None
 
     async def scenario() -> None:
         app = App("shop")
-        orders = app.topic("orders", value_type=Order)
-        app.agent(orders, name="mail")(raising([]))
-        agent = app.agent(orders)(late)
+        agent = app.agent(app.topic("orders", value_type=Order))(late)
         async with app:
-            with suppress(MessageDropped):
-                await agent.ask(Order("ann"))
+            with suppress(AskTimeout):
+                await agent.ask(Order("ann"), timeout=1)
             await asyncio.sleep(10)
 
     assert isinstance(simulate(scenario).error, KeyError)

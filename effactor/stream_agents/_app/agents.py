@@ -14,6 +14,7 @@ from collections.abc import (
     Iterable,
 )
 from contextlib import aclosing, asynccontextmanager
+from dataclasses import replace
 from functools import cached_property, partial
 from textwrap import dedent
 from types import SimpleNamespace
@@ -179,7 +180,8 @@ class StreamAgent(Generic[V, R]):
     ) -> R:
         """Send an event to the agent, and wait for the reply.
 
-        The reply is the first value that the agent yields for the event.
+        The reply is the first value that the agent yields for the event. Other agents of the same
+        topic receive the event too, as if it came from `cast`, and do not reply.
 
         Args:
             value: The event.
@@ -230,7 +232,7 @@ class StreamAgent(Generic[V, R]):
         metadata = checked_metadata("send", timestamp, headers)
         event = self.topic.outgoing(value, key, partition, metadata)
         if reply_to is not None:
-            event = event.in_envelope(correlation_id or "", self._reply_topic(reply_to))
+            event = event.in_envelope(correlation_id or "", self._reply_topic(reply_to), self.group)
         await event.send(self.topic.app.connected().system)
 
     def _reply_topic(self, reply_to: StreamAgent[Any, Any] | AppTopic[Any] | str | None) -> str:
@@ -272,7 +274,8 @@ class StreamAgent(Generic[V, R]):
             raise ActorStopped(self.name, value, why)
         event = topic.outgoing(value, key, partition, metadata)
         seconds = topic.app.ask_timeout if timeout is None else timeout
-        reply = await here.replies.ask(self.name, request, event, seconds)
+        addressed = replace(request, asked_group=self.group)
+        reply = await here.replies.ask(self.name, addressed, event, seconds)
         if reply.dropped:
             raise MessageDropped(self.name, value, reply.dropped)
         if reply.error is not None:

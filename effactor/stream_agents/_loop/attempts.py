@@ -33,6 +33,7 @@ from effactor.stream_agents._loop.failures import EntryFailed, StaleStore, Wrong
 from effactor.stream_agents._records.batches import MemberPartition, Position
 from effactor.stream_agents._records.handling import CURRENT_ATTEMPT
 from effactor.stream_agents._records.serdes import RegistryUnavailable
+from effactor.topics._codecs import TopicEnvelope
 from effactor_interpreters.fibers.context_variables import leave_values
 
 if TYPE_CHECKING:
@@ -225,16 +226,30 @@ class Attempts:
             consumer.fail(error)
             await self._on_start_failure(consumer, error)
         elif not isinstance(error, EntryFailed) and consumer.fail(error):
-            # All senders have received the error, and can retry if they want to. So treat the
-            # events as handled.
-            consumer.commit()
-            if is_unheard:
-                # The ask has timed out, or another agent of the same topic has answered it.
-                text = "%s: an event failed after its ask had ended, and is not tried again: %s"
-                consumer.system.log.warning(text, self._name, quoted(error), exc_info=error)
-                self._report(error, is_dead_letter=True)
+            self._on_failed_asks(consumer, asks, error, is_unheard=is_unheard)
         else:
             self._on_event_failure(consumer, events[0], error)
+
+    def _on_failed_asks(
+        self,
+        consumer: EventConsumer,
+        asks: list[TopicEnvelope],
+        error: Exception,
+        *,
+        is_unheard: bool,
+    ) -> None:
+        """Finish the events whose senders have been sent *error*. They are not retried."""
+        if not all(ask.asked_group for ask in asks):
+            # Another system has asked. It may not understand our error, or may have taken the reply
+            # of another agent, so we keep the event.
+            self._report(error, is_dead_letter=True)
+            consumer.dead_letter(self._name, lambda event: f"ask {event} failed: {quoted(error)}")
+            return
+        consumer.commit()
+        if is_unheard:
+            text = "%s: an event failed after its ask had ended, and is not tried again: %s"
+            consumer.system.log.warning(text, self._name, quoted(error), exc_info=error)
+            self._report(error, is_dead_letter=True)
 
     def _report(self, error: Exception, *, is_dead_letter: bool = False) -> None:
         """Tell the simulator, if there is one, of an error that no sender receives."""

@@ -405,7 +405,9 @@ class EventConsumer:
             headers = [*event.metadata.headers, self.route().header(self.group)]
             event = event._replace(metadata=event.metadata._replace(headers=headers))
         ask = self.asks.waiting.get(self.taken)
-        return event if ask is None else event.in_envelope(ask.correlation_id, ask.reply_to)
+        if ask is None:
+            return event
+        return event.in_envelope(ask.correlation_id, ask.reply_to, ask.asked_group)
 
     def _is_dead_lettered(self, value: Any) -> bool:
         """Dead-letter a batch's first event if too many workers have failed to handle it."""

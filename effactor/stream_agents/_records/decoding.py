@@ -88,7 +88,8 @@ class EventDecoder:
             if type(message) is TopicEnvelope:
                 envelope = message
                 message = envelope.value
-                if envelope.reply_to and self._asks is not None:
+                is_for_us = envelope.asked_group in {"", member.rules.group}
+                if envelope.reply_to and is_for_us and self._asks is not None:
                     self._asks.waiting[number] = envelope
                 if envelope.error is not None or envelope.dropped:
                     reason = f"an agent sent no reply: {envelope.dropped or quoted(envelope.error)}"

@@ -42,9 +42,9 @@ class OutgoingEvent(NamedTuple):
     partition: int | None
     metadata: MessageMetadata
 
-    def in_envelope(self, correlation_id: str, reply_to: str) -> OutgoingEvent:
+    def in_envelope(self, correlation_id: str, reply_to: str, asked_group: str) -> OutgoingEvent:
         """Return the event with its value in a `TopicEnvelope`."""
-        envelope = TopicEnvelope(self.value, correlation_id, reply_to)
+        envelope = TopicEnvelope(self.value, correlation_id, reply_to, asked_group=asked_group)
         return OutgoingEvent(self.topic, envelope, self.key, self.partition, self.metadata)
 
     def send(self, system: Services) -> Awaitable[None]:

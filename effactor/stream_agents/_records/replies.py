@@ -10,6 +10,8 @@ The reply is published to the topic `reply_to`, with the same correlation id. It
 item that the agent yielded. Otherwise `error` is the exception of the agent, or `dropped` is the
 reason for the missing reply. An event without a reply needs no envelope.
 
+- All agents of a topic receive a request, but only the agent that was asked replies. For the others
+  it is an ordinary event, which is retried if it fails.
 - A reply is sent only where the app's `ReplyRules` allow it.
 - A reply that is refused, or cannot be sent, is a dead letter of the system. Its event still counts
   as handled, because the agent has done its part.
@@ -63,6 +65,7 @@ def _envelope_to_json(codec: Codec, envelope: TopicEnvelope) -> dict[str, object
         "correlation_id": envelope.correlation_id,
         "error": None if envelope.error is None else error_text(envelope.error),
         "dropped": envelope.dropped,
+        "asked_group": envelope.asked_group,
     }
 
 
@@ -77,6 +80,7 @@ def _envelope_from_json(fields: dict[str, object]) -> TopicEnvelope:
         reply_to=_optional_text(fields, "reply_to"),
         error=None if error is None else RuntimeError(error),
         dropped=_optional_text(fields, "dropped"),
+        asked_group=_optional_text(fields, "asked_group"),
     )
 
 
@@ -160,8 +164,13 @@ class ReplyTopics:
         self._waiting[correlation_id] = ask
         timer = loop.call_later(timeout, ask.fail, AskTimeout(agent, request.value, timeout))
         try:
-            self._send_request(ask, event.in_envelope(correlation_id, reply_to))
+            self._send_request(
+                ask, event.in_envelope(correlation_id, reply_to, request.asked_group)
+            )
             return await ask.reply
+        except AskTimeout as error:
+            error.add_note(f"only a worker of the consumer group {request.asked_group!r} replies")
+            raise
         finally:
             timer.cancel()
             del self._waiting[correlation_id]

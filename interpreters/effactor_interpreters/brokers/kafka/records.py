@@ -52,6 +52,7 @@ TYPE: Final = "effactor-type"
 ORIGIN: Final = "effactor-origin"
 DEAD_LETTERS: Final = ".dead-letters"
 
+_ASKED_GROUP: Final = "effactor-asked-group"
 _KEY_TYPE: Final = "effactor-key"
 _TIMESTAMP: Final = "effactor-timestamp"
 _DEAD_LETTER_GROUP: Final = "effactor-dead-letter-group"
@@ -142,6 +143,8 @@ def write(
 
     if type(message) is TopicEnvelope and message.reply_to:
         request = {CORRELATION_ID: message.correlation_id, REPLY_TO: message.reply_to}
+        if message.asked_group:
+            request[_ASKED_GROUP] = message.asked_group
         headers.update(_encoded_headers(request))
         message = message.value
 
@@ -257,6 +260,7 @@ def _with_envelope(
             message,
             correlation_id=_text(headers.get(CORRELATION_ID)),
             reply_to=_text(headers.get(REPLY_TO)),
+            asked_group=_text(headers.get(_ASKED_GROUP)),
         )
     return message
 

@@ -1,0 +1,126 @@
+"""If several agents read the topic of an ask, the asked agent replies, and no failure is lost."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import AsyncIterator
+
+import deployments
+import pytest
+from deployments import Deploy, Deployment, brokers
+from waiting import eventually, until
+
+from effactor.errors import AskTimeout
+from effactor.stream_agents import App, StreamT
+from effactor.topics._codecs import TopicEnvelope
+
+
+@pytest.fixture(params=brokers("kafka"))
+def deploy(request: pytest.FixtureRequest) -> Deploy:
+    return deployments.deploy(request)
+
+
+@pytest.mark.parametrize("is_forwarded", [False, True])
+def test_another_agent_neither_replies_nor_loses_the_event(
+    deploy: Deploy, is_forwarded: bool
+) -> None:
+    async def scenario(deployment: Deployment) -> None:
+        app = deployment.app()
+        amounts = app.topic(f"{app.id}-amounts", value_type=int, partitions=1)
+        checked = app.topic(f"{app.id}-checked", value_type=int, partitions=1)
+        attempts: list[int] = []
+        audited: list[int] = []
+
+        @app.agent(checked if is_forwarded else amounts, name="audit")
+        async def audit(stream: StreamT[int]) -> AsyncIterator[int]:
+            async for amount in stream:
+                attempts.append(amount)
+                if len(attempts) == 1:
+                    raise ConnectionError
+                yield -1
+                audited.append(amount)
+
+        @app.agent(amounts, name="double")
+        async def double(stream: StreamT[int]) -> AsyncIterator[int]:
+            async for amount in stream.through(checked) if is_forwarded else stream:
+                await until(lambda: audited)
+                yield 2 * amount
+
+        await app.start()
+        assert await double.ask(21, timeout=90) == 42
+        assert attempts == [21, 21]
+
+    deploy(scenario)
+
+
+def test_only_the_asked_agent_sends_a_reply_to_a_third_agent(deploy: Deploy) -> None:
+    async def scenario(deployment: Deployment) -> None:
+        app = deployment.app()
+        amounts = app.topic(f"{app.id}-amounts", value_type=int, partitions=1)
+        audited: list[int] = []
+        replies: list[int] = []
+
+        @app.agent(amounts, name="audit")
+        async def audit(stream: StreamT[int]) -> AsyncIterator[int]:
+            async for amount in stream:
+                yield -1
+                audited.append(amount)
+
+        @app.agent(amounts, name="double")
+        async def double(stream: StreamT[int]) -> AsyncIterator[int]:
+            async for amount in stream:
+                await until(lambda: audited)
+                yield 2 * amount
+
+        @app.agent(app.topic(f"{app.id}-results", value_type=int, partitions=1), name="collect")
+        async def collect(stream: StreamT[int]) -> None:
+            async for reply in stream:
+                replies.append(reply)  # noqa: PERF401 - the stream does not end
+
+        await app.start()
+        await double.send(value=21, reply_to=collect)
+        await until(lambda: replies)
+        assert replies == [42]
+
+    deploy(scenario)
+
+
+@pytest.mark.parametrize("deploy", [brokers()[0], brokers("kafka")[-1]], indirect=True)
+def test_a_failed_ask_is_a_dead_letter_only_if_another_system_has_sent_it(deploy: Deploy) -> None:
+    async def scenario(deployment: Deployment) -> None:
+        app = deployment.app(reply_topics=[f"{deployment.id}-back"])
+        amounts = app.topic(f"{app.id}-amounts", value_type=int, partitions=1)
+
+        @app.agent(amounts, name="refuse")
+        async def refuse(stream: StreamT[int]) -> None:
+            async for amount in stream:
+                raise ValueError(amount)
+
+        async def reasons() -> list[str]:
+            dead_letters = await system.groups.broker.dead_letters(group=refuse.group)
+            return [dead_letter.reason.partition("failed: ")[2] for dead_letter in dead_letters]
+
+        await app.start()
+        system = app.connected().system
+        with pytest.raises(ValueError, match="1"):
+            await refuse.ask(1)
+        request = TopicEnvelope(2, "id", reply_to=f"{app.id}-back")
+        await app.connected().actor_system.publish(amounts.parts[0], request)
+        await eventually(reasons, ["ValueError(2)"])
+
+    deploy(scenario)
+
+
+async def test_a_timeout_names_the_consumer_group_that_should_have_replied() -> None:
+    app = App("shop")
+    may_continue = asyncio.Event()
+
+    @app.agent(name="slow")
+    async def slow(stream: StreamT[int]) -> None:
+        async for _ in stream:
+            await may_continue.wait()
+
+    async with app:
+        with pytest.raises(AskTimeout, match="consumer group 'shop-slow'"):
+            await slow.ask(1, timeout=0.01)
+        may_continue.set()
