@@ -40,7 +40,7 @@ PAY_OUT = """
 import asyncio
 import bank, payouts
 from effactor import ActorSystem
-from effactor.interpreters import Durable
+from effactor.durable import Durable
 
 async def begin():
     async with ActorSystem() as system, Durable(system, "runs.db", [payouts.pay_out]) as durable:

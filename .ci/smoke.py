@@ -47,12 +47,11 @@ def import_all() -> None:
             continue
         try:
             module = importlib.import_module(found.name)
+            for name in getattr(module, "__all__", ()):
+                getattr(module, name)
         except ModuleNotFoundError as error:
             if (found.name, error.name) not in NEED_EXTRAS:
                 raise
-            continue
-        for name in getattr(module, "__all__", ()):
-            getattr(module, name)
 
 
 async def main() -> None:

@@ -12,7 +12,7 @@ from typing import Final
 from benchmarks.durable import counting, nothing
 from benchmarks.measuring import Effort, Row
 from effactor import ActorSystem, Do, free_call, free_wait_for_signal, program
-from effactor.interpreters import Durable, RunStatus
+from effactor.durable import Durable, RunStatus
 
 TOPIC = "busy-runs"
 

@@ -16,7 +16,7 @@ from benchmarks.durable import MILLI, counting, nothing
 from benchmarks.measuring import Comparison, Effort, Row
 from benchmarks.on_postgres import SETTINGS, Server, support
 from effactor import ActorSystem, Do, free_call, program
-from effactor.interpreters import Durable
+from effactor.durable import Durable
 from effactor.programs import checkpoint
 
 TOPIC = "checkpoints"

@@ -46,7 +46,8 @@ from effactor import (
 )
 from effactor.cli._main import main as command
 from effactor.coordination import Limit
-from effactor.interpreters import Durable, crash_sweep
+from effactor.durable import Durable
+from effactor.testing import crash_sweep
 
 TOPIC = "durable"
 

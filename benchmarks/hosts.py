@@ -28,7 +28,7 @@ from typing_extensions import override
 from benchmarks.actors import Computing, Echo, Get, Plain, echo
 from benchmarks.measuring import Case, Comparison, Effort, Row, compare, overhead, speedup
 from effactor import Actor, ActorRef, ActorSystem, pool
-from effactor.interpreters import ProcessHosts, RayHosts
+from effactor.hosts import ProcessHosts, RayHosts
 
 TOPIC = "hosts"
 

@@ -20,7 +20,7 @@ from benchmarks.durable import in_a_loop, in_a_process
 from benchmarks.measuring import Case, Effort, Row, compare, overhead, speedup
 from benchmarks.on_postgres import SETTINGS, Server, support
 from effactor import ActorSystem, Do, free_call, free_wait_for_signal, program
-from effactor.interpreters import Durable
+from effactor.durable import Durable
 from effactor_interpreters.durable.interpreter import sql_engine_of
 from effactor_interpreters.durable.sql import inbox
 

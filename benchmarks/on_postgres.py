@@ -41,7 +41,7 @@ from benchmarks.measuring import Comparison, Effort, Row
 from benchmarks.memory import resident
 from effactor import ActorSystem, Do, free_run_child, gather, program
 from effactor.coordination import Limit
-from effactor.interpreters import Durable
+from effactor.durable import Durable
 
 TOPIC = "on_postgres"
 

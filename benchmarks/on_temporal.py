@@ -19,7 +19,8 @@ from temporalio.worker import Worker
 
 from benchmarks.durable import MILLI, OURS, at_once, counting, timed
 from benchmarks.measuring import Effort, Row
-from effactor.interpreters import ActorSystem, Durable
+from effactor.durable import Durable
+from effactor.interpreters import ActorSystem
 
 TOPIC = "temporal"
 

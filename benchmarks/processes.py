@@ -22,7 +22,7 @@ import redis.asyncio
 
 from benchmarks.measuring import Case, Effort, Row, compare, overhead, speedup
 from effactor import Actor, ActorRef, ActorSystem, Message, handler
-from effactor.interpreters import RedisMailbox
+from effactor.redis import RedisMailbox
 
 TOPIC = "processes"
 

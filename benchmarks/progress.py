@@ -21,7 +21,7 @@ from benchmarks.durable import MILLI, OURS, in_a_loop
 from benchmarks.measuring import Comparison, Effort, Row, overhead
 from benchmarks.on_postgres import SETTINGS, support
 from effactor import ActorSystem, Do, free_call, program
-from effactor.interpreters import Durable
+from effactor.durable import Durable
 from effactor.programs import step_progress
 
 if TYPE_CHECKING:

@@ -21,7 +21,7 @@ from unittest.mock import patch
 from benchmarks.measuring import Effort, Row
 from benchmarks.on_postgres import Server, support
 from effactor import ActorSystem, Do, free_call, program
-from effactor.interpreters import Durable
+from effactor.durable import Durable
 from effactor_interpreters.durable.interpreter import sql_engine_of
 from effactor_interpreters.storage import postgres
 

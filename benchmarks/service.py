@@ -20,7 +20,7 @@ from benchmarks.actors import Get, Plain
 from benchmarks.durable import counting
 from benchmarks.measuring import Case, Effort, Row, compare, overhead
 from effactor import ActorSystem, virtual
-from effactor.interpreters import Durable
+from effactor.durable import Durable
 
 TOPIC = "service"
 

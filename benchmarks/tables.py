@@ -23,7 +23,7 @@ import psutil  # type: ignore[import-untyped]
 from benchmarks.measuring import Effort, Row
 from benchmarks.on_kafka import filled
 from benchmarks.table_workers import Counting, Order, Usage, counting
-from effactor.interpreters import KafkaBroker
+from effactor.brokers import KafkaBroker
 from effactor.stream_agents import App, StreamT
 
 TOPIC = "tables"

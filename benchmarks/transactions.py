@@ -23,9 +23,10 @@ from benchmarks.durable import MILLI, OURS, at_once, in_a_loop, in_a_process
 from benchmarks.measuring import Comparison, Effort, Row
 from benchmarks.on_postgres import SETTINGS, Server, support
 from effactor import ActorSystem, Do, Program, program
-from effactor.interpreters import Durable, crash_sweep
+from effactor.durable import Durable
 from effactor.programs import Interrupted
 from effactor.sqlalchemy import transaction
+from effactor.testing import crash_sweep
 
 TOPIC = "transactions"
 

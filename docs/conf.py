@@ -152,7 +152,8 @@ nitpick_ignore_regex = [
 # The first of them that has a name is linked to.
 _public_modules = (
     *("programs", "schedules", "coordination", "actors", "topics", "streams", "events", "errors"),
-    *("interpreters", "faults", "traces", "testing", "middleware", "agents"),
+    *("interpreters", "durable", "brokers", "redis", "hosts"),
+    *("faults", "traces", "testing", "middleware", "agents"),
     *("flow", "moa", "sqlalchemy", "django", "stream_agents", "compat.messaging", "compat.autogen"),
 )
 
@@ -169,7 +170,7 @@ def link_to_public_name(
         return None
     name = str(node["reftarget"]).rpartition(".")[2]
     python = env.domains.python_domain
-    for module in (f"effactor.{each}" for each in _public_modules):
+    for module in (*(f"effactor.{each}" for each in _public_modules), "effactor"):
         if f"{module}.{name}" in python.objects:
             return python.resolve_xref(
                 env,

@@ -1,4 +1,4 @@
-"""Simulated worlds for Hypothesis, and the check of the laws of `returns`.
+"""Test workflows and services with crashes, races, cancellations and generated data.
 
 `worlds()` draws simulated worlds, so that a test explores data and schedules together::
 
@@ -6,28 +6,45 @@
     def test_books_balance(orders, world):
         assert world.run(books(orders)) == 0
 
-It requires Hypothesis: `pip install 'effactor[testing]'`.
+`worlds`, `World` and `check_laws` require Hypothesis: `pip install 'effactor[testing]'`. The other
+names need neither Hypothesis nor pytest.
 """
 
-from __future__ import annotations
-
+from importlib.util import find_spec
 from typing import TYPE_CHECKING
 
 from effactor._internal.arguments import import_optional
 from effactor._internal.lazy import public_names
 
-import_optional("effactor.testing", "hypothesis", "Hypothesis", "testing")
-
 if TYPE_CHECKING:
+    from effactor_interpreters.simulation.stepping.cancel_anywhere import cancel_anywhere
+    from effactor_interpreters.testing.crash_sweep.sweep import crash_sweep
     from effactor_interpreters.testing.hypothesis_worlds import World, worlds
     from effactor_interpreters.testing.laws import check_laws
+    from effactor_interpreters.testing.races.exploring import explore_races
 
-__all__ = ["World", "check_laws", "worlds"]
+__all__ = ["World", "cancel_anywhere", "check_laws", "crash_sweep", "explore_races", "worlds"]
+
+# Maps each name to its module, which is imported on first use to keep this import fast.
+_LAZY_NAMES = {
+    "World": "effactor_interpreters.testing.hypothesis_worlds",
+    "cancel_anywhere": "effactor_interpreters.simulation.stepping.cancel_anywhere",
+    "check_laws": "effactor_interpreters.testing.laws",
+    "crash_sweep": "effactor_interpreters.testing.crash_sweep.sweep",
+    "explore_races": "effactor_interpreters.testing.races.exploring",
+    "worlds": "effactor_interpreters.testing.hypothesis_worlds",
+}
+_NEED_HYPOTHESIS = {"World", "check_laws", "worlds"}
 
 if not TYPE_CHECKING:
-    _LAZY_NAMES = {
-        "World": "effactor_interpreters.testing.hypothesis_worlds",
-        "check_laws": "effactor_interpreters.testing.laws",
-        "worlds": "effactor_interpreters.testing.hypothesis_worlds",
-    }
-    __getattr__, __dir__ = public_names(__name__, _LAZY_NAMES)
+    _load, _list_names = public_names(__name__, _LAZY_NAMES)
+
+    def __getattr__(name: str) -> object:
+        if name in _NEED_HYPOTHESIS:
+            import_optional(f"{__name__}.{name}", "hypothesis", "Hypothesis", "testing")
+        return _load(name)
+
+    def __dir__() -> list[str]:
+        # `help` reads each listed name, and would fail at a name that cannot be loaded.
+        missing = () if find_spec("hypothesis") else _NEED_HYPOTHESIS
+        return [name for name in _list_names() if name not in missing]

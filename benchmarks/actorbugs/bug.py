@@ -7,7 +7,8 @@ from collections.abc import Callable, Coroutine
 from dataclasses import dataclass
 from typing import Any, Literal
 
-from effactor.interpreters import Faults, Simulation
+from effactor.faults import Faults
+from effactor.interpreters import Simulation
 
 Scenario = Callable[[Simulation], None] | Callable[[], Coroutine[Any, Any, None]]
 

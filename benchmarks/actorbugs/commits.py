@@ -10,7 +10,8 @@ from typing_extensions import override
 
 from benchmarks.actorbugs.bug import Bug
 from effactor import Actor, ActorRef, free_tell, handler
-from effactor.interpreters import Faults, Simulation
+from effactor.faults import Faults
+from effactor.interpreters import Simulation
 
 COORDINATOR = "/coordinator"
 

@@ -11,7 +11,8 @@ from typing_extensions import override
 from benchmarks.actorbugs.bug import Bug
 from effactor import Actor, ActorRef, Do, Message, Terminated, free_ask, free_tell, handler, program
 from effactor.errors import AskFailed
-from effactor.interpreters import Faults, Simulation
+from effactor.faults import Faults
+from effactor.interpreters import Simulation
 
 # ---------------------------------------------------------------- acknowledged, and gone
 

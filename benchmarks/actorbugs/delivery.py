@@ -9,7 +9,8 @@ from typing import Any
 from benchmarks.actorbugs.bug import Bug
 from effactor import Actor, ActorRef, Do, Message, free_ask, free_tell, handler, program, pure
 from effactor.actors import Cancellable
-from effactor.interpreters import Faults, Simulation
+from effactor.faults import Faults
+from effactor.interpreters import Simulation
 
 # ---------------------------------------------------------------- a deposit that comes twice
 

@@ -25,8 +25,10 @@ from effactor import (
     program,
 )
 from effactor.actors import CancellationToken
-from effactor.interpreters import Faults, MemoryBroker, RedisMailbox
+from effactor.brokers import MemoryBroker
+from effactor.faults import Faults
 from effactor.middleware import SkipRepeats
+from effactor.redis import RedisMailbox
 from effactor.topics import Subscription, free_publish, topic
 
 

@@ -12,7 +12,8 @@ from typing import Any
 from benchmarks.actorbugs.bug import Bug
 from effactor import Actor, ActorRef, Do, Message, free_ask, free_tell, handler, program
 from effactor.errors import AskFailed
-from effactor.interpreters import Faults, Simulation
+from effactor.faults import Faults
+from effactor.interpreters import Simulation
 
 # ---------------------------------------------------------------- two votes in a term
 

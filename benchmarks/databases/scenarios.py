@@ -11,7 +11,7 @@ from httpx import AsyncClient, Response
 from sqlalchemy.ext.asyncio import AsyncEngine
 
 from benchmarks.databases.deployment import Deployment
-from effactor.interpreters import cancel_anywhere
+from effactor.testing import cancel_anywhere
 
 
 def post(client: AsyncClient, path: str, amount: int) -> Coroutine[None, None, Response]:

@@ -20,8 +20,9 @@ from benchmarks.large_tests.planted import (
     apply,
 )
 from effactor import Actor, ActorRef, Do, free_ask, program
+from effactor.durable import Durable
 from effactor.errors import AskFailed
-from effactor.interpreters import Durable, Simulation
+from effactor.interpreters import Simulation
 
 Scenario: TypeAlias = Callable[..., Any]
 

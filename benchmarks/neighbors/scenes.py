@@ -20,7 +20,7 @@ from typing import Any, Final, TypeAlias
 from benchmarks.measuring import Effort
 from effactor import Actor, ActorRef, ActorSystem, Terminated, handler
 from effactor.actors import ActorContext
-from effactor.interpreters import MemoryBroker
+from effactor.brokers import MemoryBroker
 
 FEW: Final = 50
 MANY: Final = 5_000

@@ -7,7 +7,7 @@ from typing import Any
 
 from benchmarks.neighbors.scenes import Puppet, Scene, Step, Table
 from effactor import ActorRef
-from effactor.interpreters import MemoryBroker
+from effactor.brokers import MemoryBroker
 from effactor.topics import (
     Prefix,
     Subscription,

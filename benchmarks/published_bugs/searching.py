@@ -16,7 +16,8 @@ from typing import Any, Final
 
 from benchmarks.published_bugs.catalogue import BUGS, Bug
 from benchmarks.published_bugs.fakes import WORK
-from effactor.interpreters import cancel_anywhere, explore
+from effactor.interpreters import explore
+from effactor.testing import cancel_anywhere
 
 
 def with_effactor(bug: Bug, library: Any, seed: int, limit: int) -> tuple[int, str]:

@@ -21,7 +21,7 @@ SAVE_PAGE = 'verdict.failure.html("race.html")\n'
 PYTEST_INI = "[pytest]\naddopts = -p effactor --disable-warnings\n"
 BY_HAND = """from bank import engine, reset_wallet
 from effactor import free_thread, program
-from effactor.interpreters import crash_sweep
+from effactor.testing import crash_sweep
 from sqlalchemy import text
 from test_payouts import debited_once
 

@@ -22,10 +22,14 @@ _EXPORTED_BY: Final = {
     "effactor.actors._task": "effactor.agents",
     "effactor.actors._task_events": "effactor.agents",
     "effactor.flow._mixture_steps": "effactor.moa",
+    "effactor_interpreters.runtime.asking.channel": "effactor.streams",
 }
 """Maps a private module to the public module from which users import its names. It lists only
 modules that live outside of their public package, because lower-level code needs them too.
 """
+
+_OTHER_FACES: Final = ("brokers", "durable", "hosts", "redis", "testing")
+"""The modules beside `effactor.interpreters` that hand on names of `effactor_interpreters`."""
 
 
 def module_of(definition: type[object] | Callable[..., object]) -> str:
@@ -107,4 +111,9 @@ def _exporting_module(module: str, name: str) -> str:
         # different objects under one name, such as `pure`.
         if getattr(getattr(exporter, name), "__module__", None) == module:
             return candidate
+    if module.startswith("effactor_interpreters"):
+        for face in _OTHER_FACES:
+            # Read the table instead of the name, whose import may need an extra.
+            if vars(import_module(f"effactor.{face}"))["_LAZY_NAMES"].get(name) == module:
+                return f"effactor.{face}"
     return module

@@ -11,7 +11,7 @@ from typing import Any, Final, Literal
 import click
 
 import effactor.cli._console as console
-from effactor import interpreters
+from effactor import brokers
 from effactor._internal.quoting import one_line
 from effactor._internal.typevars import T
 from effactor.cli._console import (
@@ -101,7 +101,7 @@ def _ask_server(
 
     try:
         check_not_redis("--broker", broker)
-        return asyncio.run(ask(interpreters.KafkaBroker(broker, config=kafka_config)))
+        return asyncio.run(ask(brokers.KafkaBroker(broker, config=kafka_config)))
     except (OSError, ValueError, LookupError) as error:
         raise WrongInput(str(error)) from None
 

@@ -15,7 +15,19 @@
 # * `_forks`: the pulls and timers that a step runs in the background
 # * `_iterated`: notices that an `async for` was left early
 
+from typing import TYPE_CHECKING
+
+from effactor._internal.lazy import public_names
 from effactor.streams._sources import every, received, replies, stream_of
 from effactor.streams._stream import Stream
 
-__all__ = ["Stream", "every", "received", "replies", "stream_of"]
+if TYPE_CHECKING:
+    from effactor_interpreters.runtime.asking.channel import Channel
+
+__all__ = ["Channel", "Stream", "every", "received", "replies", "stream_of"]
+
+# A channel needs an event loop, so its code is in the runtime. This package only hands its name on.
+_LAZY_NAMES = {"Channel": "effactor_interpreters.runtime.asking.channel"}
+
+if not TYPE_CHECKING:
+    __getattr__, __dir__ = public_names(__name__, _LAZY_NAMES)

@@ -13,9 +13,10 @@ from typing_extensions import override
 
 from effactor import ActorSystem, Do, Program, free_ask, program
 from effactor.agents import AgentActor, AgentSystem, LangChainModel, ModelAgent, PydanticAgent, Task
+from effactor.durable import Durable
 from effactor.errors import ModelFailed, RunStuck
 from effactor.flow import agent, first_success
-from effactor.interpreters import Durable, simulate
+from effactor.interpreters import simulate
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator

@@ -19,9 +19,10 @@ from typing_extensions import override
 import effactor.agents
 from effactor import ActorSystem, Do, HandlerFailed, program
 from effactor.agents import AgentActor, AgentSystem, PydanticAgent
+from effactor.durable import Durable
 from effactor.errors import ModelFailed, RunStuck
 from effactor.flow import QuorumResult, agent, check
-from effactor.interpreters import Durable, explore, simulate
+from effactor.interpreters import explore, simulate
 from effactor.moa import moa_layer, moa_tree
 
 if TYPE_CHECKING:

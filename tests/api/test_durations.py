@@ -39,7 +39,8 @@ from effactor import (
     spaced,
 )
 from effactor.actors import When, free_ask_stream, schedule_once
-from effactor.interpreters import Durable, Simulation, dry_run, explore, simulate
+from effactor.durable import Durable
+from effactor.interpreters import Simulation, dry_run, explore, simulate
 from effactor.programs import every
 from effactor.schedules import fixed
 from effactor.stream_agents import hopping

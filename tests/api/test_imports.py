@@ -80,7 +80,7 @@ def test_a_plain_system_loads_no_store_broker_or_trace() -> None:
 def test_durable_is_loaded_at_its_first_use() -> None:
     loaded = output_of("import effactor, sys; print(*sys.modules)").split()
     assert [name for name in loaded if name.startswith(("effactor_interpreters", "sqlite3"))] == []
-    script = "from effactor import Durable, interpreters; print(Durable is interpreters.Durable)"
+    script = "from effactor import Durable, durable; print(Durable is durable.Durable)"
     assert output_of(script) == "True\n"
 
 
@@ -138,7 +138,7 @@ print(first.value, first.error, first.trace == second.trace)
 
 IN_A_DURABLE_RUN = """
 import asyncio, sys
-from effactor.interpreters import Durable
+from effactor.durable import Durable
 
 async def main():
     system = ActorSystem()

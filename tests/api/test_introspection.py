@@ -115,7 +115,7 @@ def test_type_hints_need_no_extra() -> None:
 import sys, typing
 sys.modules |= dict.fromkeys(["langchain_core", "pydantic_ai", "temporalio"])  # as if not installed
 from effactor.agents import LangChainModel, PydanticAgent
-from effactor.interpreters import Durable
+from effactor.durable import Durable
 for cls in (LangChainModel, PydanticAgent, Durable):
     print(typing.get_type_hints(cls.__init__))
 """

@@ -24,7 +24,9 @@ from effactor._internal.unix_time import utc_datetime
 from effactor.agents import AgentActor
 from effactor.errors import EscapedEffect
 from effactor.flow import agent, to_mermaid
-from effactor.interpreters import ProcessHosts, Simulation, crash_sweep, dry_run, explore, simulate
+from effactor.hosts import ProcessHosts
+from effactor.interpreters import Simulation, dry_run, explore, simulate
+from effactor.testing import crash_sweep
 from effactor.traces import Trace
 from effactor_interpreters.durable.damage import EARLIEST_TIME
 from effactor_interpreters.durable.events import LATEST_TIME

@@ -20,6 +20,7 @@ import pytest
 
 import effactor
 from effactor import ActorSystem
+from effactor._internal.module_names import module_of
 from effactor.interpreters import Simulation, simulate
 
 COMMON = """
@@ -37,8 +38,9 @@ EscapedEffect Deadlock Failed Timeout free_wait_for_signal virtual free_run_chil
 PARTS = [
     *("actors", "agents", "coordination", "errors", "events", "faults", "flow"),
     *("interpreters", "middleware", "moa", "programs", "schedules", "stream_agents", "streams"),
-    *("testing", "topics", "traces"),
+    *("testing", "topics", "traces", "brokers", "durable", "hosts", "redis"),
 ]
+FACES = ["brokers", "durable", "errors", "hosts", "interpreters", "redis", "testing"]
 HOMES: list[Any] = [importlib.import_module(f"effactor.{part}") for part in PARTS]
 # They keep the names of other libraries, whatever effactor calls these things.
 COMPAT: list[Any] = [
@@ -56,13 +58,19 @@ def test_each_name_has_one_home() -> None:
     for part, module in zip(PARTS, HOMES, strict=True):
         for name in module.__all__:
             homes[name, id(getattr(module, name))].append(part)
-    assert {name: parts for (name, _), parts in homes.items() if len(parts) > 1} == {
-        # What `explore` takes, and what `dry_run` returns.
-        "Faults": ["faults", "interpreters"],
-        "Trace": ["interpreters", "traces"],
-    }
-    for name in effactor.__all__:
-        assert (name, id(getattr(effactor, name))) in homes
+    assert {name: parts for (name, _), parts in homes.items() if len(parts) > 1} == {}
+    only_here = [
+        name for name in effactor.__all__ if (name, id(getattr(effactor, name))) not in homes
+    ]
+    assert only_here == ["VirtualActorRegistry"]
+
+
+@pytest.mark.parametrize("face", [*FACES, "streams"])
+def test_errors_and_stored_values_name_a_module_that_has_the_name(face: str) -> None:
+    module = getattr(effactor, face)
+    for name in module.__all__:
+        value = getattr(module, name)
+        assert getattr(importlib.import_module(module_of(value)), name) is value
 
 
 def test_no_two_public_classes_have_the_same_name() -> None:
@@ -127,10 +135,10 @@ def test_the_example_of_a_package_runs(part: str, monkeypatch: pytest.MonkeyPatc
 def test_the_example_of_durable_runs(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    text = str(inspect.getdoc(effactor.interpreters.Durable)).partition("::\n")[2]
+    text = str(inspect.getdoc(effactor.durable.Durable)).partition("::\n")[2]
     lines = takewhile(lambda line: line[:4].isspace() or not line, text.splitlines())
     imports = "from effactor import ActorSystem, free_call, program\n"
-    imports += "from effactor.interpreters import Durable\n"
+    imports += "from effactor.durable import Durable\n"
     script = tmp_path / "shop_of_the_docstring.py"
     script.write_text(imports + textwrap.dedent("\n".join(lines)), "utf-8")
     monkeypatch.chdir(tmp_path)
@@ -161,7 +169,7 @@ modules = [effactor, *(each for _, each in inspect.getmembers(effactor, inspect.
 for module in modules:
     pydoc.render_doc(module)
 try:
-    effactor.interpreters.RedisMailbox("redis://127.0.0.1", "key")
+    effactor.redis.RedisMailbox("redis://127.0.0.1", "key")
 except ModuleNotFoundError as error:
     print(error)
 """
@@ -172,7 +180,7 @@ except ModuleNotFoundError as error:
     assert done.stdout == "RedisMailbox needs redis-py and hiredis: pip install 'effactor[redis]'\n"
 
 
-@pytest.mark.parametrize("face", ["errors", "interpreters", "testing"])
+@pytest.mark.parametrize("face", FACES)
 def test_each_public_class_and_function_of_the_interpreters_has_a_docstring(face: str) -> None:
     # Ruff does not check that, because it cannot tell which names of that package are public.
     module = getattr(effactor, face)
@@ -187,7 +195,7 @@ def test_each_public_class_and_function_of_the_interpreters_has_a_docstring(face
         ("system", ActorSystem),
         ("sim", Simulation),
         ("ref", effactor.ActorRef),
-        ("durable", effactor.interpreters.Durable),
+        ("durable", effactor.durable.Durable),
         ("self.context", effactor.actors.ActorContext),
         ("app", effactor.stream_agents.App),
     ],
@@ -244,7 +252,7 @@ def test_only_a_prompt_lists_names_that_are_not_loaded(
     ("arguments", "expected"),
     [
         (("-c", "import effactor; effactor.ActorSytem"), "Did you mean: 'ActorSystem'?"),
-        (("-m", "pydoc", "effactor.interpreters"), "class Durable("),
+        (("-m", "pydoc", "effactor.durable"), "class Durable("),
     ],
 )
 def test_a_suggestion_and_pydoc_know_the_names_that_are_not_loaded(

@@ -22,7 +22,7 @@ from waiting import until
 from worlds import WORLDS, marks_of
 
 from effactor import Actor, ActorSystem, handler, pool
-from effactor.interpreters import KafkaBroker, MemoryBroker
+from effactor.brokers import KafkaBroker, MemoryBroker
 from effactor.schedules import spaced
 from effactor.topics import Encoded, Subscription, topic
 from effactor.topics._broker import Output

@@ -15,7 +15,7 @@ import pytest
 from worlds import WORLDS, marks_of
 
 from effactor import Actor, ActorSystem, MemoryMailbox, handler, pool
-from effactor.interpreters import MemoryBroker
+from effactor.brokers import MemoryBroker
 from effactor.topics import Subscription, free_subscribe, free_unsubscribe, topic
 from effactor_interpreters.brokers.memory import GroupMember
 

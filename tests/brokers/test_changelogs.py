@@ -15,7 +15,7 @@ from table_workers import Replica, Site
 from waiting import until
 from worlds import WORLDS, marks_of
 
-from effactor.interpreters import KafkaBroker, MemoryBroker
+from effactor.brokers import KafkaBroker, MemoryBroker
 from effactor.topics import Subscription, topic
 
 if TYPE_CHECKING:

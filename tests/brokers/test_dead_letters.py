@@ -13,8 +13,8 @@ import pytest
 from worlds import ONE_OF_EACH
 
 from effactor import Actor, ActorSystem
+from effactor.brokers import MemoryBroker
 from effactor.errors import MailboxFull, Undecodable
-from effactor.interpreters import MemoryBroker
 from effactor.schedules import spaced
 from effactor.stream_agents import App, StreamT
 from effactor.topics import Codec, Encoded, Subscription, topic

@@ -34,9 +34,9 @@ from waiting import until
 from worlds import Simulated
 
 from effactor import Actor, ActorSystem
+from effactor.brokers import KafkaBroker
 from effactor.cli._main import main
 from effactor.errors import Undecodable, Unencodable
-from effactor.interpreters import KafkaBroker
 from effactor.schedules import spaced
 from effactor.stream_agents import App, StreamT
 from effactor.topics import Codec, Prefix, Subscription, Topic, topic

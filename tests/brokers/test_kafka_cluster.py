@@ -30,7 +30,7 @@ from kafka_servers import new_name
 from waiting import until
 
 from effactor import ActorSystem
-from effactor.interpreters import KafkaBroker
+from effactor.brokers import KafkaBroker
 from effactor.stream_agents import App, StreamT
 from effactor.topics import Subscription, topic
 

@@ -19,8 +19,8 @@ from table_workers import Replica, Site, TableWorker
 from waiting import until
 
 from effactor import Actor, ActorSystem
+from effactor.brokers import KafkaBroker
 from effactor.errors import Unencodable
-from effactor.interpreters import KafkaBroker
 from effactor.topics import Subscription, free_subscribe, topic
 from effactor_interpreters.brokers.kafka import transactions
 from effactor_interpreters.brokers.kafka.admin import KafkaAdmin

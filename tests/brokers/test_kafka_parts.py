@@ -12,7 +12,7 @@ from unittest.mock import MagicMock, Mock
 import pytest
 from kafka_cluster import kafka
 
-from effactor.interpreters import KafkaBroker
+from effactor.brokers import KafkaBroker
 from effactor.topics import topic
 from effactor_interpreters.brokers.kafka import poll_and_commit
 from effactor_interpreters.brokers.kafka.admin import KafkaAdmin

@@ -14,8 +14,8 @@ import pytest
 from operator_situations import PROGRAMS, fill
 
 from effactor import ActorSystem
+from effactor.durable import Durable, DurableClient
 from effactor.errors import RunStuck
-from effactor.interpreters import Durable, DurableClient
 
 if TYPE_CHECKING:
     from shell import Said, Shell

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from effactor import Do, free_wait_for_signal, program
-from effactor.interpreters import DurableClient
+from effactor.durable import DurableClient
 
 if TYPE_CHECKING:
     from shell import Shell

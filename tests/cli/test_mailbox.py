@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 from mailbox_worker import Job, NewJob, OldWorker, Worker, new_key
 
 from effactor import ActorRef, ActorSystem
-from effactor.interpreters import RedisMailbox
+from effactor.redis import RedisMailbox
 
 if TYPE_CHECKING:
     from redis_servers import RedisServer

@@ -28,7 +28,7 @@ NEEDS = {
     "confluent_kafka": Need("kafka", 'KafkaBroker("kafka://127.0.0.1:1")'),
     "yaml": Need("yaml", 'from_yaml("agent: a", Registry())'),
     "cronsim": Need("cron", 'App("a").crontab("* * * * *")(nothing)'),
-    "hypothesis": Need("testing", "import effactor.testing"),
+    "hypothesis": Need("testing", "from effactor.testing import worlds"),
     "cloudpickle": Need("processes", "import effactor_interpreters.hosts.pickling"),
     "temporalio": Need("temporal", 'Durable(ActorSystem(), "temporal://127.0.0.1:1/a/b", [])'),
     "asyncpg": Need("postgres", 'ActorSystem(store="postgresql://127.0.0.1:1/a")'),
@@ -38,8 +38,11 @@ SIMULATED = {"temporalio", "asyncpg"}  # a simulation needs neither
 NEEDY = """
 import asyncio
 from effactor import *
+from effactor.brokers import KafkaBroker
+from effactor.durable import Durable
 from effactor.flow import Registry, from_yaml
-from effactor.interpreters import Durable, KafkaBroker, RedisMailbox, Simulation
+from effactor.interpreters import Simulation
+from effactor.redis import RedisMailbox
 from effactor.stream_agents import App
 
 async def nothing(): ...
@@ -199,7 +202,7 @@ def test_a_missing_extra_gives_one_line(
         shell.write(
             "make.py",
             """
-            from effactor.interpreters import Durable
+            from effactor.durable import Durable
             async def file(system):
                 async with Durable(system, "needy.db", []): ...
             """,

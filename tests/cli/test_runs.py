@@ -17,7 +17,7 @@ import pytest
 from waiting import block_until
 
 from effactor import ActorSystem, Do, Program, free_run_child, free_wait_for_signal, program
-from effactor.interpreters import Durable, DurableClient
+from effactor.durable import Durable, DurableClient
 from effactor_interpreters.storage import sqlite
 
 if TYPE_CHECKING:
@@ -29,12 +29,19 @@ import asyncio, sys
 from contextlib import suppress
 from dataclasses import dataclass
 from effactor import (
-    Actor, ActorSystem, Message, free_ask, free_call, free_wait_for_signal, handler, program,
+    Actor,
+    ActorSystem,
+    Message,
+    free_ask,
+    free_call,
+    free_wait_for_signal,
+    handler,
+    program,
     virtual,
 )
 from effactor.coordination import Limit
+from effactor.durable import Durable
 from effactor.errors import RunCancelled, RunStuck
-from effactor.interpreters import Durable
 from effactor.programs import checkpoint, free_progress, free_run_child, gather
 
 class Declined(Exception):

@@ -15,8 +15,8 @@ import pytest
 from waiting import TIMEOUT
 
 from effactor import ActorSystem, Do, fail, free_call, free_wait_for_signal, program, recurs
+from effactor.durable import Durable
 from effactor.errors import RunCancelled, RunStuck
-from effactor.interpreters import Durable
 from effactor.programs import free_progress, step_attempt, step_progress
 
 if TYPE_CHECKING:

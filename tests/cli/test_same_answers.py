@@ -14,8 +14,8 @@ from operator_situations import Answer, answer_of_command, answer_of_method, fil
 from ui_clients import OWN_ORIGIN, hidden_fields, links, text_of, viewing
 
 from effactor import ActorSystem
+from effactor.durable import Durable, DurableClient
 from effactor.errors import RunStuck
-from effactor.interpreters import Durable, DurableClient
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

@@ -152,7 +152,7 @@ def test_the_conditions_of_explore_have_the_same_names(shell: Shell) -> None:
         "network.py",
         """
         from effactor import free_tell
-        from effactor.interpreters import Faults
+        from effactor.faults import Faults
         from race import Last
 
         LOSS = Faults(drop="/last")

@@ -70,7 +70,7 @@ def test_what_is_no_app_is_refused(shell: Shell, target: str) -> None:
 
 def test_a_broker_that_cannot_connect_gives_one_line(shell: Shell) -> None:
     code = """
-    from effactor.interpreters import MemoryBroker
+    from effactor.brokers import MemoryBroker
     from effactor.stream_agents import App
 
     class Broker(MemoryBroker):
@@ -87,7 +87,7 @@ def test_a_broker_that_cannot_connect_gives_one_line(shell: Shell) -> None:
 
 BROKEN = """
     from effactor import stream_agents as faust
-    from effactor.interpreters import MemoryBroker
+    from effactor.brokers import MemoryBroker
 
     class Broker(MemoryBroker):
         def join(self, subscription, *more, **options):

@@ -16,8 +16,9 @@ from sqlalchemy import text
 from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
 
 from effactor import ActorSystem, Do, free_call, free_sleep, free_thread, program
+from effactor.durable import Durable
 from effactor.errors import EscapedEffect
-from effactor.interpreters import Durable, Simulation, explore, simulate
+from effactor.interpreters import Simulation, explore, simulate
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Iterator

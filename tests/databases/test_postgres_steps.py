@@ -17,7 +17,8 @@ from postgres_node import PASSWORD, new_postgres
 
 from effactor.errors import Deadlock, EscapedEffect, NonDeterminism
 from effactor.faults import Faults
-from effactor.interpreters import cancel_anywhere, explore, replay, simulate
+from effactor.interpreters import explore, replay, simulate
+from effactor.testing import cancel_anywhere
 from effactor_interpreters.simulation.servers import links
 
 if TYPE_CHECKING:

@@ -12,7 +12,7 @@ import pytest
 from fragments import blocks
 
 from effactor import ActorSystem
-from effactor.interpreters import Durable
+from effactor.durable import Durable
 
 pytestmark = pytest.mark.process
 

@@ -8,8 +8,9 @@ import pytest
 from fragments import DOCS, blocks, fragment
 
 from effactor import ActorSystem, Do, free_call, free_wait_for_signal, program
+from effactor.durable import Durable
 from effactor.errors import RunCancelled, RunStuck, Unencodable
-from effactor.interpreters import Durable, simulate
+from effactor.interpreters import simulate
 
 EXCERPTS: Final = [
     ("chat_service.py", fragment("agents/chat-service.md", "new_row = insert")),

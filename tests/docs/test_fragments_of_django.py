@@ -15,7 +15,7 @@ import asyncio, contextlib, django
 from django.conf import settings
 from django.core import mail
 from effactor import ActorSystem, free_call, program
-from effactor.interpreters import Durable
+from effactor.durable import Durable
 
 settings.configure(
     LOGGING=LOGGING,

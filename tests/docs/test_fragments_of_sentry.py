@@ -34,8 +34,8 @@ sentry_sdk.init = functools.partial(
 JOBS = """
 import asyncio, contextlib
 from effactor import ActorSystem, free_thread, program
+from effactor.durable import Durable
 from effactor.errors import RunStuck
-from effactor.interpreters import Durable
 
 def look_up(kind):
     raise KeyError(kind)

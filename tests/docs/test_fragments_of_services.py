@@ -45,8 +45,10 @@ from effactor import (
     recurs,
 )
 from effactor.coordination import Limit
-from effactor.interpreters import Durable, crash_sweep, simulate
+from effactor.durable import Durable
+from effactor.interpreters import simulate
 from effactor.sqlalchemy import transaction
+from effactor.testing import crash_sweep
 
 STEPS: Final = {"free_call": free_call, "free_thread": free_thread, "order": "order-7"}
 BACKOFF: Final = exponential(1) & recurs(3)

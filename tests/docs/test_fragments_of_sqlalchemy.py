@@ -14,7 +14,7 @@ from sqlalchemy.orm import Session, sessionmaker
 from waiting import TIMEOUT
 
 from effactor import ActorSystem, Do, Program, program
-from effactor.interpreters import Durable
+from effactor.durable import Durable
 from effactor.sqlalchemy import transaction
 
 if TYPE_CHECKING:

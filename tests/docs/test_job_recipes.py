@@ -17,8 +17,9 @@ from fragments import blocks, define
 from lives import DAY, SERVICE, outsider, process
 
 from effactor import ActorSystem, Timeout
+from effactor.durable import Durable
 from effactor.errors import RunStuck
-from effactor.interpreters import Durable, Simulation, simulate
+from effactor.interpreters import Simulation, simulate
 from effactor.programs import step_key
 
 if TYPE_CHECKING:

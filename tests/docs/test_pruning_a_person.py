@@ -38,7 +38,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
     from pathlib import Path
 
-    from effactor.interpreters import Durable
+    from effactor.durable import Durable
 
 MARK: Final = re.compile(r"ada-([a-z]+)-mark")
 sessions = sessionmaker()

@@ -22,7 +22,7 @@ from effactor import (
     program,
     race,
 )
-from effactor.interpreters import Durable
+from effactor.durable import Durable
 
 if TYPE_CHECKING:
     from collections.abc import AsyncGenerator

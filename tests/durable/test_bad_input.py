@@ -24,8 +24,8 @@ from effactor import (
     pure,
     virtual,
 )
+from effactor.durable import Durable
 from effactor.errors import RunStuck, StoreFailed, Unencodable
-from effactor.interpreters import Durable
 from effactor.programs import Sleep
 from effactor_interpreters.durable.sql import replica
 from effactor_interpreters.storage import sqlite

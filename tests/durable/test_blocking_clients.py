@@ -17,13 +17,13 @@ from waiting import eventually, until
 from effactor import Do, Program, free_call, free_thread, free_wait_for_signal, program
 from effactor.coordination import Limit
 from effactor.errors import RunStuck
-from effactor.interpreters import crash_sweep
 from effactor.programs import step_attempt, step_key
+from effactor.testing import crash_sweep
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine
 
-    from effactor.interpreters import Durable
+    from effactor.durable import Durable
 
 
 class Provider:

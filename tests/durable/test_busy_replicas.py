@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 
     from postgres_node import PostgresNode
 
-    from effactor.interpreters import Durable
+    from effactor.durable import Durable
 
 
 def replica_of(durable: Durable) -> replica.Replica:

@@ -39,8 +39,9 @@ from effactor import (
     zip_,
 )
 from effactor.coordination import Deferred
+from effactor.durable import Durable
 from effactor.errors import RunCancelled, RunStuck
-from effactor.interpreters import Durable, dry_run
+from effactor.interpreters import dry_run
 from effactor.programs import Again, free_patched, never, step_key
 from effactor.schedules import exponential, recurs, spaced
 from effactor.streams import stream_of

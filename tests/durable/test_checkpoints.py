@@ -31,9 +31,11 @@ from effactor import (
 )
 from effactor._internal.arguments import import_optional
 from effactor.agents import AgentActor, Task
+from effactor.durable import Durable
 from effactor.errors import RunStuck, StoreFailed
-from effactor.interpreters import Durable, Simulation, crash_sweep, simulate
+from effactor.interpreters import Simulation, simulate
 from effactor.programs import Again, checkpoint, step_key
+from effactor.testing import crash_sweep
 from effactor.topics import free_publish, topic
 from effactor_interpreters.durable.sql.checkpoints import SqlCheckpoints
 from effactor_interpreters.durable.sql.crash_isolation import (

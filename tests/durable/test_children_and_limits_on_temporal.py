@@ -26,8 +26,8 @@ from effactor import (
     pure,
 )
 from effactor.coordination import Limit
+from effactor.durable import Durable
 from effactor.errors import RunCancelled, RunStuck, RunSuspended, StoreFailed
-from effactor.interpreters import Durable
 from effactor.programs import free_cron, free_progress, step_key
 from effactor_interpreters.durable import permits
 from effactor_interpreters.durable.run_steps import (

@@ -65,7 +65,7 @@ if TYPE_CHECKING:
 
     from lives import Engine
 
-    from effactor.interpreters import Durable
+    from effactor.durable import Durable
 
     Bodies = dict[str, Program[Any, Any, Any]]
     Wrapper = Callable[[Program[Any, Any]], Program[Any, Any]]

@@ -23,8 +23,10 @@ from sqlalchemy.orm import scoped_session, sessionmaker
 from waiting import TIMEOUT, block_until, until
 
 from effactor import Do, Timeout, free_call, free_thread, free_wait_for_signal, program
+from effactor.durable import Durable, DurableClient
 from effactor.errors import RunCancelled, RunStuck
-from effactor.interpreters import Durable, DurableClient, crash_sweep, simulate
+from effactor.interpreters import simulate
+from effactor.testing import crash_sweep
 from effactor_interpreters.runtime.interface.blocking import CallerThread, LoopThread
 
 if TYPE_CHECKING:
@@ -220,7 +222,7 @@ def test_in_a_sweep_it_reaches_the_swept_runs() -> None:
 FORKING: Final = """
 import os, sys, warnings
 from effactor import free_wait_for_signal, program
-from effactor.interpreters import DurableClient
+from effactor.durable import DurableClient
 
 warnings.filterwarnings("ignore", "This process .* is multi-threaded")
 

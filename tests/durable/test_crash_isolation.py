@@ -17,7 +17,7 @@ from effactor_interpreters.durable.sql.crash_isolation import (
 from effactor_interpreters.storage.transactions import execute
 
 if TYPE_CHECKING:
-    from effactor.interpreters import Durable
+    from effactor.durable import Durable
 
 BEGUN: list[None] = []  # one item for each call of `work`
 

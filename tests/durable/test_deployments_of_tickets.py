@@ -22,7 +22,7 @@ from waiting import until
 import demo_kill
 from demo_kill import SEATS, Crowd, unfinished_payments, url, uvicorn
 from effactor import ActorSystem
-from effactor.interpreters import Durable
+from effactor.durable import Durable
 from purchase import PRICE
 
 if TYPE_CHECKING:

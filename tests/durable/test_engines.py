@@ -51,8 +51,8 @@ from effactor import (
     zip_,
 )
 from effactor.coordination import Queue
+from effactor.durable import Durable
 from effactor.errors import RunCancelled, RunStuck, RunSuspended
-from effactor.interpreters import Durable
 from effactor.programs import Again, step_key
 from effactor.topics import free_publish, topic
 

@@ -12,7 +12,7 @@ from fragments import define, pair
 
 from effactor import ActorSystem, Timeout, free_thread, program
 from effactor.coordination import Limit
-from effactor.interpreters import Durable
+from effactor.durable import Durable
 
 if TYPE_CHECKING:
     from pathlib import Path

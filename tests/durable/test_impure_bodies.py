@@ -20,8 +20,10 @@ import pytest
 from pydantic import BaseModel, Field
 
 from effactor import Do, Program, catch, fail, free_call, free_now, program, pure, traverse
+from effactor.durable import Durable
 from effactor.errors import EscapedEffect
-from effactor.interpreters import Durable, Simulation, crash_sweep, simulate
+from effactor.interpreters import Simulation, simulate
+from effactor.testing import crash_sweep
 
 if TYPE_CHECKING:
     from collections.abc import Callable

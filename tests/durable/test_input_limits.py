@@ -34,8 +34,8 @@ from effactor import (
 )
 from effactor.actors import VirtualId
 from effactor.coordination import Limit
+from effactor.durable import DurableClient, RunStatus
 from effactor.errors import Unencodable
-from effactor.interpreters import DurableClient, RunStatus
 from effactor.topics import free_publish, topic
 
 if TYPE_CHECKING:

@@ -23,8 +23,9 @@ from waiting import TIMEOUT
 
 from effactor import Do, free_call, free_sleep, free_thread, program
 from effactor.errors import EscapedEffect
-from effactor.interpreters import Simulation, crash_sweep, simulate
+from effactor.interpreters import Simulation, simulate
 from effactor.streams import stream_of
+from effactor.testing import crash_sweep
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -112,7 +113,7 @@ if where.startswith("temporal"):
 before = functions()
 
 from effactor import ActorSystem, free_call, free_thread, program
-from effactor.interpreters import Durable
+from effactor.durable import Durable
 
 
 async def reserve(): ...

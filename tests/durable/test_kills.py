@@ -24,7 +24,7 @@ from waiting import block_until
 from workload import KNOCKS
 
 from effactor import Succeeded
-from effactor.interpreters import Durable
+from effactor.durable import Durable
 from effactor_interpreters.storage.values import Values
 
 A = TypeVar("A")

@@ -34,7 +34,7 @@ if TYPE_CHECKING:
 
     from postgres_node import PostgresNode
 
-    from effactor.interpreters import Durable
+    from effactor.durable import Durable
     from effactor_interpreters.durable.sql.replica_leases import Lease
     from effactor_interpreters.storage.transactions import Transaction
 

@@ -22,8 +22,8 @@ from effactor import (
     virtual,
     zip_,
 )
+from effactor.durable import Durable
 from effactor.errors import RunStuck, RunSuspended
-from effactor.interpreters import Durable
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable

@@ -41,7 +41,7 @@ from effactor_interpreters.storage.transactions import execute
 if TYPE_CHECKING:
     from datetime import datetime
 
-    from effactor.interpreters import Durable
+    from effactor.durable import Durable
     from effactor_interpreters.storage.transactions import Transaction
 
 TABLES = ("limits", "tickets", "rests", "children")

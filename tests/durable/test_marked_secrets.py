@@ -62,6 +62,7 @@ from effactor import (
     Actor,
     ActorSystem,
     Do,
+    VirtualActorRegistry,
     free_ask,
     free_call,
     free_spawn,
@@ -72,21 +73,14 @@ from effactor import (
 from effactor._internal.quoting import error_text, quoted
 from effactor.actors import MemoryMailbox, pool
 from effactor.agents import PydanticAgent, Task
+from effactor.brokers import KafkaBroker
+from effactor.durable import Durable
 from effactor.errors import NotStored
 from effactor.flow import agent, to_json, to_mermaid
-from effactor.interpreters import (
-    Durable,
-    KafkaBroker,
-    RedisMailbox,
-    RedisRegistryStore,
-    VirtualActorRegistry,
-    crash_sweep,
-    dry_run,
-    explore,
-    simulate,
-    trace_messages,
-)
+from effactor.interpreters import dry_run, explore, simulate, trace_messages
 from effactor.moa import moa_layer, moa_tree
+from effactor.redis import RedisMailbox, RedisRegistryStore
+from effactor.testing import crash_sweep
 from effactor.topics import Codec, topic
 from effactor_interpreters.redis.encoding import write_error
 from effactor_interpreters.storage.values import Values
@@ -96,7 +90,7 @@ if TYPE_CHECKING:
     from pathlib import Path
 
     from effactor import Program
-    from effactor.interpreters import Trace
+    from effactor.traces import Trace
 
 pytestmark = pytest.mark.process  # it needs the group `libraries`
 

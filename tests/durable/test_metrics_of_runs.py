@@ -38,8 +38,9 @@ from effactor import (
     virtual,
 )
 from effactor.coordination import Limit
+from effactor.durable import Durable
 from effactor.errors import Failed, RunCancelled
-from effactor.interpreters import Durable, trace_messages
+from effactor.interpreters import trace_messages
 from effactor.programs import Again, free_run_child, step_cancelled
 from effactor_interpreters.durable import permits
 from effactor_interpreters.durable.sql import replica

@@ -23,8 +23,9 @@ from effactor import (
     traverse,
     virtual,
 )
+from effactor.durable import Durable
 from effactor.errors import RunCancelled, RunStuck
-from effactor.interpreters import Durable, simulate
+from effactor.interpreters import simulate
 
 if TYPE_CHECKING:
     from pathlib import Path

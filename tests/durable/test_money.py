@@ -56,9 +56,9 @@ from effactor import (
 )
 from effactor.agents import AgentActor
 from effactor.coordination import Deferred, Limit, Semaphore
+from effactor.durable import Durable
 from effactor.errors import Failed, HandlerFailed, RunCancelled, RunStuck
 from effactor.flow import agent
-from effactor.interpreters import Durable
 from effactor.programs import acquire_release, step_cancelled, step_key
 
 if TYPE_CHECKING:

@@ -25,7 +25,7 @@ from waiting import eventually, until
 from effactor import Do, free_wait_for_signal, program, pure
 from effactor.cli._run_databases import run_on_database
 from effactor.coordination import Limit
-from effactor.interpreters import Durable, ui
+from effactor.durable import Durable, ui
 from effactor.programs import free_start
 from effactor_interpreters.durable.interpreter import listed_status
 from effactor_interpreters.durable.sql import admission, admitter
@@ -37,7 +37,7 @@ from effactor_interpreters.storage.errors import StoreFailed
 if TYPE_CHECKING:
     from collections.abc import AsyncGenerator, Awaitable, Callable
 
-    from effactor.interpreters import RunStatus
+    from effactor.durable import RunStatus
 
 
 LEVELS = ["read_committed", "repeatable_read", "serializable"]

@@ -25,7 +25,8 @@ from effactor import (
     race,
 )
 from effactor.coordination import Limit
-from effactor.interpreters import Durable, Simulation, simulate
+from effactor.durable import Durable
+from effactor.interpreters import Simulation, simulate
 from effactor.programs import Again
 from effactor_interpreters.durable import own_permits
 from effactor_interpreters.durable.own_permits import HeldTickets

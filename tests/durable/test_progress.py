@@ -35,8 +35,9 @@ from effactor import (
     run_free,
     virtual,
 )
+from effactor.durable import Durable, DurableClient, ProgressEntry
 from effactor.errors import Failed, RunCancelled, RunStuck, RunSuspended, StoreFailed, Unencodable
-from effactor.interpreters import Durable, DurableClient, ProgressEntry, Simulation, simulate
+from effactor.interpreters import Simulation, simulate
 from effactor.programs import Again, Call, checkpoint, free_progress, step_attempt, step_progress
 from effactor.programs._step_keys import new_attempt
 from effactor.sqlalchemy import transaction

@@ -13,8 +13,8 @@ import pytest
 from direct_tables import DirectTables, direct_tables
 from lives import simulated
 
+from effactor.durable import ProgressEntry
 from effactor.errors import RunStuck, RunSuspended, StoreFailed
-from effactor.interpreters import ProgressEntry
 from effactor.programs._step_keys import ProgressAttempt
 from effactor_interpreters.durable.sql import progress_buffer, progress_log, progress_readers
 from effactor_interpreters.durable.sql.inbox import UnknownRun

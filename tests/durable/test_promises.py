@@ -63,6 +63,7 @@ from effactor import (
 )
 from effactor.actors import free_ask_stream
 from effactor.coordination import Queue, Semaphore
+from effactor.durable import Durable
 from effactor.errors import (
     HandlerFailed,
     NoInterpreter,
@@ -71,7 +72,6 @@ from effactor.errors import (
     RunSuspended,
     UnhandledEffect,
 )
-from effactor.interpreters import Durable
 from effactor.programs import Again, step_key
 from effactor.streams import every, stream_of
 from effactor.topics import free_publish, topic

@@ -12,8 +12,8 @@ from typing import TYPE_CHECKING, Any, Final
 import pytest
 
 from effactor import ActorSystem
+from effactor.durable import Durable
 from effactor.errors import RunStuck
-from effactor.interpreters import Durable
 from effactor_interpreters.durable.python_cleanup import (
     cleanup_step_of_function,
     cleanup_step_of_helpers,

@@ -26,8 +26,9 @@ from random_workflows import (
     steady_workflows,
 )
 
+from effactor.durable import Durable
 from effactor.errors import RunStuck
-from effactor.interpreters import Durable, simulate
+from effactor.interpreters import simulate
 
 if TYPE_CHECKING:
     from effactor import Do

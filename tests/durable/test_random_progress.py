@@ -13,7 +13,8 @@ from progress_writers import Scribe, write_and_check, write_stages
 from real_replicas import new_cluster, new_launcher
 from unreliable_workers import SIMULATED_LEASE, with_real_workers, with_simulated_workers
 
-from effactor.interpreters import Durable, Simulation, simulate
+from effactor.durable import Durable
+from effactor.interpreters import Simulation, simulate
 
 if TYPE_CHECKING:
     from pathlib import Path

@@ -14,7 +14,8 @@ from real_replicas import new_cluster, new_launcher
 from tenant_jobs import JOBS, KINDS_OF_WORKERS, RoundNote, Tenant, jobs_named
 from unreliable_workers import SIMULATED_LEASE, with_real_workers, with_simulated_workers
 
-from effactor.interpreters import Durable, Simulation, simulate
+from effactor.durable import Durable
+from effactor.interpreters import Simulation, simulate
 
 if TYPE_CHECKING:
     from pathlib import Path

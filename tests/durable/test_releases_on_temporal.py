@@ -37,7 +37,7 @@ if TYPE_CHECKING:
 
     from temporal_node import TemporalNode
 
-    from effactor.interpreters import Durable
+    from effactor.durable import Durable
     from effactor_interpreters.durable.temporal.workflow_state import WorkflowDecision
 
 REASON = f"it {needs_later_release(LATER_FORMAT)}"

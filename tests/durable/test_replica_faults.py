@@ -24,8 +24,10 @@ from effactor import (
     program,
     virtual,
 )
+from effactor.durable import Durable
 from effactor.errors import ActorStopped, RunCancelled
-from effactor.interpreters import Durable, Faults, Simulation, explore, replay, simulate
+from effactor.faults import Faults
+from effactor.interpreters import Simulation, explore, replay, simulate
 from effactor.programs import never, step_key
 from effactor_interpreters.durable.sql.replica import Replica
 

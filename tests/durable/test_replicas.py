@@ -50,7 +50,7 @@ from effactor_interpreters.storage.transactions import execute
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from effactor.interpreters import Durable
+    from effactor.durable import Durable
     from effactor_interpreters.durable.sql.routing import Workflows
 
 SERVER = "postgresql://db/shop"

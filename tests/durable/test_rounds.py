@@ -38,7 +38,7 @@ from effactor_interpreters.storage.transactions import execute
 if TYPE_CHECKING:
     from postgres_node import PostgresNode
 
-    from effactor.interpreters import Durable
+    from effactor.durable import Durable
 
 on_sql = on_engines("simulated", "sqlite", "postgres")
 GO = "signal 'go'"

@@ -25,7 +25,7 @@ from effactor_interpreters.storage.records import record_from
 from effactor_interpreters.storage.transactions import execute
 
 if TYPE_CHECKING:
-    from effactor.interpreters import Durable
+    from effactor.durable import Durable
 
 NEXT: Final = FORMAT + 1
 REASON: Final = f"has format {NEXT}, and effactor {version('effactor')} reads"

@@ -35,8 +35,9 @@ from effactor import (
     virtual,
 )
 from effactor.cli._runs import runs
+from effactor.durable import Durable, ui
 from effactor.errors import RunStuck
-from effactor.interpreters import Durable, simulate, ui
+from effactor.interpreters import simulate
 from effactor.programs import Again, free_cron, free_run_child, free_start, step_key
 from effactor_interpreters.durable import seeds
 from effactor_interpreters.durable.programs import DecodedCall, Programs

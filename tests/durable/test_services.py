@@ -9,7 +9,7 @@ from every_engine import on_engines
 from lives import Engine, process, simulated
 
 from effactor import ActorSystem, Do, program, pure
-from effactor.interpreters import Durable
+from effactor.durable import Durable
 
 on_sql = on_engines("simulated", "sqlite", "postgres")
 

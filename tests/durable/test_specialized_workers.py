@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 
     from postgres_node import PostgresNode
 
-    from effactor.interpreters import Durable
+    from effactor.durable import Durable
     from effactor_interpreters.storage.transactions import Transaction
 
 SIMULATED = "postgresql://db/shop"

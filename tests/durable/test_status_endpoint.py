@@ -16,7 +16,7 @@ import pytest
 from fastapi import FastAPI
 from returns.result import Success
 
-from effactor.interpreters import RunStatus
+from effactor.durable import RunStatus
 
 
 class Phase(Enum):

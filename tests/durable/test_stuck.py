@@ -31,15 +31,15 @@ from effactor import (
     virtual,
 )
 from effactor.coordination import Limit
+from effactor.durable import Durable
 from effactor.errors import HandlerFailed, RunCancelled, RunStuck
-from effactor.interpreters import Durable
 from effactor.programs import checkpoint, step_attempt, step_key
 from effactor.streams import stream_of
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine
 
-    from effactor.interpreters import RunStatus
+    from effactor.durable import RunStatus
 
 DOOR: Final = Limit("door", 1)
 

@@ -16,11 +16,12 @@ from typing_extensions import override
 from effactor import Actor, ActorSystem, SendOptions, free_ask, free_call, pool, virtual
 from effactor.actors import free_ask_stream
 from effactor.agents import AgentActor, AgentSystem, Task
+from effactor.durable import Durable
 from effactor.errors import BranchesFailed, RunStuck
 from effactor.flow import Flow, agent, at_least, broadcast, first_success
-from effactor.interpreters import Durable, crash_sweep
 from effactor.moa import moa_layer, moa_tree
 from effactor.programs import checkpoint, step_key
+from effactor.testing import crash_sweep
 from effactor.topics import free_publish, topic
 from effactor_interpreters.runtime.persistence.actor_record import ActorRecord
 

@@ -44,9 +44,10 @@ from effactor import (
     virtual,
     zip_,
 )
+from effactor.durable import Durable
 from effactor.errors import RunCancelled, RunStuck, RunSuspended, StoreFailed
-from effactor.interpreters import Durable, crash_sweep
 from effactor.programs import Again
+from effactor.testing import crash_sweep
 from effactor_interpreters.durable.events import JournalEvent
 from effactor_interpreters.durable.programs import ProgramCall
 from effactor_interpreters.durable.temporal import worker, workflow
@@ -524,7 +525,7 @@ def test_without_the_extra_one_line_says_what_to_install(monkeypatch: pytest.Mon
 
 @pytest.mark.process
 def test_temporalio_is_imported_only_for_temporal() -> None:
-    code = "from effactor.interpreters import Durable, crash_sweep; import sys; print(*sys.modules)"
+    code = "import effactor as e, sys; e.Durable; e.testing.crash_sweep; print(*sys.modules)"
     assert b"temporalio" not in subprocess.check_output([sys.executable, "-c", code])
 
 

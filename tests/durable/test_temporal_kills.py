@@ -19,7 +19,7 @@ from temporal_worker import REMINDERS, ROOM, VISITS, remind, rounds, short_timeo
 from waiting import until
 
 from effactor import ActorSystem
-from effactor.interpreters import Durable
+from effactor.durable import Durable
 
 if TYPE_CHECKING:
     from postgres_node import PostgresNode

@@ -25,8 +25,9 @@ from effactor import (
     program,
     virtual,
 )
+from effactor.durable import Durable
 from effactor.errors import RunStuck
-from effactor.interpreters import Durable, trace_messages
+from effactor.interpreters import trace_messages
 from effactor.programs import Again, free_run_child
 from effactor_interpreters.durable.performer import LOG
 from effactor_interpreters.durable.positions import comes_before

@@ -29,9 +29,11 @@ from effactor import (
     program,
     race,
 )
+from effactor.durable import Durable
 from effactor.errors import MissingAnswer, RunStuck
-from effactor.interpreters import Durable, crash_sweep, dry_run
+from effactor.interpreters import dry_run
 from effactor.programs import Signal
+from effactor.testing import crash_sweep
 from effactor_interpreters.fibers.signal_types import convert_signal_value
 
 

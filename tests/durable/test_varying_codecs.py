@@ -22,7 +22,8 @@ from effactor import (
     virtual,
 )
 from effactor.agents import AgentActor, Task
-from effactor.interpreters import Durable, simulate
+from effactor.durable import Durable
+from effactor.interpreters import simulate
 from effactor.programs import checkpoint, free_run_child, gather
 from effactor.stream_agents import App, StreamT
 from effactor.topics import Codec

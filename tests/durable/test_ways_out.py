@@ -75,7 +75,7 @@ if TYPE_CHECKING:
     from stuck_orders import Place, Release
     from temporal_node import TemporalNode
 
-    from effactor.interpreters import Durable
+    from effactor.durable import Durable
 
 VERBS: Final = ("resume", "fail", "cancel")
 SHIPPED: Final = ["charge", "ship"]

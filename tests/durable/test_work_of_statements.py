@@ -21,7 +21,7 @@ from waiting import until
 
 from effactor import ActorSystem, Do, free_call, free_wait_for_signal, program
 from effactor.coordination import Limit
-from effactor.interpreters import Durable
+from effactor.durable import Durable
 from effactor_interpreters.durable import own_permits, permits
 from effactor_interpreters.durable.damage import LARGEST_COUNT
 from effactor_interpreters.durable.engine import RunFilter

@@ -20,8 +20,8 @@ from typing_extensions import override
 from effactor import ActorSystem, Do, program
 from effactor.agents import PydanticAgent
 from effactor.agents._pydantic_durability import CheckpointDurability
+from effactor.durable import Durable
 from effactor.flow import agent
-from effactor.interpreters import Durable
 
 if TYPE_CHECKING:
     from pathlib import Path

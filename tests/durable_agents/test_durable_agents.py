@@ -65,10 +65,12 @@ from effactor import (
     virtual,
 )
 from effactor.agents import AgentActor, AgentSystem, PydanticAgent, StreamEvent, Task
+from effactor.durable import Durable
 from effactor.errors import RunStuck
 from effactor.flow import agent
-from effactor.interpreters import Durable, crash_sweep, explore
+from effactor.interpreters import explore
 from effactor.programs import checkpoint, step_key
+from effactor.testing import crash_sweep
 
 if TYPE_CHECKING:
     from collections.abc import AsyncGenerator, Awaitable, Callable, Iterator

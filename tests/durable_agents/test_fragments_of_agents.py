@@ -24,8 +24,9 @@ from pydantic_ai.models.test import TestModel
 
 from effactor import ActorSystem, Do, program, recurs
 from effactor.agents import AgentSystem, PydanticAgent
+from effactor.durable import Durable
 from effactor.flow import agent
-from effactor.interpreters import Durable, simulate
+from effactor.interpreters import simulate
 from effactor.programs import step_key
 
 pytestmark = pytest.mark.process

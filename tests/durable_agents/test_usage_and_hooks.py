@@ -32,8 +32,8 @@ from effactor.agents import PydanticAgent, Task
 from effactor.agents._pydantic_durability import CheckpointDurability
 from effactor.errors import RunStuck
 from effactor.flow import agent
-from effactor.interpreters import crash_sweep
 from effactor.programs import step_key
+from effactor.testing import crash_sweep
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterable, AsyncIterator, Awaitable, Callable

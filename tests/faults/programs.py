@@ -26,7 +26,7 @@ from effactor import (
     pure,
 )
 from effactor.errors import AskFailed, MailboxFull
-from effactor.interpreters import Faults
+from effactor.faults import Faults
 from effactor.programs import buggify
 
 if TYPE_CHECKING:

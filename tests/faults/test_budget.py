@@ -28,8 +28,8 @@ from effactor import (
     pure,
 )
 from effactor.errors import AskFailed, Violation
-from effactor.faults import Situation, crash, minority_of, slow
-from effactor.interpreters import Faults, Simulation, explore, replay, simulate
+from effactor.faults import Faults, Situation, crash, minority_of, slow
+from effactor.interpreters import Simulation, explore, replay, simulate
 
 if TYPE_CHECKING:
     from collections.abc import Callable

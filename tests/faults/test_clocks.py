@@ -14,8 +14,9 @@ from hypothesis import strategies as st
 
 from effactor import Actor, AfterIdle, Do, Message, free_ask, free_now, free_sleep, handler, program
 from effactor.errors import AskTimeout
+from effactor.faults import Faults
 from effactor.faults import clock as wrong_clock
-from effactor.interpreters import Faults, explore, simulate
+from effactor.interpreters import explore, simulate
 from effactor_interpreters.simulation.world.actor_clocks import LocalClock
 
 if TYPE_CHECKING:

@@ -7,7 +7,8 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from effactor import Actor, ActorRef, Do, free_ask, free_tell, handler, program
-from effactor.interpreters import Faults, explore, replay, simulate
+from effactor.faults import Faults
+from effactor.interpreters import explore, replay, simulate
 
 if TYPE_CHECKING:
     from effactor.interpreters import Simulation

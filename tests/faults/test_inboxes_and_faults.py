@@ -21,8 +21,8 @@ from effactor import (
     program,
 )
 from effactor.errors import AskFailed, AskLost, AskTimeout
-from effactor.faults import delay, drop, duplicate, partition, reorder
-from effactor.interpreters import Faults, explore, replay, simulate
+from effactor.faults import Faults, delay, drop, duplicate, partition, reorder
+from effactor.interpreters import explore, replay, simulate
 
 if TYPE_CHECKING:
     from collections.abc import Callable

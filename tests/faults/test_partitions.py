@@ -9,8 +9,8 @@ import pytest
 from faults.programs import Add, electing
 
 from effactor import Actor, ActorRef, Do, free_tell, gather, handler, program
-from effactor.faults import minority_of
-from effactor.interpreters import Faults, explore, replay, simulate
+from effactor.faults import Faults, minority_of
+from effactor.interpreters import explore, replay, simulate
 from effactor_interpreters.simulation.events.events import SimulatedEvent
 from effactor_interpreters.simulation.faults.events import NetworkPartition, splits
 

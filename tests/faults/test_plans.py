@@ -40,6 +40,7 @@ from effactor import (
 from effactor.errors import ActorStopped, AskFailed, AskLost, AskTimeout, Deadlock, MailboxFull
 from effactor.faults import (
     Fault,
+    Faults,
     clock,
     crash,
     delay,
@@ -53,8 +54,10 @@ from effactor.faults import (
     restart,
     slow,
 )
-from effactor.faults import buggify as switched_on
-from effactor.interpreters import Faults, Simulation, explore, replay, simulate
+from effactor.faults import (
+    buggify as switched_on,
+)
+from effactor.interpreters import Simulation, explore, replay, simulate
 from effactor.programs import buggify
 
 if TYPE_CHECKING:

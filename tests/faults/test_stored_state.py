@@ -9,7 +9,8 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from effactor import Actor, ActorStopped, ActorSystem, SendOptions, VirtualActorRegistry, virtual
-from effactor.interpreters import Faults, Simulation, explore, simulate
+from effactor.faults import Faults
+from effactor.interpreters import Simulation, explore, simulate
 from effactor_interpreters.runtime.system.actor_system import system_of
 
 if TYPE_CHECKING:

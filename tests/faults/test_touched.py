@@ -10,7 +10,8 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from effactor import Actor, ActorRef, Message, Terminated, free_ask, free_call, handler, program
-from effactor.interpreters import Faults, explore, simulate
+from effactor.faults import Faults
+from effactor.interpreters import explore, simulate
 from effactor.programs import buggify
 
 if TYPE_CHECKING:

@@ -8,8 +8,8 @@ import pytest
 from faults.programs import Account, Add, Sender, moving, retrying, telling
 
 from effactor import free_tell, pure
-from effactor.faults import crash, drop
-from effactor.interpreters import Faults, explore
+from effactor.faults import Faults, crash, drop
+from effactor.interpreters import explore
 
 if TYPE_CHECKING:
     from effactor.interpreters import Simulation

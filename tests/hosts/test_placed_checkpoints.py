@@ -14,19 +14,12 @@ from uuid import uuid4
 import pytest
 from lives import Book, Note, as_main, let_fail, simulated
 
-from effactor import (
-    Actor,
-    ActorRef,
-    ActorSystem,
-    Middleware,
-    SendOptions,
-    free_ask,
-    pool,
-    virtual,
-)
+from effactor import Actor, ActorRef, ActorSystem, Middleware, SendOptions, free_ask, pool, virtual
 from effactor.actors import MiddlewareContext, Next
-from effactor.interpreters import Durable, ProcessHosts, RayHosts, crash_sweep
+from effactor.durable import Durable
+from effactor.hosts import ProcessHosts, RayHosts
 from effactor.programs import checkpoint, step_key
+from effactor.testing import crash_sweep
 from effactor.topics import Codec
 from effactor_interpreters.runtime.system.actor_system import system_of
 

@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 
-from effactor.interpreters import ProcessHosts
+from effactor.hosts import ProcessHosts
 
 pytestmark = pytest.mark.process
 
@@ -90,7 +90,7 @@ def test_a_host_ignores_ctrl_c_and_sigterm_and_a_shutdown_kills_one_that_compute
     tmp_path: Path,
 ) -> None:
     main = """
-from effactor.interpreters import ProcessHosts
+from effactor.hosts import ProcessHosts
 
 if __name__ != "__main__":
     os.kill(os.getpid(), signal.SIGTERM)
@@ -114,7 +114,7 @@ async def main():
 
 CALLER = """
 import atexit, multiprocessing, subprocess, threading, time
-from effactor.interpreters import ProcessHosts
+from effactor.hosts import ProcessHosts
 
 class Caller(Actor[object]):
     def on_receive(self, message):

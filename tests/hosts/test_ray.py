@@ -20,7 +20,7 @@ from waiting import until
 
 from effactor import Actor, ActorRef, ActorSystem, pool
 from effactor.errors import AskLost
-from effactor.interpreters import RayHosts
+from effactor.hosts import RayHosts
 from effactor_interpreters.runtime.state.hosts import LinkPacket
 
 ROOT = Path(__file__).parents[2]
@@ -297,7 +297,7 @@ async def test_a_pool_becomes_whole_again_after_a_node_is_killed(
 HOME = """
 import asyncio, os, sys, ray
 from effactor import Actor, ActorSystem
-from effactor.interpreters import RayHosts
+from effactor.hosts import RayHosts
 
 out, sys.stdout = sys.stdout, sys.stderr  # Ray prints, too
 

@@ -10,7 +10,9 @@ from host_engines import link_of
 from placed_actors import Account, Add, Counter, Do, Hooked
 
 from effactor import Actor, ActorSystem, AskFailed, free_spawn, pool
-from effactor.interpreters import Faults, ProcessHosts, Simulation, dry_run, explore, simulate
+from effactor.faults import Faults
+from effactor.hosts import ProcessHosts
+from effactor.interpreters import Simulation, dry_run, explore, simulate
 
 
 def passes(scenario: Any, **options: Any) -> Any:

@@ -17,7 +17,8 @@ from waiting import until
 from effactor import Actor, ActorRef, ActorSystem
 from effactor.actors import CancellationToken, SendOptions
 from effactor.errors import ActorStopped, AskLost
-from effactor.interpreters import ProcessHosts, RayHosts, Simulation, simulate
+from effactor.hosts import ProcessHosts, RayHosts
+from effactor.interpreters import Simulation, simulate
 from effactor_interpreters.runtime.handling.dispatchers import dispatchers_of
 from effactor_interpreters.runtime.system.actor_system import system_of
 

@@ -44,12 +44,12 @@ from waiting import block_until
 
 from effactor.django import durable, worker
 from effactor.django._project import address_of_runs
-from effactor.interpreters import DurableClient
+from effactor.durable import DurableClient
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from effactor.interpreters import RunStatus
+    from effactor.durable import RunStatus
 
 SEEDS: Final[list[int]] = json.loads(os.environ["TWIN_SEEDS"])
 ACTIONS: Final = 8  # of one case

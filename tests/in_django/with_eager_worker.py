@@ -37,9 +37,9 @@ from effactor.django import _eager_engine, atomic, durable, worker
 from effactor.django._eager import EagerWorker
 from effactor.django.models import TransactionRecord
 from effactor.errors import NotStored, RunStuck, Undecodable, Unencodable
-from effactor.interpreters import crash_sweep
 from effactor.programs import Call, Sleep, every, free_now
 from effactor.schedules import spaced
+from effactor.testing import crash_sweep
 from effactor_interpreters.durable.transactions import records
 from effactor_interpreters.live.virtual_loop import VirtualLoop
 from effactor_interpreters.storage.values import Values

@@ -27,14 +27,9 @@ from effactor import (
     pool,
     program,
 )
-from effactor.interpreters import (
-    Durable,
-    KafkaBroker,
-    MemoryBroker,
-    Simulation,
-    simulate,
-    trace_messages,
-)
+from effactor.brokers import KafkaBroker, MemoryBroker
+from effactor.durable import Durable
+from effactor.interpreters import Simulation, simulate, trace_messages
 from effactor.stream_agents import App
 from effactor.topics import Subscription, free_subscribe, topic
 from effactor_interpreters.runtime.system import metrics

@@ -19,7 +19,8 @@ from effactor.compat.autogen import (
     RoutedAgent,
     message_handler,
 )
-from effactor.interpreters import Durable, trace_messages
+from effactor.durable import Durable
+from effactor.interpreters import trace_messages
 from effactor.programs import step_key
 
 if TYPE_CHECKING:

@@ -29,13 +29,10 @@ from effactor import (
     handler,
     program,
 )
-from effactor.interpreters import (
-    Durable,
-    KafkaBroker,
-    MemoryBroker,
-    RedisMailbox,
-    trace_messages,
-)
+from effactor.brokers import KafkaBroker, MemoryBroker
+from effactor.durable import Durable
+from effactor.interpreters import trace_messages
+from effactor.redis import RedisMailbox
 from effactor.stream_agents import App
 from effactor.topics import Subscription, free_publish, free_subscribe, topic
 

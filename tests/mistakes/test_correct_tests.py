@@ -22,7 +22,8 @@ HEAD: Final = """
 from unittest import mock
 import pytest
 from effactor import Actor, free_call, free_sleep, free_wait_for_signal, program
-from effactor.interpreters import crash_sweep, dry_run, explore, simulate
+from effactor.interpreters import dry_run, explore, simulate
+from effactor.testing import crash_sweep
 
 async def charge_NUMBER(cents): raise OSError("the real bank")
 async def refund_NUMBER(cents): raise OSError("the real bank")

@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from sqlalchemy.orm import Session
 
     from effactor import Program
-    from effactor.interpreters import Durable
+    from effactor.durable import Durable
 
 POSTGRES = [
     pytest.param(f"postgresql+{driver}", marks=pytest.mark.process, id=driver)

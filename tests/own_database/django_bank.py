@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
     from effactor import Program
-    from effactor.interpreters import Durable
+    from effactor.durable import Durable
 
 _LEVELS = {"REPEATABLE READ": 3, "SERIALIZABLE": 4}  # as psycopg numbers them
 

@@ -13,8 +13,10 @@ from sqlalchemy import text
 
 from effactor import Do, Timeout, free_sleep, free_wait_for_signal, program
 from effactor.cli._journal_view import lines_of_events
-from effactor.interpreters import Durable, crash_sweep, simulate
+from effactor.durable import Durable
+from effactor.interpreters import simulate
 from effactor.sqlalchemy import transaction
+from effactor.testing import crash_sweep
 from effactor_interpreters.durable.interpreter import sql_engine_of
 
 if TYPE_CHECKING:

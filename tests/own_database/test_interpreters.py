@@ -19,8 +19,9 @@ from sqlalchemy.orm import Session, sessionmaker
 from waiting import block_until, until
 
 from effactor import Actor, Do, Program, free_ask, free_call, gather, program, race, recurs
+from effactor.durable import Durable
 from effactor.errors import RunStuck
-from effactor.interpreters import Durable, Simulation, dry_run, explore, simulate
+from effactor.interpreters import Simulation, dry_run, explore, simulate
 from effactor.programs import step_cancelled
 from effactor.sqlalchemy import prune_transactions, transaction
 from effactor_interpreters.durable.transactions import step as step_module

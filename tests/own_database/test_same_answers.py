@@ -18,8 +18,10 @@ from lives import engine_of, process
 from waiting import until
 
 from effactor import Do, Timeout, free_wait_for_signal, program
+from effactor.durable import Durable
 from effactor.errors import RunCancelled
-from effactor.interpreters import Durable, crash_sweep, simulate
+from effactor.interpreters import simulate
+from effactor.testing import crash_sweep
 from effactor_interpreters.storage.transactions import execute
 
 if TYPE_CHECKING:

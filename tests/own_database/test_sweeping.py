@@ -21,8 +21,10 @@ from own_database.banks import POSTGRES, SQLITE, Bank, add, reset
 from sqlalchemy import text
 
 from effactor import ActorSystem, Do, free_call, free_thread, free_wait_for_signal, program
-from effactor.interpreters import Durable, Simulation, Verdict, crash_sweep, simulate
+from effactor.durable import Durable
+from effactor.interpreters import Simulation, Verdict, simulate
 from effactor.programs import step_key
+from effactor.testing import crash_sweep
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator

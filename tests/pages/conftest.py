@@ -9,7 +9,7 @@ import sample_runs
 from ui_clients import Ledger, approval, bill, failing
 
 from effactor import ActorSystem
-from effactor.interpreters import Durable
+from effactor.durable import Durable
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator

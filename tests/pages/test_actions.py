@@ -20,8 +20,8 @@ from ui_clients import (
 )
 
 from effactor import ActorSystem
+from effactor.durable import Durable
 from effactor.errors import RunCancelled, RunStuck, StoreFailed
-from effactor.interpreters import Durable
 from effactor_interpreters.durable.pages import actions
 from effactor_interpreters.durable.pages.one_run import read_record
 

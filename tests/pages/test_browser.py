@@ -20,7 +20,7 @@ from ui_clients import HOSTILE, approval, until_it_waits
 from ui_pictures import save_view, serving
 
 from effactor import ActorSystem
-from effactor.interpreters import Durable
+from effactor.durable import Durable
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

@@ -10,8 +10,8 @@ from operator_situations import PROGRAMS, fill
 from ui_clients import OWN_ORIGIN, hidden_fields, links, text_of, viewing
 
 from effactor import ActorSystem, Do, free_call, program
+from effactor.durable import Durable
 from effactor.errors import RunStuck
-from effactor.interpreters import Durable
 
 if TYPE_CHECKING:
     import httpx

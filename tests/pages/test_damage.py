@@ -22,8 +22,9 @@ from waiting import until
 from effactor import Do, free_ask, free_call, free_sleep, free_wait_for_signal, program, virtual
 from effactor.cli._main import main
 from effactor.coordination import Limit
+from effactor.durable import Durable, RunStatus
 from effactor.errors import RunStuck
-from effactor.interpreters import Durable, RunStatus, simulate
+from effactor.interpreters import simulate
 from effactor.programs import checkpoint, free_progress, free_run_child
 from effactor_interpreters.durable.held_exceptions import HeldException
 from effactor_interpreters.durable.sql import run_ownership

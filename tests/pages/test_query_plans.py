@@ -10,7 +10,7 @@ import pytest
 from ui_clients import links, mounted
 
 from effactor import ActorSystem
-from effactor.interpreters import Durable
+from effactor.durable import Durable
 from effactor_interpreters.durable.interpreter import sql_engine_of
 from effactor_interpreters.storage.transactions import Statement, Transaction, execute
 

@@ -24,8 +24,8 @@ from ui_clients import (
 )
 
 from effactor import Actor, ActorSystem, virtual
+from effactor.durable import Durable, ui
 from effactor.errors import RunStuck
-from effactor.interpreters import Durable, ui
 from effactor_interpreters.durable.interpreter import sql_engine_of
 
 if TYPE_CHECKING:

@@ -21,8 +21,9 @@ from effactor import (
     gather,
     program,
 )
+from effactor.durable import Durable, RunHistory
 from effactor.errors import RunStuck
-from effactor.interpreters import Durable, RunHistory, simulate
+from effactor.interpreters import simulate
 from effactor.programs import free_cron
 from effactor_interpreters.durable.events import JournalEntry, Reaction
 from effactor_interpreters.durable.interpreter import sql_engine_of

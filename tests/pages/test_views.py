@@ -24,7 +24,7 @@ from ui_clients import (
 )
 
 from effactor import ActorSystem, Do, free_call, program
-from effactor.interpreters import Durable
+from effactor.durable import Durable
 from effactor.programs import free_progress, step_progress
 from effactor_interpreters.durable.pages import schedules
 from effactor_interpreters.storage import postgres

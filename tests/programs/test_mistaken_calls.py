@@ -9,7 +9,8 @@ from typing import Any
 import pytest
 
 from effactor import Program, free_call, free_sleep, free_uuid, program
-from effactor.interpreters import Durable, Simulation, dry_run, explore, simulate
+from effactor.durable import Durable
+from effactor.interpreters import Simulation, dry_run, explore, simulate
 from effactor_interpreters.current_test import collect_remarks
 
 

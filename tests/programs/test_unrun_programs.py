@@ -35,8 +35,9 @@ from effactor import (
     pure,
     run_free,
 )
+from effactor.durable import Durable
 from effactor.errors import Failed, MissingAnswer, RunStuck
-from effactor.interpreters import Durable, Simulation, dry_run, simulate
+from effactor.interpreters import Simulation, dry_run, simulate
 from effactor.programs import Again, Operation, free_start
 from effactor.programs._structure import on_build
 from effactor.streams import stream_of

@@ -24,7 +24,8 @@ import redis
 
 from effactor import Actor, ActorRef, Do, free_ask, free_tell, program
 from effactor.errors import NotComparable, RaceFound
-from effactor.interpreters import Simulation, Verdict, explore_races
+from effactor.interpreters import Simulation, Verdict
+from effactor.testing import explore_races
 
 STOCK = ActorRef.at("/stock")
 

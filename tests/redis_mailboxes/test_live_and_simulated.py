@@ -33,8 +33,10 @@ from effactor import (
     virtual,
 )
 from effactor.actors import stash
+from effactor.durable import Durable
 from effactor.errors import Undecodable, Unencodable
-from effactor.interpreters import Durable, RedisMailbox, Simulation, simulate
+from effactor.interpreters import Simulation, simulate
+from effactor.redis import RedisMailbox
 from effactor_interpreters.redis import clients
 
 Scenario: TypeAlias = "Callable[[Site], Awaitable[None]]"

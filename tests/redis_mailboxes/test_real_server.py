@@ -21,9 +21,9 @@ from mailbox_worker import LEASE, Job, Worker, new_key
 from redis_servers import Proxy, RedisServer, free_port
 from waiting import block_until, eventually, until
 
-from effactor import Actor, ActorRef, ActorSystem, handler, pool
+from effactor import Actor, ActorRef, ActorSystem, VirtualActorRegistry, handler, pool
 from effactor.errors import ServerFull
-from effactor.interpreters import RedisMailbox, RedisRegistryStore, VirtualActorRegistry
+from effactor.redis import RedisMailbox, RedisRegistryStore
 from effactor_interpreters.redis import clients, connection
 from effactor_interpreters.redis.claims_and_redelivery import StreamReader
 

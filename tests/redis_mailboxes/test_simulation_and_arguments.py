@@ -13,16 +13,10 @@ from mailbox_worker import Job, Worker
 from waiting import until
 
 from effactor import Actor, ActorRef, ActorSystem, free_ask, free_tell, handler, pool
-from effactor.interpreters import (
-    Durable,
-    Faults,
-    RedisMailbox,
-    RedisRegistryStore,
-    Simulation,
-    dry_run,
-    explore,
-    simulate,
-)
+from effactor.durable import Durable
+from effactor.faults import Faults
+from effactor.interpreters import Simulation, dry_run, explore, simulate
+from effactor.redis import RedisMailbox, RedisRegistryStore
 
 MAILBOX = RedisMailbox("redis://user:secret@127.0.0.1:6379/0", "jobs")
 JOBS: ActorRef[Any] = ActorRef.at("redis://localhost/jobs")

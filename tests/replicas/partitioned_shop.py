@@ -18,8 +18,8 @@ from sqlalchemy.orm import Session, sessionmaker
 from waiting import block_until, until
 
 from effactor import Actor, ActorSystem, Do, free_ask, free_thread, program, virtual
+from effactor.durable import Durable
 from effactor.errors import AskFailed
-from effactor.interpreters import Durable
 from effactor.programs import step_key
 from effactor.sqlalchemy import transaction
 

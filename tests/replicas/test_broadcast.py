@@ -14,8 +14,9 @@ from lives import simulated
 from waiting import eventually
 
 from effactor import Actor, ActorSystem, handler, virtual
+from effactor.brokers import MemoryBroker
 from effactor.errors import StoreFailed, Unencodable
-from effactor.interpreters import MemoryBroker, Simulation, explore
+from effactor.interpreters import Simulation, explore
 from effactor.topics import Prefix, Subscription, free_publish, free_subscribe, topic
 
 if TYPE_CHECKING:

@@ -39,7 +39,7 @@ from replicas.partitioned_shop import (
 from waiting import TIMEOUT, block_until
 
 from effactor import ActorSystem, virtual
-from effactor.interpreters import DurableClient
+from effactor.durable import DurableClient
 from effactor_interpreters.storage.postgres import STATEMENT_TIMEOUT
 
 if TYPE_CHECKING:

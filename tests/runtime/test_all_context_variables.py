@@ -31,7 +31,7 @@ from effactor import (
     virtual,
 )
 from effactor.actors import AfterIdle, SendOptions
-from effactor.interpreters import MemoryBroker
+from effactor.brokers import MemoryBroker
 from effactor.programs import step_key
 from effactor.topics import Subscription, topic
 from effactor_interpreters.runtime.system.actor_system import system_of

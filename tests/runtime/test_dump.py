@@ -32,7 +32,9 @@ from effactor import (
     zip_,
 )
 from effactor.actors import MemoryMailbox
-from effactor.interpreters import Durable, MemoryBroker, Simulation, simulate
+from effactor.brokers import MemoryBroker
+from effactor.durable import Durable
+from effactor.interpreters import Simulation, simulate
 from effactor.topics import Subscription, free_publish, topic
 
 LINES = Path(__file__).read_text(encoding="utf-8").splitlines()

@@ -35,14 +35,11 @@ from effactor import (
     virtual,
 )
 from effactor.actors import stash
+from effactor.brokers import MemoryBroker
+from effactor.durable import Durable
 from effactor.errors import StoreFailed, Unencodable
-from effactor.interpreters import (
-    Durable,
-    MemoryBroker,
-    Simulation,
-    crash_sweep,
-    simulate,
-)
+from effactor.interpreters import Simulation, simulate
+from effactor.testing import crash_sweep
 from effactor.topics import free_publish, free_subscribe, topic
 from effactor_interpreters.runtime.outbox import channel_delivery, relay
 from effactor_interpreters.runtime.outbox.relays import outbox_of

@@ -23,8 +23,9 @@ from effactor import (
     program,
     virtual,
 )
+from effactor.durable import Durable
 from effactor.errors import ActorStopped, AskTimeout, HandlerFailed
-from effactor.interpreters import Durable, trace_messages
+from effactor.interpreters import trace_messages
 from effactor.topics import topic
 from effactor_interpreters.runtime.state.parts import Instruments, Part, Parts, Reading
 from effactor_interpreters.runtime.system.actor_system import system_of

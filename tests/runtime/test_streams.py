@@ -40,7 +40,8 @@ from effactor.errors import (
     HandlerFailed,
     MailboxFull,
 )
-from effactor.interpreters import Faults, Simulation, dry_run, explore, simulate
+from effactor.faults import Faults
+from effactor.interpreters import Simulation, dry_run, explore, simulate
 from effactor_interpreters.runtime.system.actor_system import system_of
 
 if TYPE_CHECKING:

@@ -11,8 +11,8 @@ import pytest
 from lives import as_main, life, simulated
 
 from effactor import Actor, ActorStopped, ActorSystem, free_call, free_now, virtual
+from effactor.durable import Durable
 from effactor.errors import RunStuck, UnboundRef
-from effactor.interpreters import Durable
 
 if TYPE_CHECKING:
     from collections.abc import Coroutine

@@ -9,8 +9,10 @@ from typing import TYPE_CHECKING
 import pytest
 
 from effactor import Actor, ActorSystem, Do, free_ask, free_sleep, program, recurs, virtual
+from effactor.durable import Durable
 from effactor.errors import ActorStopped, AskFailed
-from effactor.interpreters import Durable, Faults, Simulation, explore, replay, simulate
+from effactor.faults import Faults
+from effactor.interpreters import Simulation, explore, replay, simulate
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable

@@ -9,7 +9,8 @@ from typing import Any
 import pytest
 
 from effactor.errors import Deadlock
-from effactor.interpreters import cancel_anywhere, explore, replay, simulate
+from effactor.interpreters import explore, replay, simulate
+from effactor.testing import cancel_anywhere
 
 
 def outcomes(awaits: int, **options: Any) -> list[int]:

@@ -14,7 +14,8 @@ from common import Get, Put
 
 from effactor import Actor, ActorRef, Do, free_ask, free_stop, free_tell, handler, program
 from effactor.errors import AskFailed, AskTimeout, EscapedEffect, Livelock
-from effactor.interpreters import Faults, Simulation, SimulationFailure, explore
+from effactor.faults import Faults
+from effactor.interpreters import Simulation, SimulationFailure, explore
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -10,7 +10,8 @@ from faults.programs import Account, Add, Get, Set
 
 from effactor import Actor, ActorRef, Do, free_ask, free_log, free_tell, program
 from effactor.errors import BadToken, NonDeterminism, Violation
-from effactor.interpreters import Faults, explore, replay
+from effactor.faults import Faults
+from effactor.interpreters import explore, replay
 from effactor_interpreters.simulation.choices.token import decode
 
 if TYPE_CHECKING:

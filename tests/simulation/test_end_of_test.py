@@ -27,7 +27,8 @@ from effactor import (
     program,
 )
 from effactor.actors import Middleware, pool, virtual
-from effactor.interpreters import Faults, Simulation, explore, simulate
+from effactor.faults import Faults
+from effactor.interpreters import Simulation, explore, simulate
 
 
 class Slow(Actor[float]):

@@ -25,7 +25,8 @@ from effactor import (
     program,
 )
 from effactor.errors import AskFailed, AskTimeout, Deadlock, Violation
-from effactor.interpreters import Faults, Simulation, SimulationFailure, explore
+from effactor.faults import Faults
+from effactor.interpreters import Simulation, SimulationFailure, explore
 
 if TYPE_CHECKING:
     from collections.abc import Callable

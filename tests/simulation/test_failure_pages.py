@@ -14,7 +14,8 @@ from failure_kinds import KINDS, failure_of, two_orders
 
 from effactor import Actor, ActorRef, Do, Message, free_ask, free_sleep, free_tell, handler, program
 from effactor.errors import AskFailed
-from effactor.interpreters import Simulation, SimulationFailure, cancel_anywhere, simulate
+from effactor.interpreters import Simulation, SimulationFailure, simulate
+from effactor.testing import cancel_anywhere
 from effactor_interpreters.simulation.choices.servers import NO_SERVERS
 from effactor_interpreters.simulation.exploration.watching import observe
 

@@ -32,9 +32,11 @@ from effactor import (
 )
 from effactor.actors import Directive, OneForOneStrategy, pool, virtual
 from effactor.agents import AgentActor, Task
+from effactor.durable import Durable
 from effactor.errors import BranchesFailed, CleanupFailed
-from effactor.interpreters import Durable, RedisMailbox, Simulation, simulate
+from effactor.interpreters import Simulation, simulate
 from effactor.middleware import SkipRepeats
+from effactor.redis import RedisMailbox
 
 
 class SoldOut(Exception):

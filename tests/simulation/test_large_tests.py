@@ -24,7 +24,8 @@ from benchmarks.large_tests.planted import RACES, plant
 from benchmarks.large_tests.styles import STYLES
 from benchmarks.large_tests.timed import TIMED_RACES, TIMED_STYLES
 from effactor import Do, gather, program
-from effactor.interpreters import Durable, Simulation, SimulationFailure, explore, replay
+from effactor.durable import Durable
+from effactor.interpreters import Simulation, SimulationFailure, explore, replay
 
 if TYPE_CHECKING:
     from collections.abc import Callable

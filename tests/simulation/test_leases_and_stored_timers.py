@@ -15,7 +15,8 @@ from effort import SEED, scaled
 from effactor import Actor, ActorRef, ActorSystem, Do, free_ask, program, virtual
 from effactor.actors import SendOptions
 from effactor.errors import ActorStopped, AskFailed, AskTimeout, Deadlock, Livelock
-from effactor.interpreters import Faults, Simulation, explore, simulate
+from effactor.faults import Faults
+from effactor.interpreters import Simulation, explore, simulate
 
 if TYPE_CHECKING:
     from collections.abc import AsyncGenerator

@@ -7,7 +7,8 @@ import asyncio
 import pytest
 
 from effactor import Actor, Do, free_ask, free_tell, free_wait_for_signal, program
-from effactor.interpreters import Durable, Simulation, simulate
+from effactor.durable import Durable
+from effactor.interpreters import Simulation, simulate
 
 
 class Mailer(Actor[str]):

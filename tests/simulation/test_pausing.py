@@ -14,8 +14,9 @@ from hypothesis import Phase, given, settings
 from simulation.stale_cache import connection, serving
 
 from effactor import Actor, ActorRef, Do, free_ask, free_call, free_sleep, free_tell, program
-from effactor.interpreters import Durable, Simulation, explore, explore_races
-from effactor.testing import World, worlds
+from effactor.durable import Durable
+from effactor.interpreters import Simulation, explore
+from effactor.testing import World, explore_races, worlds
 from effactor_interpreters.simulation.exploration.search_loop import SearchOutcome, search
 from effactor_interpreters.simulation.exploration.trials import Trials
 from effactor_interpreters.simulation.scenario.arguments import as_scenario

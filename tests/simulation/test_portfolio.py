@@ -16,7 +16,8 @@ from simulation.generated import MAX_DELAY, generated
 from benchmarks.heartbeats.small_tests import SMALL_TESTS, two_askers
 from effactor import Actor, ActorRef, free_ask, free_tell
 from effactor.errors import NonDeterminism
-from effactor.interpreters import Faults, explore
+from effactor.faults import Faults
+from effactor.interpreters import explore
 from effactor.programs import every
 from effactor_interpreters.simulation.choices.script import UniformRandom
 from effactor_interpreters.simulation.exploration.trials import Trials

@@ -12,7 +12,8 @@ import pytest
 from effactor import Actor, ActorRef, Do, Message, free_ask, free_sleep, free_tell, handler, program
 from effactor.coordination import Deferred
 from effactor.errors import Deadlock, Livelock, Violation
-from effactor.interpreters import Faults, explore, simulate
+from effactor.faults import Faults
+from effactor.interpreters import explore, simulate
 
 if TYPE_CHECKING:
     from effactor.interpreters import Simulation

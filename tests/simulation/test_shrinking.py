@@ -15,7 +15,8 @@ from simulation.rarities import measured, rare
 from benchmarks.actorbugs.deadlocks import dining_philosophers_5
 from effactor import Do, free_sleep, free_tell, gather, program
 from effactor.errors import Deadlock, Livelock, Violation
-from effactor.interpreters import Faults, explore, replay
+from effactor.faults import Faults
+from effactor.interpreters import explore, replay
 from effactor.programs import buggify
 from effactor_interpreters.simulation.choices.script import Script, ScriptChooser
 from effactor_interpreters.simulation.choices.token import decode

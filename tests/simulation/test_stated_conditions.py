@@ -12,8 +12,9 @@ from provoked import warns_in_summary
 
 from effactor import Do, fail, free_call, free_sleep, free_thread, program, pure, race
 from effactor.errors import Violation
-from effactor.interpreters import crash_sweep, dry_run, explore, explore_races, replay, simulate
+from effactor.interpreters import dry_run, explore, replay, simulate
 from effactor.programs import Died, FailedWith, Interrupted, Succeeded, free_wait_for_signal
+from effactor.testing import crash_sweep, explore_races
 from effactor.traces import Trace
 from effactor_interpreters.current_test import collect_remarks
 

@@ -12,8 +12,9 @@ from every_interpreter import simulation
 
 from effactor import Actor, ActorSystem, free_ask, free_now, free_tell, pure, streams
 from effactor.actors import Directive, OneForOneStrategy
+from effactor.brokers import MemoryBroker
 from effactor.errors import AskTimeout
-from effactor.interpreters import MemoryBroker, Simulation, explore, replay
+from effactor.interpreters import Simulation, explore, replay
 from effactor.topics import topic
 
 RESUMING = OneForOneStrategy(decider=lambda _: Directive.RESUME)

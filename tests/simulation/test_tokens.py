@@ -18,9 +18,9 @@ from hypothesis import strategies as st
 
 from effactor import Actor, ActorRef, Do, free_ask, free_tell, program
 from effactor.errors import BadToken, EffactorError, NonDeterminism, Violation
-from effactor.faults import crash
+from effactor.faults import Faults, crash
 from effactor.faults._fault import RECORDED_KINDS
-from effactor.interpreters import Faults, explore, replay, simulate
+from effactor.interpreters import explore, replay, simulate
 from effactor_interpreters.simulation.choices.conditions import DEFAULT_CONDITIONS, Conditions
 from effactor_interpreters.simulation.choices.script import (
     Deviation,

@@ -9,11 +9,21 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from effactor import Actor, Directive, MemoryMailbox, Message, OneForOneStrategy, handler
-from effactor import faults as planned
+from effactor import (
+    Actor,
+    Directive,
+    MemoryMailbox,
+    Message,
+    OneForOneStrategy,
+    handler,
+)
+from effactor import (
+    faults as planned,
+)
 from effactor.actors import SupervisorStrategy
 from effactor.errors import MessageChanged, Unhandled
-from effactor.interpreters import Faults, explore, simulate
+from effactor.faults import Faults
+from effactor.interpreters import explore, simulate
 
 if TYPE_CHECKING:
     from collections.abc import Callable

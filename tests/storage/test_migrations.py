@@ -38,7 +38,7 @@ from effactor_interpreters.storage.transactions import execute, for_sqlite
 if TYPE_CHECKING:
     from collections.abc import AsyncGenerator
 
-    from effactor.interpreters import Durable
+    from effactor.durable import Durable
     from effactor_interpreters.storage.database import Database
 
 asyncpg = import_optional("these tests", "asyncpg", "asyncpg", "postgres")

@@ -34,8 +34,8 @@ from returns.result import Failure, Success
 from effactor import ActorRef, ActorSystem, errors
 from effactor._internal.quoting import class_of
 from effactor.agents import StreamEvent, StreamResult, Task, TaskEvent, TaskResult, TaskStatus
+from effactor.brokers import MemoryBroker
 from effactor.errors import Undecodable, Unencodable
-from effactor.interpreters import MemoryBroker
 from effactor.moa import Directed, LayerOutput
 from effactor.programs import Died, FailedWith, Interrupted, Succeeded
 from effactor.topics import topic

@@ -254,7 +254,7 @@ def test_stored_bases_run_no_hook() -> None:
 WORKER = """
 import asyncio, sys
 from effactor import ActorSystem, free_call, free_wait_for_signal, program
-from effactor.interpreters import Durable
+from effactor.durable import Durable
 
 def send():
     import courier

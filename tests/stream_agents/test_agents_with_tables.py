@@ -14,7 +14,8 @@ from effort import SEED, scaled
 from held_commits import HeldCommits, stored_entries
 from worlds import Simulated, in_one_world
 
-from effactor.interpreters import MemoryBroker, explore
+from effactor.brokers import MemoryBroker
+from effactor.interpreters import explore
 from effactor.stream_agents import App, Record, StreamT, Table, hopping, tumbling
 
 if TYPE_CHECKING:

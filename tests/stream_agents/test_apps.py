@@ -8,8 +8,9 @@ from typing import TYPE_CHECKING, Any, cast
 
 import pytest
 
+from effactor.brokers import MemoryBroker
 from effactor.errors import ActorStopped
-from effactor.interpreters import MemoryBroker, simulate
+from effactor.interpreters import simulate
 from effactor.stream_agents import App, Record, StreamT
 from effactor.topics import Codec
 

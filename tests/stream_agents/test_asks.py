@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING, Any
 import pytest
 from worlds import in_one_of_each, in_one_world
 
+from effactor.brokers import MemoryBroker
 from effactor.errors import ActorStopped, AskTimeout, HandlerFailed, MessageDropped
-from effactor.interpreters import MemoryBroker
 from effactor.stream_agents import App, Record, StreamT
 from effactor.topics import Encoded, Prefix, topic
 from effactor.topics._codecs import TopicEnvelope

@@ -13,7 +13,8 @@ from effort import scaled
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from effactor.interpreters import MemoryBroker, simulate
+from effactor.brokers import MemoryBroker
+from effactor.interpreters import simulate
 from effactor.stream_agents import App, Record, StreamT, hopping, tumbling
 
 if TYPE_CHECKING:

@@ -10,8 +10,9 @@ import pytest
 from effort import SEED, scaled
 from waiting import until
 
+from effactor.brokers import MemoryBroker
 from effactor.errors import MessageDropped
-from effactor.interpreters import MemoryBroker, explore
+from effactor.interpreters import explore
 from effactor.stream_agents import App, Event, Record, StreamT
 
 if TYPE_CHECKING:

@@ -22,7 +22,8 @@ from hypothesis import HealthCheck, Phase, given, settings
 from hypothesis import strategies as st
 from waiting import until
 
-from effactor.interpreters import KafkaBroker, MemoryBroker, simulate
+from effactor.brokers import KafkaBroker, MemoryBroker
+from effactor.interpreters import simulate
 from effactor.schedules import spaced
 from effactor.stream_agents import App, Record, StreamT, Table, tumbling
 

@@ -16,9 +16,10 @@ from fragments import blocks
 from lives import life, simulated
 
 from effactor import free_sleep
+from effactor.brokers import MemoryBroker
 from effactor.errors import AskTimeout, MissingAnswer, RunStuck
 from effactor.faults import Faults
-from effactor.interpreters import MemoryBroker, Simulation, dry_run, explore, replay, simulate
+from effactor.interpreters import Simulation, dry_run, explore, replay, simulate
 from effactor.stream_agents import App, Record, Serde, StreamT, tumbling
 
 

@@ -19,8 +19,8 @@ from typing_extensions import override
 from waiting import until
 from worlds import ONE_OF_EACH, marks_of
 
+from effactor.brokers import KafkaBroker, MemoryBroker
 from effactor.errors import MessageDropped
-from effactor.interpreters import KafkaBroker, MemoryBroker
 from effactor.programs import pure
 from effactor.schedules import spaced
 from effactor.stream_agents import App, Record, Serde, StreamT, tumbling

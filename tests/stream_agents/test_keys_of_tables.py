@@ -17,7 +17,7 @@ import pytest
 from kafka_servers import new_name
 from worlds import Simulated
 
-from effactor.interpreters import KafkaBroker, MemoryBroker
+from effactor.brokers import KafkaBroker, MemoryBroker
 from effactor.stream_agents import App, Record, StreamT, tumbling
 from effactor.topics._changelog import Changelog, ChangelogPage
 

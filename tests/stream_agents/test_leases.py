@@ -10,8 +10,8 @@ from deployments import Deployment, reason_for_end
 from waiting import eventually
 from worlds import in_one_world
 
+from effactor.brokers import MemoryBroker
 from effactor.errors import Undecodable
-from effactor.interpreters import MemoryBroker
 from effactor.stream_agents import App, StreamT
 from effactor.topics import Subscription, topic
 from effactor.topics._broker import Output

@@ -9,8 +9,8 @@ from typing import TYPE_CHECKING, Any, TypeAlias
 import pytest
 from worlds import in_one_world
 
+from effactor.brokers import MemoryBroker
 from effactor.errors import ActorStopped
-from effactor.interpreters import MemoryBroker
 from effactor.stream_agents import App, Record, StreamT
 
 if TYPE_CHECKING:

@@ -13,8 +13,9 @@ from waiting import eventually, until
 from worlds import in_one_world
 
 from effactor import pure
+from effactor.brokers import MemoryBroker
 from effactor.errors import ActorStopped, Unencodable
-from effactor.interpreters import MemoryBroker, simulate
+from effactor.interpreters import simulate
 from effactor.schedules import spaced
 from effactor.stream_agents import App, StreamT, tumbling
 from effactor.streams import Stream, every, stream_of

@@ -11,7 +11,7 @@ from deployments import Deployment, reason_for_end
 from waiting import eventually
 from worlds import Simulated
 
-from effactor.interpreters import MemoryBroker
+from effactor.brokers import MemoryBroker
 from effactor.stream_agents import StreamT, tumbling
 from effactor.streams import received
 from effactor.topics import Subscription

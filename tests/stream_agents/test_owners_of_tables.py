@@ -11,7 +11,7 @@ import pytest
 from waiting import eventually
 from worlds import in_one_world
 
-from effactor.interpreters import MemoryBroker
+from effactor.brokers import MemoryBroker
 from effactor.stream_agents import App, StreamT, tumbling
 
 if TYPE_CHECKING:

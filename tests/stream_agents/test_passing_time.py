@@ -13,8 +13,8 @@ from kafka_servers import new_name
 from waiting import until
 from worlds import Simulated
 
+from effactor.brokers import MemoryBroker
 from effactor.errors import ActorStopped
-from effactor.interpreters import MemoryBroker
 from effactor.schedules import spaced
 from effactor.stream_agents import App, StreamT, Table, hopping, tumbling
 

@@ -15,8 +15,8 @@ import pytest
 from deployments import Deploy, Deployment, reason_for_end
 from waiting import eventually
 
+from effactor.brokers import KafkaBroker
 from effactor.errors import Undecodable
-from effactor.interpreters import KafkaBroker
 from effactor.stream_agents import App, StreamT
 from effactor.stream_agents._tables import registry
 from effactor.topics import Subscription

@@ -13,7 +13,7 @@ from kafka_servers import new_name
 from waiting import until
 from worlds import WORLDS, in_one_world, marks_of
 
-from effactor.interpreters import KafkaBroker, MemoryBroker
+from effactor.brokers import KafkaBroker, MemoryBroker
 from effactor.stream_agents import App, Event, Record, StreamT
 
 if TYPE_CHECKING:

@@ -7,7 +7,8 @@ from typing import Any
 
 import pytest
 
-from effactor.interpreters import MemoryBroker, Simulation, simulate
+from effactor.brokers import MemoryBroker
+from effactor.interpreters import Simulation, simulate
 from effactor.stream_agents import App, StreamT, tumbling
 
 

@@ -17,7 +17,8 @@ from typing_extensions import override
 from waiting import eventually
 from worlds import in_one_of_each
 
-from effactor.interpreters import MemoryBroker, trace_messages
+from effactor.brokers import MemoryBroker
+from effactor.interpreters import trace_messages
 from effactor.stream_agents import StreamT
 from effactor.topics import Broker, Subscription, topic
 from effactor.topics._changelog import Changelog, ChangelogPage

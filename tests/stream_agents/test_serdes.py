@@ -14,8 +14,8 @@ import pytest
 from kafka_servers import new_name
 from waiting import until
 
+from effactor.brokers import KafkaBroker, MemoryBroker
 from effactor.errors import Unencodable
-from effactor.interpreters import KafkaBroker, MemoryBroker
 from effactor.stream_agents import App, Serde, StreamT
 
 if TYPE_CHECKING:

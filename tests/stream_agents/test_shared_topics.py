@@ -12,7 +12,7 @@ from kafka_node import KafkaAddress
 from kafka_servers import new_name
 from waiting import until
 
-from effactor.interpreters import MemoryBroker
+from effactor.brokers import MemoryBroker
 from effactor.stream_agents import App, AppTopic, Record, StreamT
 
 

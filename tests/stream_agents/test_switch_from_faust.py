@@ -18,8 +18,8 @@ from kafka_node import PEERS, KafkaAddress
 from kafka_servers import new_name
 from waiting import block_until, until
 
+from effactor.brokers import KafkaBroker
 from effactor.errors import Undecodable
-from effactor.interpreters import KafkaBroker
 from effactor.stream_agents import App, StreamT
 from effactor_interpreters.brokers.kafka.admin import KafkaAdmin
 

@@ -17,8 +17,9 @@ from kafka_servers import new_name
 from waiting import until
 from worlds import in_one_of_each
 
+from effactor.brokers import KafkaBroker, MemoryBroker
 from effactor.errors import MessageDropped
-from effactor.interpreters import KafkaBroker, MemoryBroker, Simulation, simulate
+from effactor.interpreters import Simulation, simulate
 from effactor.stream_agents import App, Record, StreamT, hopping, tumbling
 from effactor.topics import Subscription
 

@@ -18,7 +18,8 @@ from zoneinfo import ZoneInfo
 import pytest
 from worlds import in_one_world
 
-from effactor.interpreters import MemoryBroker, simulate
+from effactor.brokers import MemoryBroker
+from effactor.interpreters import simulate
 from effactor.programs import free_cron
 from effactor.stream_agents import App
 
@@ -165,10 +166,10 @@ async def test_a_worker_without_agents_says_so(
 
 WORKER = """
 import asyncio, sys
-from effactor import interpreters, stream_agents
+from effactor import brokers, stream_agents
 
 address, name, path, number = sys.argv[1:]
-broker = interpreters.KafkaBroker(address, session_timeout=3)
+broker = brokers.KafkaBroker(address, session_timeout=3)
 app = stream_agents.App(name, broker=broker, lease=3)
 
 @app.timer(0.1, on_leader=True)

@@ -16,8 +16,8 @@ import pytest
 from worlds import FakeClockLoop
 
 from effactor import ActorSystem
+from effactor.brokers import MemoryBroker
 from effactor.errors import AskTimeout, Unencodable
-from effactor.interpreters import MemoryBroker
 from effactor.schedules import spaced
 from effactor.stream_agents import App, Record, StreamAgent, StreamT
 from effactor.topics import Subscription, topic

@@ -17,8 +17,9 @@ from held_commits import stored_entries
 from waiting import eventually, until
 from worlds import in_one_world
 
+from effactor.brokers import MemoryBroker
 from effactor.errors import ActorStopped, Undecodable, Unencodable
-from effactor.interpreters import MemoryBroker, Simulation, simulate
+from effactor.interpreters import Simulation, simulate
 from effactor.stream_agents import App, Record, StreamT, hopping, tumbling
 from effactor.topics._changelog import Changelog
 

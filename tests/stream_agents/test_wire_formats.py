@@ -27,8 +27,8 @@ from kafka_servers import new_name
 from waiting import until
 from wire_samples import Sample, Seat, Ticket, arguments, evaluate, generate, show
 
+from effactor.brokers import KafkaBroker, MemoryBroker
 from effactor.errors import Unencodable
-from effactor.interpreters import KafkaBroker, MemoryBroker
 from effactor.stream_agents import App, AppTopic, Record, StreamT
 from effactor.topics import Broker
 

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, Final
 import pytest
 
 from effactor import ActorSystem, free_call, free_sleep, pure
-from effactor.interpreters import MemoryBroker
+from effactor.brokers import MemoryBroker
 from effactor.streams import Stream, every, received, stream_of
 from effactor.topics import Subscription, topic
 from effactor_interpreters.runtime.system.actor_system import system_of

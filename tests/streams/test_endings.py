@@ -14,8 +14,9 @@ from watched_sources import Watched
 
 from effactor import ActorSystem, fail, free_call, free_sleep, pure
 from effactor.errors import Timeout
-from effactor.interpreters import cancel_anywhere, dry_run, explore, simulate
+from effactor.interpreters import dry_run, explore, simulate
 from effactor.streams import Stream, every, stream_of
+from effactor.testing import cancel_anywhere
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -24,8 +24,8 @@ from effactor import (
 )
 from effactor.agents import AgentActor, AgentSystem
 from effactor.errors import ChannelClosed, ChannelFull
-from effactor.interpreters import Channel, Simulation, simulate
-from effactor.streams import Stream, every, received, replies, stream_of
+from effactor.interpreters import Simulation, simulate
+from effactor.streams import Channel, Stream, every, received, replies, stream_of
 from effactor.topics import topic
 
 if TYPE_CHECKING:

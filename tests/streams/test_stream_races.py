@@ -9,8 +9,8 @@ import pytest
 
 from effactor import free_sleep, pure
 from effactor.errors import Timeout
-from effactor.interpreters import Channel, explore
-from effactor.streams import received, stream_of
+from effactor.interpreters import explore
+from effactor.streams import Channel, received, stream_of
 from effactor.topics import Subscription, topic
 
 if TYPE_CHECKING:

@@ -22,8 +22,8 @@ from pydantic_ai.models.function import FunctionModel
 
 from effactor import ActorSystem, Do, program
 from effactor.agents import PydanticAgent
+from effactor.durable import Durable
 from effactor.flow import agent
-from effactor.interpreters import Durable
 from effactor.programs import step_key
 
 if TYPE_CHECKING:

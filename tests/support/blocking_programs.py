@@ -32,7 +32,7 @@ from effactor.coordination import Limit
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from effactor.interpreters import Durable
+    from effactor.durable import Durable
 
 Place = Literal["async step", "def step", "body", "log of a step", "log of effactor"]
 Work = Literal["async", "thread", "sleep", "signal", "actor", "child", "permit", "gather"]

@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import Any, Final
 from unittest.mock import patch
 
-from effactor.interpreters import KafkaBroker
+from effactor.brokers import KafkaBroker
 from effactor.stream_agents import App, Record, StreamT, tumbling
 from effactor.topics._changelog import Changelog, ChangelogPage, ReceivePage
 from effactor_interpreters.brokers.kafka import scan

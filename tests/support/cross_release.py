@@ -37,7 +37,7 @@ from effactor_interpreters.durable.damage import damaged_fields, reaction_in
 from effactor_interpreters.durable.events import Reaction
 
 if TYPE_CHECKING:
-    from effactor.interpreters import Durable
+    from effactor.durable import Durable
 
 FITS: Final = "fits"
 TOO_NEW: Final = "too new"

@@ -12,7 +12,7 @@ from kafka_servers import new_name
 from waiting import eventually
 from worlds import ONE_OF_EACH
 
-from effactor.interpreters import KafkaBroker, MemoryBroker
+from effactor.brokers import KafkaBroker, MemoryBroker
 from effactor.stream_agents import App
 
 if TYPE_CHECKING:

@@ -21,7 +21,9 @@ from effactor import (
     recurs,
     virtual,
 )
-from effactor.interpreters import Durable, Simulation, SimulationFailure, crash_sweep, explore
+from effactor.durable import Durable
+from effactor.interpreters import Simulation, SimulationFailure, explore
+from effactor.testing import crash_sweep
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -5,7 +5,7 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
-from effactor.interpreters import MemoryBroker
+from effactor.brokers import MemoryBroker
 from effactor.stream_agents._records.keys import MARK
 from effactor.topics._changelog import Changelog
 

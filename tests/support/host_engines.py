@@ -19,7 +19,8 @@ from typing import Any, Final
 import pytest
 
 from effactor import ActorRef, ActorSystem
-from effactor.interpreters import ProcessHosts, RayHosts, Simulation, simulate
+from effactor.hosts import ProcessHosts, RayHosts
+from effactor.interpreters import Simulation, simulate
 from effactor_interpreters.runtime.state.hosts import Hosts
 from effactor_interpreters.runtime.system.actor_system import system_of
 from effactor_interpreters.simulation.stepping.outside import SimulatedHost

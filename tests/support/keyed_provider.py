@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
     from lives import Engine
 
-    from effactor.interpreters import Durable, RunStatus
+    from effactor.durable import Durable, RunStatus
 
     EngineTest = Callable[[Engine], Coroutine[Any, Any, None]]
 

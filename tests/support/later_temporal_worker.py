@@ -25,7 +25,7 @@ from effactor import (
     free_wait_for_signal,
     program,
 )
-from effactor.interpreters import Durable
+from effactor.durable import Durable
 from effactor.programs import Again, step_attempt
 from effactor_interpreters.durable import formats
 from effactor_interpreters.durable.events import to_json

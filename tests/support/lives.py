@@ -12,8 +12,9 @@ from uuid import uuid4
 from waiting import until
 
 from effactor import Actor, ActorSystem, Do, Message, Program, handler, program
+from effactor.durable import Durable
 from effactor.errors import RunStuck
-from effactor.interpreters import Durable, simulate
+from effactor.interpreters import simulate
 from effactor_interpreters.durable.sql.engine import SqlEngine
 
 if TYPE_CHECKING:

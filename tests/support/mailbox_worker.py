@@ -16,7 +16,7 @@ from multiprocessing import get_context
 from typing import Final
 
 from effactor import Actor, ActorSystem, Message, handler, pool
-from effactor.interpreters import RedisMailbox
+from effactor.redis import RedisMailbox
 
 LEASE: Final = 1.0
 

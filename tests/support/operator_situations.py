@@ -12,8 +12,8 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final, Literal, NamedTuple
 
 from effactor import ActorSystem, Do, Timeout, fail, free_call, free_wait_for_signal, program
+from effactor.durable import Durable
 from effactor.errors import RunStuck
-from effactor.interpreters import Durable
 from effactor.programs import free_run_child
 
 if TYPE_CHECKING:

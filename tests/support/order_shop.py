@@ -30,7 +30,7 @@ if TYPE_CHECKING:
     from random_orders import Order, Verb
 
     from effactor import ActorSystem
-    from effactor.interpreters import Durable, RunStatus
+    from effactor.durable import Durable, RunStatus
 
 _TURBULENT_TICKS: Final = 8  # the longest time between two workers that die or leave
 _SETTLING_TICKS: Final = 120  # by then, another worker has continued the run of a killed one

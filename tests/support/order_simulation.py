@@ -30,7 +30,8 @@ from random_orders import PROGRAMS, fulfil
 from sqlalchemy import NullPool, create_engine, text
 
 from effactor import ActorSystem
-from effactor.interpreters import Durable, Simulation, simulate
+from effactor.durable import Durable
+from effactor.interpreters import Simulation, simulate
 from effactor.programs import Again
 
 if TYPE_CHECKING:

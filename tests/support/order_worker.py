@@ -17,7 +17,7 @@ from sqlalchemy import create_engine
 from temporal_worker import short_timeouts
 
 from effactor import ActorSystem
-from effactor.interpreters import Durable
+from effactor.durable import Durable
 
 TICK: Final = 0.25
 AUTHKEY: Final = b"orders"

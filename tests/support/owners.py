@@ -27,8 +27,8 @@ from waiting import block_until
 from workload import HANDLERS, Ledger, everything
 
 from effactor import ActorSystem, Do, free_call, free_sleep, free_wait_for_signal, program
+from effactor.durable import Durable
 from effactor.errors import RunSuspended, StoreFailed
-from effactor.interpreters import Durable
 
 if TYPE_CHECKING:
     from collections.abc import AsyncGenerator, Awaitable, Callable

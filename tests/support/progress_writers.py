@@ -34,7 +34,7 @@ from effactor.programs import Again, checkpoint, free_progress, step_attempt, st
 if TYPE_CHECKING:
     from random import Random
 
-    from effactor.interpreters import Durable, ProgressEntry
+    from effactor.durable import Durable, ProgressEntry
 
 WRITERS: Final = ("call", "thread", "retried", "checkpoints", "actor")
 _STAGES_PER_CALL: Final = 2

@@ -23,8 +23,9 @@ from replica_launcher import Settings
 from replica_programs import NEW_RELEASE, PACKERS, PARCELS, Note, Receipt, Tally, add, order
 from tenant_jobs import JOBS
 
+from effactor.durable import Durable
 from effactor.errors import RunStuck, StoreFailed
-from effactor.interpreters import ActorSystem, Durable
+from effactor.interpreters import ActorSystem
 
 if TYPE_CHECKING:
     from collections.abc import AsyncGenerator, Awaitable, Callable, Generator

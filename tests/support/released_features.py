@@ -52,8 +52,8 @@ from effactor import (
 )
 from effactor.agents import AgentActor, Task
 from effactor.coordination import Limit
+from effactor.durable import Durable
 from effactor.errors import Failed, RunCancelled
-from effactor.interpreters import Durable
 from effactor.programs import (
     Again,
     checkpoint,

@@ -13,7 +13,8 @@ from unittest.mock import Mock
 
 from released_runs import Charge, DeclinedError, Item
 
-from effactor.interpreters import MemoryBroker, simulate
+from effactor.brokers import MemoryBroker
+from effactor.interpreters import simulate
 from effactor.stream_agents import App, tumbling
 from effactor.topics import Codec, topic
 from effactor.topics._broker import StoredDeadLetter

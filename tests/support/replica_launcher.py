@@ -24,7 +24,8 @@ from replica_programs import CLOCKS, FOLDER_VARIABLE, NEW_RELEASE, OLD_RELEASE, 
 from tenant_jobs import JOBS, jobs_named
 from typing_extensions import override
 
-from effactor.interpreters import ActorSystem, Durable
+from effactor.durable import Durable
+from effactor.interpreters import ActorSystem
 from effactor_interpreters.live.world import LiveWorld
 from effactor_interpreters.runtime.state.parts import Part
 from effactor_interpreters.runtime.system.actor_system import system_of

@@ -12,7 +12,8 @@ from starlette.requests import Request
 from starlette.responses import JSONResponse
 from starlette.routing import Route
 
-from effactor.interpreters import ActorSystem, Durable
+from effactor.durable import Durable
+from effactor.interpreters import ActorSystem
 
 
 @asynccontextmanager

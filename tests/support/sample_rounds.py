@@ -9,7 +9,7 @@ from effactor import Do, fail, free_run_child, free_wait_for_signal, program
 from effactor.errors import Failed
 
 if TYPE_CHECKING:
-    from effactor.interpreters import Durable
+    from effactor.durable import Durable
 
 
 @program

@@ -20,7 +20,8 @@ from typing_extensions import override
 
 from effactor import ActorSystem, Do, free_call, free_wait_for_signal, program
 from effactor.coordination import Limit
-from effactor.interpreters import Durable, simulate
+from effactor.durable import Durable
+from effactor.interpreters import simulate
 from effactor.programs import checkpoint, free_progress
 from effactor_interpreters.durable.interpreter import sql_engine_of
 from effactor_interpreters.storage.schema import table_names

@@ -34,7 +34,7 @@ from effactor import (
     zip_,
 )
 from effactor.coordination import Limit
-from effactor.interpreters import Durable
+from effactor.durable import Durable
 from effactor.programs import step_attempt
 from effactor_interpreters.durable.system_runs import OpenDurable
 from effactor_interpreters.durable.temporal import workflow

@@ -36,7 +36,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
     from random import Random
 
-    from effactor.interpreters import Durable
+    from effactor.durable import Durable
 
 NAMES: Final = ("edit", "delete")
 SHAPES: Final = ("one", "batch", "fails first", "fails later", "bug", "again", "child", "latest")

@@ -13,7 +13,7 @@ import httpx
 from fastapi import FastAPI
 
 from effactor import ActorSystem, Do, free_call, free_wait_for_signal, program
-from effactor.interpreters import Durable, ui
+from effactor.durable import Durable, ui
 from effactor.programs import step_key
 
 if TYPE_CHECKING:

@@ -10,7 +10,8 @@ from lives import engine_of
 from real_replicas import SHORT_LEASE
 from waiting import until
 
-from effactor.interpreters import ActorSystem, Durable
+from effactor.durable import Durable
+from effactor.interpreters import ActorSystem
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Sequence

@@ -7,7 +7,7 @@ import asyncio
 import sys
 
 from effactor import ActorSystem, Do, free_thread, free_wait_for_signal, program
-from effactor.interpreters import Durable
+from effactor.durable import Durable
 from effactor.programs import free_run_child, step_key
 
 

@@ -16,7 +16,7 @@ from office_programs import serve_desk, take_order
 if TYPE_CHECKING:
     from collections.abc import AsyncGenerator
 
-    from effactor.interpreters import Durable, DurableClient
+    from effactor.durable import Durable, DurableClient
 
 Isolation = Literal["READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE"]
 

@@ -38,9 +38,10 @@ from effactor import (
 )
 from effactor.actors._ref import Tell
 from effactor.errors import BadToken, Deadlock, Livelock, RunStuck
-from effactor.interpreters import SimulationFailure, Verdict, crash_sweep
+from effactor.interpreters import SimulationFailure, Verdict
 from effactor.programs import Again, FailedWith, step_key
 from effactor.schedules import recurs
+from effactor.testing import crash_sweep
 from effactor_interpreters.durable.performer import Performer
 
 if TYPE_CHECKING:
@@ -462,7 +463,5 @@ async def test_it_works_inside_of_a_running_loop() -> None:
 
 @pytest.mark.process
 def test_it_does_not_import_pytest() -> None:
-    code = (
-        "from effactor.interpreters import crash_sweep; import sys; exit('pytest' in sys.modules)"
-    )
+    code = "from effactor.testing import crash_sweep; import sys; exit('pytest' in sys.modules)"
     subprocess.run([sys.executable, "-c", code], check=True)

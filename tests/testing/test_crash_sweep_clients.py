@@ -25,9 +25,11 @@ from effactor import (
     virtual,
 )
 from effactor.coordination import Limit
+from effactor.durable import Durable
 from effactor.errors import BadToken, RunStuck
-from effactor.interpreters import Durable, SimulationFailure, Verdict, crash_sweep
+from effactor.interpreters import SimulationFailure, Verdict
 from effactor.programs import Again, step_key
+from effactor.testing import crash_sweep
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable

@@ -29,9 +29,9 @@ from effactor import (
     virtual,
 )
 from effactor.errors import BadToken, RunStuck
-from effactor.interpreters import crash_sweep
 from effactor.programs import step_attempt, step_key
 from effactor.schedules import spaced
+from effactor.testing import crash_sweep
 from effactor_interpreters.durable.uncaught import RunErrorGuard
 from effactor_interpreters.fibers import frames
 from effactor_interpreters.fibers.outcomes import INTERRUPT
@@ -40,7 +40,7 @@ from effactor_interpreters.testing.crash_sweep.outages import MAX_ATTEMPTS
 from effactor_interpreters.testing.crash_sweep.trials import AFTER, PlannedCrash, RunMoment, Trial
 
 if TYPE_CHECKING:
-    from effactor.interpreters import Durable
+    from effactor.durable import Durable
     from effactor_interpreters.durable.held_exceptions import RunRaised
     from effactor_interpreters.fibers.fiber import Fiber
 

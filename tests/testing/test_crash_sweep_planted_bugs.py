@@ -34,9 +34,10 @@ from effactor import (
     spaced,
     zip_,
 )
-from effactor.interpreters import Verdict, crash_sweep
+from effactor.interpreters import Verdict
 from effactor.programs import step_attempt, step_key
 from effactor.schedules import recurs
+from effactor.testing import crash_sweep
 
 if TYPE_CHECKING:
     from collections.abc import Callable

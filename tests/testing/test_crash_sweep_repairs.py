@@ -11,13 +11,13 @@ from lives import as_main
 
 from effactor import Do, Program, Succeeded, free_call, free_run_child, free_thread, program
 from effactor.errors import RunStuck
-from effactor.interpreters import crash_sweep
 from effactor.programs import step_attempt, step_key
 from effactor.schedules import recurs
+from effactor.testing import crash_sweep
 from effactor_interpreters.runtime.handling.thread_calls import ThreadCalls
 
 if TYPE_CHECKING:
-    from effactor.interpreters import Durable
+    from effactor.durable import Durable
 
 charges: set[str] = set()
 

@@ -17,8 +17,10 @@ from effactor import (
     free_wait_for_signal,
     program,
 )
-from effactor.interpreters import Durable, DurableClient, Verdict, crash_sweep
+from effactor.durable import Durable, DurableClient
+from effactor.interpreters import Verdict
 from effactor.programs import step_key
+from effactor.testing import crash_sweep
 
 pytestmark = pytest.mark.search
 

@@ -24,8 +24,8 @@ from effactor import (
     race,
 )
 from effactor.errors import BadToken, RunStuck
-from effactor.interpreters import crash_sweep
 from effactor.programs import Again, Interrupted, free_patched
+from effactor.testing import crash_sweep
 from effactor_interpreters.testing.crash_sweep.execution import Execution
 
 if TYPE_CHECKING:

@@ -17,8 +17,8 @@ from races import count
 from typing_extensions import override
 
 from effactor import Actor, Do, free_call, free_sleep, free_tell, program
-from effactor.interpreters import Simulation, crash_sweep, explore
-from effactor.testing import World, worlds
+from effactor.interpreters import Simulation, explore
+from effactor.testing import World, crash_sweep, worlds
 from effactor_interpreters.simulation.sandbox.threads.scheduler import current_threads
 
 if TYPE_CHECKING:

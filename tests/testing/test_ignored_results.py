@@ -17,8 +17,8 @@ _HEAD = """
 import asyncio, unittest
 from hypothesis import example, given, settings, strategies as st
 from effactor import fail, free_call, free_sleep, program, pure
-from effactor.interpreters import crash_sweep, explore, explore_races, replay, simulate
-from effactor.testing import World, worlds
+from effactor.interpreters import explore, replay, simulate
+from effactor.testing import World, crash_sweep, explore_races, worlds
 
 few = settings(max_examples=10, deadline=None, database=None, derandomize=True)
 

@@ -553,7 +553,7 @@ def test_a_kept_token_with_a_fault_that_is_permitted_no_more_is_not_replayed(
 ) -> None:
     test = """
 from effactor import free_tell
-from effactor.interpreters import Faults
+from effactor.faults import Faults
 from races import Set
 
 @pytest.mark.explore({conditions})
@@ -587,7 +587,7 @@ def test_is_told(sim):
 @pytest.mark.search
 def test_a_session_names_faults_that_never_happened(session: Session) -> None:
     result = session("""
-from effactor.interpreters import Faults
+from effactor.faults import Faults
 
 @pytest.mark.explore(schedules=50, faults=Faults(crash=True, external=True))
 def test_survives(sim):

@@ -7,7 +7,7 @@ import sys
 import pytest
 
 from effactor import Do, free_sleep, program
-from effactor.interpreters import crash_sweep
+from effactor.testing import crash_sweep
 from effactor_interpreters.testing import session_summary
 from effactor_interpreters.testing.session_summary import ProgressLine
 

@@ -13,8 +13,8 @@ if TYPE_CHECKING:
 _TESTS = """
 from hypothesis import given, settings
 from effactor import free_sleep, program
-from effactor.interpreters import crash_sweep, explore, explore_races, replay, simulate
-from effactor.testing import worlds
+from effactor.interpreters import explore, replay, simulate
+from effactor.testing import crash_sweep, explore_races, worlds
 from effactor_interpreters.simulation.scenario.recording import RecordedChoices
 
 @pytest.fixture(scope="module", autouse=True)

@@ -23,7 +23,8 @@ from races import Counter, Get, Set, add_one, count
 
 from effactor import ActorRef, Do, free_call, free_random, free_sleep, program, pure
 from effactor.errors import AskFailed, BadToken
-from effactor.interpreters import Faults, Simulation, replay
+from effactor.faults import Faults
+from effactor.interpreters import Simulation, replay
 from effactor.testing import World, worlds
 from effactor_interpreters.simulation.sandbox.guard import guarded
 from effactor_interpreters.testing import hypothesis_worlds

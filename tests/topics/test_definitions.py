@@ -12,7 +12,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from effactor import Actor, ActorRef, ActorSystem, handler
-from effactor.interpreters import MemoryBroker, dry_run
+from effactor.brokers import MemoryBroker
+from effactor.interpreters import dry_run
 from effactor.stream_agents import App
 from effactor.topics import (
     Prefix,
@@ -135,7 +136,7 @@ def declare(subscribed: Any) -> type[Actor[Any]]:
         (
             lambda: ActorSystem(broker=anything(MemoryBroker)),
             TypeError,
-            "or a Postgres URL, got <class 'effactor.interpreters.MemoryBroker'>; write MemoryBro",
+            "or a Postgres URL, got <class 'effactor.brokers.MemoryBroker'>; write MemoryBro",
         ),
     ],
 )

@@ -9,8 +9,8 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from effactor import Actor, ActorSystem
+from effactor.brokers import MemoryBroker
 from effactor.errors import Undecodable
-from effactor.interpreters import MemoryBroker
 from effactor.stream_agents import App, StreamT
 from effactor.topics import Encoded, Subscription, topic
 from effactor.topics._broker import Batch

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 from worlds import in_one_world
 
-from effactor.interpreters import MemoryBroker
+from effactor.brokers import MemoryBroker
 from effactor.topics import Subscription, topic
 from effactor.topics._broker import Batch, Member, Output
 from effactor_interpreters.runtime.topics.lanes import Lanes

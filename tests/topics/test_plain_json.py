@@ -21,8 +21,8 @@ from hypothesis import strategies as st
 from typing_extensions import TypeAliasType, override
 
 from effactor import ActorSystem
+from effactor.brokers import MemoryBroker
 from effactor.errors import Undecodable, Unencodable
-from effactor.interpreters import MemoryBroker
 from effactor.topics import Codec, Encoded, Topic, topic
 
 T = TypeVar("T")

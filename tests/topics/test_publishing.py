@@ -22,8 +22,8 @@ from effactor import (
     pool,
     program,
 )
+from effactor.brokers import MemoryBroker
 from effactor.errors import ActorStopped, HandlerFailed
-from effactor.interpreters import MemoryBroker
 from effactor.topics import (
     Prefix,
     Subscription,

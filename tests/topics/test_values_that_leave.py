@@ -27,7 +27,10 @@ from returns.result import Failure, Result, Success
 from typing_extensions import override
 
 from effactor import Actor, ActorRef, ActorSystem, Message, free_wait_for_signal, program, virtual
-from effactor.interpreters import Durable, MemoryBroker, RedisMailbox, simulate
+from effactor.brokers import MemoryBroker
+from effactor.durable import Durable
+from effactor.interpreters import simulate
+from effactor.redis import RedisMailbox
 from effactor.stream_agents import App, StreamT
 from effactor.topics import Codec, topic
 

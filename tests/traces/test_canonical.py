@@ -27,8 +27,7 @@ from effactor import ActorRef, Do, Message, free_ask, program, pure
 from effactor._internal.canonical import canonical
 from effactor.actors import Timer
 from effactor.errors import HandlerFailed
-from effactor.interpreters import Trace
-from effactor.traces import TraceRecord, digest
+from effactor.traces import Trace, TraceRecord, digest
 
 
 @dataclass(frozen=True)

@@ -35,9 +35,8 @@ from effactor import (
     free_log,
 )
 from effactor._internal.quoting import one_line
-from effactor.interpreters import Trace
 from effactor.programs._names import format_value
-from effactor.traces import TraceRecord
+from effactor.traces import Trace, TraceRecord
 from effactor.traces._formats import ARROWS, escaped, jsonable, to_mermaid
 from effactor.traces._record import Kind, describe_record
 
@@ -373,8 +372,7 @@ def test_equal_traces_give_equal_json() -> None:
 
 
 SHOWING = """
-from effactor.traces import TraceRecord
-from effactor.interpreters import Trace
+from effactor.traces import Trace, TraceRecord
 class Silent: pass
 subject = [{"x", "y", "z"}, Silent(), frozenset("abcdefgh")]
 trace = Trace((TraceRecord(1, "tell", "/a", "/b", subject),))

@@ -10,7 +10,7 @@ from vocabulary import NoStock
 
 from effactor import Do, Program, free_run_child, free_start, program, pure
 from effactor.coordination import Limit
-from effactor.interpreters import CheckedRuns, Durable, DurableClient, ProgressEntry
+from effactor.durable import CheckedRuns, Durable, DurableClient, ProgressEntry
 from effactor.programs import Again, free_cron, free_progress, step_progress
 
 

@@ -8,8 +8,7 @@ from typing import Never, assert_type
 
 from effactor import ActorRef, ActorSystem, Effect, Message, Program, fail, free_ask, perform, pure
 from effactor.errors import AskFailed, Timeout
-from effactor.interpreters import Channel
-from effactor.streams import Stream, every, received, replies, stream_of
+from effactor.streams import Channel, Stream, every, received, replies, stream_of
 from effactor.topics import Subscription, topic
 
 

@@ -6,7 +6,7 @@ from typing import assert_type
 
 from effactor import Do, Program, program
 from effactor.django import atomic, durable
-from effactor.interpreters import DurableClient, RunStatus
+from effactor.durable import DurableClient, RunStatus
 
 
 @atomic

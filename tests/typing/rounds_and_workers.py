@@ -9,7 +9,7 @@ from child_runs import failing, paging, plain
 
 from effactor import ActorSystem
 from effactor.django import durable
-from effactor.interpreters import Durable, DurableClient
+from effactor.durable import Durable, DurableClient
 
 
 async def on_a_loop(system: ActorSystem, url: str) -> None:

@@ -14,7 +14,8 @@ from typing_extensions import override
 
 from billing_service import deliver, get_day
 from effactor import ActorSystem
-from effactor.interpreters import Durable, simulate
+from effactor.durable import Durable
+from effactor.interpreters import simulate
 from fake_gateway import Card, FakeGateway
 from gateway import Charge, Gateway
 from invoices import PROGRAMS, bill_day, day_id

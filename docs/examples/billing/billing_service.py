@@ -14,8 +14,8 @@ from pydantic import BaseModel, Field
 from sqlalchemy import func, select
 
 from effactor import ActorSystem
+from effactor.durable import Durable, RunStatus
 from effactor.errors import StoreFailed
-from effactor.interpreters import Durable, RunStatus
 from gateway import Gateway, Webhook
 from invoices import PROGRAMS, bill_day, day_id, nightly, outcome_signal
 from models import Customer, Invoice, connect, database_url, sessions

@@ -15,7 +15,9 @@ from sqlalchemy.ext.asyncio import create_async_engine
 from billing_repair import story
 from billing_service import create_app, deliver
 from effactor import Program
-from effactor.interpreters import Durable, Verdict, crash_sweep, simulate
+from effactor.durable import Durable
+from effactor.interpreters import Verdict, simulate
+from effactor.testing import crash_sweep
 from fake_gateway import Card, FakeGateway
 from gateway import Gateway
 from invoices import PROGRAMS, bill_day, collect

@@ -29,8 +29,8 @@ from chat_agent import banker
 from chat_table import Base, Turn, TurnId, engine, load_turns, sessions
 from chat_workflow import take_turn
 from effactor import ActorSystem
+from effactor.durable import Durable
 from effactor.errors import RunStuck
-from effactor.interpreters import Durable
 
 log = logging.getLogger(__name__)
 

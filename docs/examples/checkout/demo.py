@@ -18,7 +18,8 @@ from subprocess import PIPE, STDOUT, Popen, run
 
 from durable_shop import StoredInventory, StoredLedger, StoredPayment, place
 from effactor import ActorRef
-from effactor.interpreters import ActorSystem, Durable
+from effactor.durable import Durable
+from effactor.interpreters import ActorSystem
 from orders import Order
 from shop import STOCK, checkout_all
 from shop_actors import Look, Total

@@ -11,7 +11,8 @@ from asyncio.subprocess import PIPE, Process
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from effactor.interpreters import ActorSystem, Durable
+from effactor.durable import Durable
+from effactor.interpreters import ActorSystem
 
 HERE = Path(__file__).resolve().parent
 ORDERS = b"".join((HERE / "orders.jsonl").read_bytes().splitlines(keepends=True)[:50])

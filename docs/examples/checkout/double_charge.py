@@ -8,8 +8,9 @@ import sys
 
 from durable_shop import ACTORS, StoredLedger
 from effactor import AskFailed, Do, Program, free_ask, program, virtual
-from effactor.interpreters import Verdict, crash_sweep
+from effactor.interpreters import Verdict
 from effactor.programs import free_call, step_key
+from effactor.testing import crash_sweep
 from orders import Order
 from shop import ADA
 from shop_actors import Record

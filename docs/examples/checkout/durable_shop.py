@@ -14,7 +14,8 @@ from functools import partial
 from returns.result import Success
 
 from effactor import Do, free_sleep, program, virtual
-from effactor.interpreters import ActorSystem, Durable
+from effactor.durable import Durable
+from effactor.interpreters import ActorSystem
 from orders import Malformed, Order
 from shop import STOCK, Shop, checkout, is_lost, outcome
 from shop_actors import Inventory, Ledger, Look, Payment, Reserve, Total

@@ -17,7 +17,8 @@ from typing import Any
 
 import shop
 from effactor import Actor, ActorRef, handler, pure
-from effactor.interpreters import ActorSystem, RedisMailbox
+from effactor.interpreters import ActorSystem
+from effactor.redis import RedisMailbox
 from shop_actors import Cancel, Charge, NoStock, Payment, Record, Release, Reserve
 
 REDIS = os.environ.get("REDIS", "redis://localhost")

@@ -10,7 +10,8 @@ import pytest
 from double_charge import pay, pay_with_bug, sweep
 from durable_shop import ACTORS, StoredInventory, StoredLedger, StoredPayment, place
 from effactor import virtual
-from effactor.interpreters import ActorSystem, crash_sweep
+from effactor.interpreters import ActorSystem
+from effactor.testing import crash_sweep
 from orders import Order
 from shop import ADA, EVE, STOCK
 from shop_actors import Look, Total

@@ -11,7 +11,8 @@ from pathlib import Path
 import pytest
 
 from effactor import ActorRef
-from effactor.interpreters import Faults, Simulation, explore
+from effactor.faults import Faults
+from effactor.interpreters import Simulation, explore
 from processes import ACTORS
 from shop import ADA, BOB, EVE, Shop, checkout, until_replied
 

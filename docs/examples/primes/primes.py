@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from math import isqrt
 
 from effactor import Actor, ActorSystem, Message, handler, pool
-from effactor.interpreters import ProcessHosts, RayHosts
+from effactor.hosts import ProcessHosts, RayHosts
 
 PARTS = 100  # more than there are workers, so that all are busy until the end
 

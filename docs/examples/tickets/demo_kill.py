@@ -19,7 +19,7 @@ from tempfile import TemporaryDirectory
 import httpx
 
 from effactor import ActorSystem
-from effactor.interpreters import Durable
+from effactor.durable import Durable
 from purchase import PRICE, Order
 
 SEATS = [f"A{number}" for number in range(400)]

@@ -15,8 +15,9 @@ from opentelemetry.metrics import MeterProvider
 from opentelemetry.trace import TracerProvider
 
 from effactor import ActorSystem, AskFailed, virtual
+from effactor.durable import Durable
 from effactor.errors import RunStuck, RunSuspended, StoreFailed
-from effactor.interpreters import Durable, trace_messages
+from effactor.interpreters import trace_messages
 from payments import Declined, Payments, request_id
 from purchase import Name, Order, buy
 from seats import Claim, Hold, Look, Seat, Taken

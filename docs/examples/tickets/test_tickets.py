@@ -21,7 +21,9 @@ from opentelemetry.sdk.trace.export.in_memory_span_exporter import InMemorySpanE
 
 import provider
 from effactor import ActorSystem, Do, program, virtual, zip_
-from effactor.interpreters import Faults, Verdict, crash_sweep, explore, simulate
+from effactor.faults import Faults
+from effactor.interpreters import Verdict, explore, simulate
+from effactor.testing import crash_sweep
 from payments import Payments
 from purchase import PRICE, Order, buy
 from seats import Look, Seat

@@ -5,7 +5,7 @@ import os
 import sys
 from collections.abc import AsyncIterator
 
-from effactor.interpreters import KafkaBroker, MemoryBroker
+from effactor.brokers import KafkaBroker, MemoryBroker
 from effactor.stream_agents import App, Record, StreamT, tumbling
 from transfers import Event, Payment, Transfer, a_day
 

@@ -18,7 +18,7 @@ from effort import seeds
 from waiting import until
 
 from effactor import ActorSystem, Do, free_call, free_run_child, free_wait_for_signal, program
-from effactor.interpreters import Durable
+from effactor.durable import Durable
 from effactor_interpreters.simulation.choices.conditions import Conditions
 from effactor_interpreters.simulation.sandbox.guard import guarded
 from effactor_interpreters.simulation.scenario.run import MAX_STEPS, Setup

@@ -28,7 +28,8 @@ from effactor import (
     zip_,
 )
 from effactor.actors import Ask, Tell
-from effactor.interpreters import Durable, dry_run, simulate, step
+from effactor.durable import Durable
+from effactor.interpreters import dry_run, simulate, step
 from effactor.programs import Sleep, never
 from effactor_interpreters.fibers.synchronous import answer_of
 

@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from simulation.runtime.messages import Boom
 
+from effactor.brokers import MemoryBroker
 from effactor.errors import ActorStopped, AskTimeout, MessageDropped
-from effactor.interpreters import MemoryBroker
 from effactor.stream_agents import App, Record, StreamT, tumbling
 from effactor.topics import Broker
 from effactor.topics._broker import Output

@@ -13,7 +13,8 @@ from simulation.runtime.lives import DECIDER
 from simulation.runtime.messages import FAILURES
 
 from effactor import Actor, ActorSystem, Do, OneForOneStrategy, free_sleep, pool, program
-from effactor.interpreters import Faults, MemoryBroker
+from effactor.brokers import MemoryBroker
+from effactor.faults import Faults
 from effactor.topics import (
     Broker,
     Encoded,

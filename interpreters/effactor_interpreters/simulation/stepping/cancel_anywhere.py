@@ -58,7 +58,8 @@ def cancel_anywhere(task: asyncio.Task[Any]) -> None:
 
     Example:
         >>> import asyncio
-        >>> from effactor.interpreters import cancel_anywhere, explore
+        >>> from effactor.interpreters import explore
+        >>> from effactor.testing import cancel_anywhere
         >>> async def releases_the_lock() -> None:
         ...     lock = asyncio.Lock()
         ...

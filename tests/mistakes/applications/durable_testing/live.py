@@ -4,7 +4,7 @@ from fakes import FakeProvider
 
 import shop
 from effactor import ActorSystem
-from effactor.interpreters import Durable
+from effactor.durable import Durable
 
 
 async def main() -> None:

@@ -2,7 +2,7 @@ import asyncio
 
 import shop
 from effactor import ActorSystem
-from effactor.interpreters import Durable
+from effactor.durable import Durable
 
 
 async def main() -> None:

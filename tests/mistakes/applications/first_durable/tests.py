@@ -3,7 +3,8 @@ import asyncio
 import pytest
 
 from effactor import Succeeded, free_wait_for_signal
-from effactor.interpreters import Durable, dry_run
+from effactor.durable import Durable
+from effactor.interpreters import dry_run
 from shop import charge, fulfil, refund
 
 

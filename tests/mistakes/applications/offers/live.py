@@ -7,7 +7,7 @@ from datetime import timedelta
 import offers
 
 from effactor import ActorSystem
-from effactor.interpreters import Durable
+from effactor.durable import Durable
 
 WORKFLOWS = [offers.offer, offers.draw_up]
 

@@ -5,7 +5,7 @@ import pytest
 from offers import draw_up, offer
 
 from effactor import ActorSystem
-from effactor.interpreters import Durable
+from effactor.durable import Durable
 
 pytestmark = pytest.mark.explore(schedules=3)
 

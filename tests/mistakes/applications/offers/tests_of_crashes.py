@@ -2,7 +2,7 @@ import offers
 from offers import draw_up, offer
 
 from effactor import Succeeded
-from effactor.interpreters import crash_sweep
+from effactor.testing import crash_sweep
 
 
 def test_a_crash_prints_no_second_contract():

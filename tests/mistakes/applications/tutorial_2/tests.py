@@ -4,7 +4,7 @@ import httpx
 
 import provider
 from effactor import virtual
-from effactor.interpreters import crash_sweep
+from effactor.testing import crash_sweep
 from payments import Payments
 from purchase import Order, buy
 from seats import Look, Seat
