@@ -24,16 +24,18 @@ USES_CONNECTION: Final = "uses a connection"
 
 _INTERPRETERS: Final = "effactor_interpreters."
 _CALLERS_OF_BODIES: Final = frozenset(
-    f"{_INTERPRETERS}fibers.{name}" for name in ("fiber", "frames", "catching", "effects")
+    {
+        "effactor_interpreters.fibers.fiber",
+        "effactor_interpreters.fibers.frames",
+        "effactor_interpreters.fibers.catching",
+        "effactor_interpreters.fibers.effects",
+    }
 )
 # These modules simulate sockets, files and drivers, so we skip their frames to find the caller.
-_WRAPPERS_OF_IO: Final = tuple(
-    _INTERPRETERS + name
-    for name in (
-        "simulation.sandbox",
-        "simulation.drivers",
-        "simulation.internals.patches",
-    )
+_WRAPPERS_OF_IO: Final = (
+    "effactor_interpreters.simulation.sandbox",
+    "effactor_interpreters.simulation.drivers",
+    "effactor_interpreters.simulation.internals.patches",
 )
 _NEVER_BLAMED: Final = frozenset(
     {"importlib._bootstrap", "_frozen_importlib", "logging", "weakref"}

@@ -50,14 +50,13 @@ BETWEEN_TIMERS: Final = "delays that end between two timers, and so move one tim
 SEEN_ON_THE_CLOCK: Final = "delays of every length, which matter to code that reads the clock"
 
 _CLOCK_MODULES: Final = frozenset(
-    f"effactor_interpreters.{name}"
-    for name in (
-        "runtime.interface.services",
-        "runtime.state.runs",
-        "simulation.internals.patches",
-        "simulation.sandbox.time_and_random",
-        "simulation.world.actor_clocks",
-    )
+    {
+        "effactor_interpreters.runtime.interface.services",
+        "effactor_interpreters.runtime.state.runs",
+        "effactor_interpreters.simulation.internals.patches",
+        "effactor_interpreters.simulation.sandbox.time_and_random",
+        "effactor_interpreters.simulation.world.actor_clocks",
+    }
 )
 """The modules through which a reading of the clock passes. The reader is their caller."""
 
