@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.testing.crash_sweep.sweep import crash_sweep
     from effactor_interpreters.testing.hypothesis_worlds import World, worlds
     from effactor_interpreters.testing.laws import check_laws
-    from effactor_interpreters.testing.races.exploring import explore_races
+    from effactor_interpreters.testing.races.comparing.exploring import explore_races
 
 __all__ = ["World", "cancel_anywhere", "check_laws", "crash_sweep", "explore_races", "worlds"]
 
@@ -31,7 +31,7 @@ _LAZY_NAMES = {
     "cancel_anywhere": "effactor_interpreters.simulation.stepping.cancel_anywhere",
     "check_laws": "effactor_interpreters.testing.laws",
     "crash_sweep": "effactor_interpreters.testing.crash_sweep.sweep",
-    "explore_races": "effactor_interpreters.testing.races.exploring",
+    "explore_races": "effactor_interpreters.testing.races.comparing.exploring",
     "worlds": "effactor_interpreters.testing.hypothesis_worlds",
 }
 _NEED_HYPOTHESIS = {"World", "check_laws", "worlds"}

@@ -41,14 +41,16 @@ stop policies, and the operations of programs on them. An `ActorSystem` runs the
 #   class's defaults
 # * `_checks`: checks of refs, send options, stop modes and the target of `spawn`; valid actor names
 # * `_pool`: `pool`, the description of several workers with one mailbox
-# * `_sending`, `_spawn_stop_join`, `_stash_and_become`, `_timers`: operations of programs, such as
-#   `free_ask`, `free_spawn`, `free_watch`, `free_lookup`, `stash` and `schedule_once`
+# * `_ask_tell_stop`: `free_ask`, `free_tell` and `free_stop`
+# * `_spawn_join_watch`, `_stash_and_become`, `_timers`: the other operations on actors, such as
+#   `free_spawn`, `free_watch`, `free_lookup`, `stash` and `schedule_once`
 # * `_streamed_replies`: `free_ask_stream`; how many items a handler may produce in advance
 # * `_task`, `_task_events`: the request to an agent and its result; the items of a streamed task
 # * `_subscribed`: the protocols that let actors refer to topics without importing them
 # * `_errors`: the errors of asks, names, refs and channels, and `Deadlock`
 
 from effactor.actors._actor import Actor, ActorContext
+from effactor.actors._ask_tell_stop import AskEphemeral, free_ask, free_stop, free_tell
 from effactor.actors._context import Cancellable
 from effactor.actors._envelope import (
     CancellationToken,
@@ -65,9 +67,7 @@ from effactor.actors._mailboxes import FastMailbox, Mailbox, MemoryMailbox, Orde
 from effactor.actors._message import Message, Priority, Terminated
 from effactor.actors._pool import Pool, pool
 from effactor.actors._ref import ActorRef, Ask, Join, ReplyIterator, Stop, Tell
-from effactor.actors._sending import AskEphemeral, free_ask, free_tell
-from effactor.actors._spawn_options import SpawnOptions
-from effactor.actors._spawn_stop_join import (
+from effactor.actors._spawn_join_watch import (
     Lookup,
     Self,
     Spawn,
@@ -77,10 +77,10 @@ from effactor.actors._spawn_stop_join import (
     free_lookup,
     free_self,
     free_spawn,
-    free_stop,
     free_unwatch,
     free_watch,
 )
+from effactor.actors._spawn_options import SpawnOptions
 from effactor.actors._stash_and_become import become, stash, unbecome, unstash_all
 from effactor.actors._streamed_replies import AskStream, Replies, free_ask_stream
 from effactor.actors._supervision import (

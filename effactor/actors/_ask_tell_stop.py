@@ -1,9 +1,9 @@
-"""Operations that send a message: ask and tell."""
+"""The three basic operations on an actor: `free_ask`, `free_tell` and `free_stop`."""
 
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any, final, overload
+from typing import TYPE_CHECKING, Any, Literal, final, overload
 
 from typing_extensions import Unpack, override
 
@@ -12,11 +12,11 @@ from effactor._internal.arguments import Duration, checked_timeout
 from effactor._internal.lazy import lazy_module
 from effactor._internal.quoting import quoted
 from effactor._internal.typevars import E, E_co, In, M, Out, R
-from effactor.actors._checks import check_options, is_callable, require_ref
+from effactor.actors._checks import check_options, check_stop_mode, is_callable, require_ref
 from effactor.actors._envelope import Asking, SendOptions
 from effactor.actors._errors import AskFailed
 from effactor.actors._message import Query
-from effactor.actors._ref import ActorRef, Ask, Tell
+from effactor.actors._ref import ActorRef, Ask, Stop, Tell
 from effactor.programs._operation import Operation, R_co
 from effactor.programs._program import Program
 
@@ -133,3 +133,25 @@ def free_tell(ref: ActorRef[M], message: M, *, options: SendOptions | None = Non
     if options is not None:
         check_options("free_tell", options)
     return Tell(ref, message, options)
+
+
+def free_stop(
+    ref: ActorRef[Any], mode: Literal["graceful", "after_current", "now"] = "graceful"
+) -> Program[None]:
+    """Request that an actor stops. To wait for its end, use `free_join`.
+
+    Args:
+        ref: The actor. If it has already stopped, nothing happens.
+        mode: `"graceful"` handles all earlier messages first, `"after_current"` finishes only the
+            current message, `"now"` interrupts the current message.
+
+    Returns:
+        A program that returns None when the stop is requested. It raises `RuntimeError` if the
+        actor belongs to another system.
+
+    Raises:
+        ValueError: If *mode* is unknown.
+    """
+    require_ref("free_stop", ref)
+    check_stop_mode("free_stop", mode)
+    return Stop(ref, mode)

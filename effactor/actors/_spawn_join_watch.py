@@ -1,9 +1,9 @@
-"""Operations for the lifecycle of actors: spawn, stop, join, watch, look up."""
+"""Operations for the lifecycle of actors: spawn, join, watch, look up."""
 
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any, Literal, final
+from typing import TYPE_CHECKING, Any, final
 
 from typing_extensions import Unpack, override
 
@@ -12,9 +12,9 @@ from effactor._internal.lazy import lazy_module
 from effactor._internal.quoting import quoted
 from effactor._internal.typevars import E_co, M
 from effactor.actors._addresses import remote_address
-from effactor.actors._checks import check_spawn, check_stop_mode, require_ref
+from effactor.actors._checks import check_spawn, require_ref
 from effactor.actors._errors import ActorNotFound
-from effactor.actors._ref import ActorRef, Join, Stop
+from effactor.actors._ref import ActorRef, Join
 from effactor.actors._spawn_options import DEFAULT, Props, SpawnOptions, props
 from effactor.programs._operation import Operation, R_co
 from effactor.programs._program import Program
@@ -113,28 +113,6 @@ class Self(Operation[R_co]):
     """
 
     __slots__ = ()
-
-
-def free_stop(
-    ref: ActorRef[Any], mode: Literal["graceful", "after_current", "now"] = "graceful"
-) -> Program[None]:
-    """Request that an actor stops. To wait for its end, use `free_join`.
-
-    Args:
-        ref: The actor. If it has already stopped, nothing happens.
-        mode: `"graceful"` handles all earlier messages first, `"after_current"` finishes only the
-            current message, `"now"` interrupts the current message.
-
-    Returns:
-        A program that returns None when the stop is requested. It raises `RuntimeError` if the
-        actor belongs to another system.
-
-    Raises:
-        ValueError: If *mode* is unknown.
-    """
-    require_ref("free_stop", ref)
-    check_stop_mode("free_stop", mode)
-    return Stop(ref, mode)
 
 
 def free_join(ref: ActorRef[Any]) -> Program[None]:

@@ -13,8 +13,9 @@ from typing_extensions import override
 from effactor._internal.unix_time import utc_datetime
 from effactor.errors import Undecodable
 from effactor.traces import Trace, TraceRecord
-from effactor_interpreters.durable.damage import is_time, reaction_in
-from effactor_interpreters.durable.events import (
+from effactor_interpreters.durable.performing.run_steps import TAKE_PERMIT, signal_text, ticket_in
+from effactor_interpreters.durable.records.damage import is_time, reaction_in
+from effactor_interpreters.durable.records.events import (
     PERMIT_SIGNAL,
     RESUMED,
     SUCCEEDED,
@@ -22,7 +23,6 @@ from effactor_interpreters.durable.events import (
     is_success,
     message_in_description,
 )
-from effactor_interpreters.durable.run_steps import TAKE_PERMIT, signal_text, ticket_in
 from effactor_interpreters.durable.sql.inbox import InboxItem
 from effactor_interpreters.durable.sql.marks import Mark
 from effactor_interpreters.storage.checkpoints import ShownCheckpoint

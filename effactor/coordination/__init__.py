@@ -22,7 +22,7 @@ empty in every new system, simulation and dry run.
 # * `_queue`, `_semaphore`, `_deferred`: each handle, its operations, and who is served first
 # * `_handle`: their base class
 # * `_limit`: `Limit` and the checks of its arguments. It is enforced in `fibers/limits.py`, and
-#   among durable runs in `durable/permits.py`.
+#   among durable runs in `durable/performing/permits.py`.
 
 from effactor.coordination._deferred import Deferred
 from effactor.coordination._limit import Limit

@@ -28,7 +28,7 @@ from effactor_interpreters.runtime.system.actor_system import ActorSystem
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from effactor_interpreters.durable.steps import JournalName
+    from effactor_interpreters.durable.records.steps import JournalName
     from effactor_interpreters.durable.transactions.records import Records
 
 A = TypeVar("A")

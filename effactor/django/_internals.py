@@ -12,7 +12,7 @@ from django.core.exceptions import ImproperlyConfigured
 from django.db import DEFAULT_DB_ALIAS, connections
 
 from effactor._internal.private_names import PrivateNames, Used
-from effactor_interpreters.durable.performer import LOG
+from effactor_interpreters.durable.performing.performer import LOG
 
 if TYPE_CHECKING:
     from collections.abc import Callable

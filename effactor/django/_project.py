@@ -17,7 +17,7 @@ from django.core.exceptions import ImproperlyConfigured
 
 from effactor._internal.quoting import quoted
 from effactor.django._internals import default_connection
-from effactor_interpreters.durable.programs import programs_in
+from effactor_interpreters.durable.records.programs import programs_in
 from effactor_interpreters.storage.django_databases import is_in_django_tests, url_of
 
 SETTING: Final = "EFFACTOR_WORKFLOWS"

@@ -14,7 +14,7 @@ from typing_extensions import override
 from effactor.django import _eager, _project
 from effactor.django._internals import check_django, default_connection
 from effactor_interpreters.durable.interpreter import Durable, sql_engine_of
-from effactor_interpreters.durable.programs import Programs
+from effactor_interpreters.durable.records.programs import Programs
 from effactor_interpreters.durable.sql.commands import delete_all
 from effactor_interpreters.runtime.interface.blocking import LoopThread
 from effactor_interpreters.runtime.system.actor_system import ActorSystem

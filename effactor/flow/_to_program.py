@@ -25,7 +25,7 @@ from typing import Any, Final, NamedTuple, TypeAlias, TypeGuard
 import effactor.flow._flow as nodes
 import effactor.programs._parallel as parallel
 from effactor._internal.quoting import quoted
-from effactor.actors._sending import AskEphemeral
+from effactor.actors._ask_tell_stop import AskEphemeral
 from effactor.actors._task import Task, require_task_result
 from effactor.actors._undeclared import is_undeclared_failure, mark_undeclared, unwrapped
 from effactor.coordination._queue import Queue

@@ -15,7 +15,7 @@ from effactor_interpreters.durable.transactions.attempts import Attempt, Durable
 if TYPE_CHECKING:
     from sqlalchemy.orm import Session
 
-    from effactor_interpreters.durable.steps import JournalName
+    from effactor_interpreters.durable.records.steps import JournalName
     from effactor_interpreters.durable.transactions.records import Records
 
 _HAS_BEGUN: Final = (

@@ -13,7 +13,7 @@ from effactor._internal.arguments import Duration, check_type, in_seconds
 from effactor.sqlalchemy._tables import engine_of, record_table
 from effactor.sqlalchemy._transaction import check_sessions
 from effactor_interpreters.durable.interpreter import Durable, engine_in
-from effactor_interpreters.durable.steps import JournalName
+from effactor_interpreters.durable.records.steps import JournalName
 from effactor_interpreters.durable.transactions.pruning import prune_records
 from effactor_interpreters.durable.transactions.records import Records
 

@@ -34,7 +34,7 @@ if TYPE_CHECKING:
 
     from sqlalchemy.orm import Session
 
-    from effactor_interpreters.durable.steps import JournalName
+    from effactor_interpreters.durable.records.steps import JournalName
     from effactor_interpreters.storage.transactions import Row
 
 # We use aiosqlite's private `_conn`. We can stop once aiosqlite exposes its sqlite3 connection, or

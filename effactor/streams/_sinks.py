@@ -9,8 +9,8 @@ from typing import TYPE_CHECKING, Any, TypeAlias
 from effactor._internal.arguments import check_type
 from effactor._internal.quoting import quoted
 from effactor._internal.typevars import A
+from effactor.actors._ask_tell_stop import free_tell
 from effactor.actors._ref import ActorRef
-from effactor.actors._sending import free_tell
 from effactor.coordination._queue import Queue
 from effactor.programs._call import free_call
 from effactor.programs._do import Do, program

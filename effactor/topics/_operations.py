@@ -9,10 +9,10 @@ from typing_extensions import override
 from effactor._internal.arguments import Duration, check_type, checked_timeout
 from effactor._internal.quoting import quoted
 from effactor._internal.typevars import M
+from effactor.actors._ask_tell_stop import free_ask
 from effactor.actors._checks import require_ref
 from effactor.actors._errors import AskFailed
 from effactor.actors._ref import ActorRef
-from effactor.actors._sending import free_ask
 from effactor.programs._exits import Exit
 from effactor.programs._operation import Operation
 from effactor.programs._parallel import gather

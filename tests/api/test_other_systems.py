@@ -28,8 +28,8 @@ from effactor.hosts import ProcessHosts
 from effactor.interpreters import Simulation, dry_run, explore, simulate
 from effactor.testing import crash_sweep
 from effactor.traces import Trace
-from effactor_interpreters.durable.damage import EARLIEST_TIME
-from effactor_interpreters.durable.events import LATEST_TIME
+from effactor_interpreters.durable.records.damage import EARLIEST_TIME
+from effactor_interpreters.durable.records.events import LATEST_TIME
 from effactor_interpreters.simulation.drivers import libpq
 from effactor_interpreters.simulation.servers.links import connect_to
 

@@ -37,3 +37,13 @@ def test_the_init_of_each_package_names_its_modules() -> None:
         packages = [file.parent for file in init.parent.glob("*/__init__.py")]
         unnamed += [path for path in modules + packages if f"`{path.stem}`" not in text]
     assert unnamed == []
+
+
+def test_each_file_of_the_map_has_the_names_of_its_row() -> None:
+    folder = Path(__file__).parents[2] / "interpreters"
+    rows = re.findall(r"\[`(.+?)`\]\((.+?)\) \|(.*)", (folder / "README.md").read_text("utf-8"))
+    assert rows
+    for shown, path, description in rows:
+        assert path.endswith(shown)
+        words = re.findall(r"\w+", (folder / path).read_text("utf-8"))
+        assert [name for name in re.findall(r"`(\w+)`", description) if name not in words] == []

@@ -29,8 +29,8 @@ from effactor.coordination import Limit
 from effactor.durable import Durable
 from effactor.errors import RunCancelled, RunStuck, RunSuspended, StoreFailed
 from effactor.programs import free_cron, free_progress, step_key
-from effactor_interpreters.durable import permits
-from effactor_interpreters.durable.run_steps import (
+from effactor_interpreters.durable.performing import permits
+from effactor_interpreters.durable.performing.run_steps import (
     ReturnPermit,
     TakePermit,
     exit_signal,
@@ -46,8 +46,8 @@ if TYPE_CHECKING:
     from temporal_node import TemporalNode
     from temporalio.client import WorkflowHandle
 
-    from effactor_interpreters.durable.performer import StepOutcome
-    from effactor_interpreters.durable.run_steps import PermitStep
+    from effactor_interpreters.durable.performing.performer import StepOutcome
+    from effactor_interpreters.durable.performing.run_steps import PermitStep
 
 DOOR = Limit("door", 1)
 AT_THE_DOOR = "permit of Limit 'door'"

@@ -28,7 +28,7 @@ from purchase import PRICE
 if TYPE_CHECKING:
     from contextlib import AbstractContextManager
 
-    from effactor_interpreters.durable.engine import State
+    from effactor_interpreters.durable.records.events import State
 
 pytestmark = pytest.mark.campaign
 

@@ -9,11 +9,11 @@ import pytest
 
 from effactor import Died, Failed, FailedWith
 from effactor.errors import HandlerFailed
-from effactor_interpreters.durable import uncaught
-from effactor_interpreters.durable.events import JournalEvent, Reaction, Unwinding
-from effactor_interpreters.durable.journal_comparison import ReactionRecorder
-from effactor_interpreters.durable.positions import NumberedBranch
-from effactor_interpreters.durable.uncaught import CatchQuestion, RunErrorGuard, Uncaught
+from effactor_interpreters.durable.machine import uncaught
+from effactor_interpreters.durable.machine.journal_comparison import ReactionRecorder
+from effactor_interpreters.durable.machine.positions import NumberedBranch
+from effactor_interpreters.durable.machine.uncaught import CatchQuestion, RunErrorGuard, Uncaught
+from effactor_interpreters.durable.records.events import JournalEvent, Reaction, Unwinding
 from effactor_interpreters.fibers.fiber import Fiber
 from effactor_interpreters.fibers.outcomes import DEFECT, FAILURE, StoredError
 from effactor_interpreters.fibers.synchronous import VirtualOwner, error_of

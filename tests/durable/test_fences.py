@@ -15,13 +15,13 @@ from overlaps import Tables, new_tables
 
 from effactor import ActorSystem
 from effactor.errors import RunStuck
-from effactor_interpreters.durable.events import JournalEvent
-from effactor_interpreters.durable.programs import ProgramCall
+from effactor_interpreters.durable.machine.state_machine import Ending
+from effactor_interpreters.durable.records.events import JournalEvent
+from effactor_interpreters.durable.records.programs import ProgramCall
 from effactor_interpreters.durable.sql import commands, inbox, journal, progress_log, run_ownership
 from effactor_interpreters.durable.sql.checkpoints import SqlCheckpoints
 from effactor_interpreters.durable.sql.inbox import NewItem
 from effactor_interpreters.durable.sql.run_ownership import LostRun, Ownership
-from effactor_interpreters.durable.state_machine import Ending
 from effactor_interpreters.runtime.system.actor_system import system_of
 from effactor_interpreters.storage.checkpoints import CheckpointRow
 from effactor_interpreters.storage.transactions import execute

@@ -7,8 +7,13 @@ from typing import Any, Final
 
 import pytest
 
-from effactor_interpreters.durable.events import JournalEntry, JournalEvent, Reaction, Unwinding
-from effactor_interpreters.durable.journal_comparison import Difference, ReactionRecorder
+from effactor_interpreters.durable.machine.journal_comparison import Difference, ReactionRecorder
+from effactor_interpreters.durable.records.events import (
+    JournalEntry,
+    JournalEvent,
+    Reaction,
+    Unwinding,
+)
 
 
 def call(position: str, name: str = "charge", **fields: Any) -> JournalEntry:

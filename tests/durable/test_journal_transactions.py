@@ -9,15 +9,15 @@ from unittest.mock import Mock, call
 import pytest
 from direct_tables import HELD, DirectTables, direct_tables
 
-from effactor_interpreters.durable.events import LISTED_UNREAD, JournalEvent, RunWait
-from effactor_interpreters.durable.programs import ProgramCall
+from effactor_interpreters.durable.machine.state_machine import Ending
+from effactor_interpreters.durable.records.events import LISTED_UNREAD, JournalEvent, RunWait
+from effactor_interpreters.durable.records.programs import ProgramCall
 from effactor_interpreters.durable.sql import commands, inbox, journal
 from effactor_interpreters.durable.sql.inbox import NewItem, UnknownRun
 from effactor_interpreters.durable.sql.journal import Page, RunUpdate
 from effactor_interpreters.durable.sql.marks import Mark
 from effactor_interpreters.durable.sql.progress_log import Batch
 from effactor_interpreters.durable.sql.run_ownership import LostRun, Ownership
-from effactor_interpreters.durable.state_machine import Ending
 from effactor_interpreters.storage.transactions import execute
 
 if TYPE_CHECKING:

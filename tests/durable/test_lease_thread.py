@@ -23,7 +23,7 @@ from waiting import TIMEOUT, block_until, until
 
 from effactor import free_call, free_thread, gather
 from effactor.errors import StoreFailed, Timeout
-from effactor_interpreters.durable.performer import LOG
+from effactor_interpreters.durable.performing.performer import LOG
 from effactor_interpreters.durable.sql import lease_thread, run_ownership
 from effactor_interpreters.storage import postgres
 from effactor_interpreters.storage.transactions import execute

@@ -26,16 +26,16 @@ from effactor import (
 )
 from effactor.coordination import Limit
 from effactor.programs import Again, free_cron
-from effactor_interpreters.durable import permits
-from effactor_interpreters.durable.child_ids import default_id
-from effactor_interpreters.durable.run_steps import (
+from effactor_interpreters.durable.performing import permits
+from effactor_interpreters.durable.performing.run_steps import (
     StartRun,
     TakePermit,
     permit_signal,
 )
+from effactor_interpreters.durable.records.child_ids import default_id
+from effactor_interpreters.durable.records.steps import DurableStep
 from effactor_interpreters.durable.sql import journal, replica
 from effactor_interpreters.durable.sql.run_ownership import DUE, LostRun, Ownership
-from effactor_interpreters.durable.steps import DurableStep
 from effactor_interpreters.storage.transactions import execute
 
 if TYPE_CHECKING:

@@ -10,7 +10,7 @@ from typing_extensions import override
 
 from effactor import free_sleep
 from effactor._internal.quoting import error_text
-from effactor_interpreters.durable.logged_errors import traceback_of
+from effactor_interpreters.durable.records.logged_errors import traceback_of
 from effactor_interpreters.storage.values.refusal import refusal_of
 
 

@@ -42,7 +42,7 @@ from effactor.durable import Durable
 from effactor.errors import Failed, RunCancelled
 from effactor.interpreters import trace_messages
 from effactor.programs import Again, free_run_child, step_cancelled
-from effactor_interpreters.durable import permits
+from effactor_interpreters.durable.performing import permits
 from effactor_interpreters.durable.sql import replica
 from effactor_interpreters.durable.temporal import step_activity, workflow
 from effactor_interpreters.durable.temporal.decider import Decider

@@ -27,7 +27,7 @@ from waiting import eventually
 
 from effactor import ActorSystem
 from effactor.errors import RunTooNew
-from effactor_interpreters.durable.formats import FORMAT
+from effactor_interpreters.durable.records.formats import FORMAT
 
 if TYPE_CHECKING:
     from postgres_node import PostgresNode

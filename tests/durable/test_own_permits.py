@@ -28,8 +28,8 @@ from effactor.coordination import Limit
 from effactor.durable import Durable
 from effactor.interpreters import Simulation, simulate
 from effactor.programs import Again
-from effactor_interpreters.durable import own_permits
-from effactor_interpreters.durable.own_permits import HeldTickets
+from effactor_interpreters.durable.machine import own_permits
+from effactor_interpreters.durable.machine.own_permits import HeldTickets
 from effactor_interpreters.durable.sql import children
 
 if TYPE_CHECKING:

@@ -9,8 +9,8 @@ import pytest
 from direct_tables import HELD, Columns, DirectTables, direct_tables
 
 from effactor.errors import RunStuck
-from effactor_interpreters.durable.damage import LARGEST_COUNT
-from effactor_interpreters.durable.held_exceptions import RunRaised
+from effactor_interpreters.durable.machine.held_exceptions import RunRaised
+from effactor_interpreters.durable.records.damage import LARGEST_COUNT
 from effactor_interpreters.durable.sql import routing, run_ownership
 from effactor_interpreters.durable.sql.routing import DueRuns
 from effactor_interpreters.durable.sql.run_ownership import (

@@ -27,8 +27,8 @@ from effactor import (
 from effactor.errors import RunStuck
 from effactor.programs import Now, free_patched, free_progress
 from effactor.streams import _sources as sources
-from effactor_interpreters.durable.python_cleanup import _NO_STEPS
-from effactor_interpreters.durable.requests import Requests
+from effactor_interpreters.durable.machine.python_cleanup import _NO_STEPS
+from effactor_interpreters.durable.machine.requests import Requests
 
 if TYPE_CHECKING:
     from collections.abc import Callable

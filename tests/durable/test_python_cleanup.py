@@ -14,7 +14,7 @@ import pytest
 from effactor import ActorSystem
 from effactor.durable import Durable
 from effactor.errors import RunStuck
-from effactor_interpreters.durable.python_cleanup import (
+from effactor_interpreters.durable.machine.python_cleanup import (
     cleanup_step_of_function,
     cleanup_step_of_helpers,
     cleanup_steps_from,

@@ -35,7 +35,7 @@ from temporal_servers import replay_histories
 from effactor import ActorSystem, SendOptions, free_ask, virtual
 from effactor.errors import EffactorError
 from effactor_interpreters.durable.interpreter import observe
-from effactor_interpreters.durable.state_machine import Machine
+from effactor_interpreters.durable.machine.state_machine import Machine
 from effactor_interpreters.durable.step_codec import StepCodec
 
 THIS_RELEASE: Final = JOURNALS / RELEASE

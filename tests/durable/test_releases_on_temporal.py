@@ -22,8 +22,8 @@ from temporalio.client import WorkflowExecutionStatus
 from waiting import eventually, until
 
 from effactor.errors import RunStuck, RunTooNew
-from effactor_interpreters.durable import formats
-from effactor_interpreters.durable.formats import FIRST_FORMAT, needs_later_release
+from effactor_interpreters.durable.records import formats
+from effactor_interpreters.durable.records.formats import FIRST_FORMAT, needs_later_release
 from effactor_interpreters.durable.temporal import memo
 from effactor_interpreters.durable.temporal.connection import TemporalConnection
 from effactor_interpreters.durable.temporal.decider import Decider

@@ -13,14 +13,14 @@ from effactor import Actor, Do, Program, free_ask, free_call, free_sleep, gather
 from effactor.coordination import Limit
 from effactor.errors import HandlerFailed
 from effactor.programs import Again
-from effactor_interpreters.durable import uncaught
-from effactor_interpreters.durable.state_machine import Machine
+from effactor_interpreters.durable.machine import uncaught
+from effactor_interpreters.durable.machine.state_machine import Machine
 
 if TYPE_CHECKING:
     from collections.abc import Callable
     from pathlib import Path
 
-    from effactor_interpreters.durable.uncaught import CatchQuestion
+    from effactor_interpreters.durable.machine.uncaught import CatchQuestion
 
 LIMIT: Final = Limit("texts", 2)
 

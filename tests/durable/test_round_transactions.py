@@ -8,8 +8,9 @@ import pytest
 from direct_tables import DirectTables, direct_tables
 
 from effactor_interpreters.durable.engine import PendingRound
-from effactor_interpreters.durable.events import JournalEvent
-from effactor_interpreters.durable.programs import ProgramCall
+from effactor_interpreters.durable.machine.state_machine import Ending
+from effactor_interpreters.durable.records.events import JournalEvent
+from effactor_interpreters.durable.records.programs import ProgramCall
 from effactor_interpreters.durable.sql import (
     commands,
     inbox,
@@ -19,7 +20,6 @@ from effactor_interpreters.durable.sql import (
     run_ownership,
 )
 from effactor_interpreters.durable.sql.inbox import DeliveryOutcome, NewItem
-from effactor_interpreters.durable.state_machine import Ending
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence

@@ -29,10 +29,10 @@ from effactor import (
 )
 from effactor.errors import Failed, RunCancelled, RunStuck
 from effactor.programs import Again, never, step_key
-from effactor_interpreters.durable.programs import ProgramCall
+from effactor_interpreters.durable.machine.state_machine import Ending
+from effactor_interpreters.durable.records.programs import ProgramCall
 from effactor_interpreters.durable.sql import inbox, journal, rounds, run_ownership, statuses
 from effactor_interpreters.durable.sql.inbox import NewItem
-from effactor_interpreters.durable.state_machine import Ending
 from effactor_interpreters.storage.transactions import execute
 
 if TYPE_CHECKING:

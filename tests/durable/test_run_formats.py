@@ -18,9 +18,9 @@ from waiting import eventually
 from effactor import Do, free_call, free_wait_for_signal, program
 from effactor.errors import RunCancelled, RunStuck, RunTooNew
 from effactor.programs import Again, free_progress, free_run_child
-from effactor_interpreters.durable import formats
-from effactor_interpreters.durable.events import Reaction, RunWait
-from effactor_interpreters.durable.formats import FIRST_FORMAT, FORMAT
+from effactor_interpreters.durable.records import formats
+from effactor_interpreters.durable.records.events import Reaction, RunWait
+from effactor_interpreters.durable.records.formats import FIRST_FORMAT, FORMAT
 from effactor_interpreters.storage.records import record_from
 from effactor_interpreters.storage.transactions import execute
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from effactor_interpreters.durable.events import RunWait, TimeoutRank
-from effactor_interpreters.durable.timers import RunTimer, RunTimers
+from effactor_interpreters.durable.machine.timers import RunTimer, RunTimers
+from effactor_interpreters.durable.records.events import RunWait, TimeoutRank
 
 
 def add(timers: RunTimers, key: str, seconds: float, position: str = "") -> RunTimer:

@@ -39,9 +39,9 @@ from effactor.durable import Durable, ui
 from effactor.errors import RunStuck
 from effactor.interpreters import simulate
 from effactor.programs import Again, free_cron, free_run_child, free_start, step_key
-from effactor_interpreters.durable import seeds
-from effactor_interpreters.durable.programs import DecodedCall, Programs
-from effactor_interpreters.durable.steps import DurableStep
+from effactor_interpreters.durable.records import seeds
+from effactor_interpreters.durable.records.programs import DecodedCall, Programs
+from effactor_interpreters.durable.records.steps import DurableStep
 from effactor_interpreters.live.world import LiveWorld
 from effactor_interpreters.runtime.system.actor_system import system_of
 

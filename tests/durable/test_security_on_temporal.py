@@ -29,8 +29,8 @@ from effactor import Do, Succeeded, free_call, free_run_child, free_wait_for_sig
 from effactor.coordination import Limit
 from effactor.errors import RunStuck, StoreFailed
 from effactor.programs import Again, free_progress, step_key
-from effactor_interpreters.durable.programs import Programs
-from effactor_interpreters.durable.run_steps import permit_body, permit_signal
+from effactor_interpreters.durable.performing.run_steps import permit_body, permit_signal
+from effactor_interpreters.durable.records.programs import Programs
 from effactor_interpreters.durable.step_codec import StepCodec
 from effactor_interpreters.durable.temporal.payloads import label_of, payload_of
 from effactor_interpreters.durable.temporal.workflow_state import PERMIT, SignalItem

@@ -15,8 +15,8 @@ from waiting import eventually
 from effactor import Do, free_call, free_run_child, free_wait_for_signal, program
 from effactor.errors import RunCancelled, RunStuck
 from effactor.programs import Again
+from effactor_interpreters.durable.machine.state_machine import Ending
 from effactor_interpreters.durable.sql import children, routing, run_ownership
-from effactor_interpreters.durable.state_machine import Ending
 from effactor_interpreters.storage.transactions import execute
 
 if TYPE_CHECKING:

@@ -22,9 +22,14 @@ from effactor import (
 from effactor.errors import RunStuck, Undecodable
 from effactor.programs import free_progress
 from effactor.programs._exits import Died, FailedWith, Succeeded
-from effactor_interpreters.durable.events import PERMIT_SIGNAL, RESUMED, JournalEvent, Reaction
-from effactor_interpreters.durable.performer import StepOutcome
-from effactor_interpreters.durable.state_machine import Ending, Machine
+from effactor_interpreters.durable.machine.state_machine import Ending, Machine
+from effactor_interpreters.durable.performing.performer import StepOutcome
+from effactor_interpreters.durable.records.events import (
+    PERMIT_SIGNAL,
+    RESUMED,
+    JournalEvent,
+    Reaction,
+)
 from effactor_interpreters.fibers.synchronous import error_of
 
 if TYPE_CHECKING:

@@ -22,7 +22,7 @@ from effactor.actors import free_join, free_lookup, free_stop
 from effactor.errors import Undecodable, Unencodable
 from effactor.programs import Effect, Program, perform
 from effactor.topics import free_publish, topic
-from effactor_interpreters.durable.programs import Programs
+from effactor_interpreters.durable.records.programs import Programs
 from effactor_interpreters.durable.step_codec import StepCodec
 from effactor_interpreters.storage.values import Values
 

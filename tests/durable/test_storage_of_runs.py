@@ -27,7 +27,7 @@ from effactor import (
 from effactor.errors import RunCancelled, RunStuck
 from effactor.interpreters import explore
 from effactor.programs import Again
-from effactor_interpreters.durable.events import Reaction, RunWait
+from effactor_interpreters.durable.records.events import Reaction, RunWait
 from effactor_interpreters.durable.sql import inbox, journal, run_ownership
 from effactor_interpreters.durable.sql.run_ownership import refuse
 from effactor_interpreters.storage.sqlite import SqliteDatabase

@@ -53,8 +53,8 @@ from effactor.errors import CleanupFailed, Failed, HandlerFailed, RunCancelled, 
 from effactor.flow import Flow, agent
 from effactor.interpreters import Simulation, simulate
 from effactor.programs import Again, step_attempt, step_key
+from effactor_interpreters.durable.machine.state_machine import Machine
 from effactor_interpreters.durable.sql import journal, run_ownership
-from effactor_interpreters.durable.state_machine import Machine
 from effactor_interpreters.storage.transactions import execute
 
 if TYPE_CHECKING:

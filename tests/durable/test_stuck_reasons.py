@@ -9,15 +9,15 @@ import pytest
 
 from effactor import Died, Failed, FailedWith, Succeeded, free_call, free_sleep
 from effactor.errors import HandlerFailed, RunStuck
-from effactor_interpreters.durable.held_exceptions import (
+from effactor_interpreters.durable.machine.held_exceptions import (
     CodeMismatch,
     HeldException,
     RunRaised,
     StoredState,
     stuck_descendants_error,
 )
-from effactor_interpreters.durable.stuck_reasons import EndedStep
-from effactor_interpreters.durable.uncaught import Uncaught
+from effactor_interpreters.durable.machine.stuck_reasons import EndedStep
+from effactor_interpreters.durable.machine.uncaught import Uncaught
 
 DOWN: Final = ConnectionError("down")
 WRAPPER: Final = HandlerFailed("/shop", "order", DOWN)

@@ -48,8 +48,8 @@ from effactor.durable import Durable
 from effactor.errors import RunCancelled, RunStuck, RunSuspended, StoreFailed
 from effactor.programs import Again
 from effactor.testing import crash_sweep
-from effactor_interpreters.durable.events import JournalEvent
-from effactor_interpreters.durable.programs import ProgramCall
+from effactor_interpreters.durable.records.events import JournalEvent
+from effactor_interpreters.durable.records.programs import ProgramCall
 from effactor_interpreters.durable.temporal import worker, workflow
 from effactor_interpreters.durable.temporal.workflow_state import (
     REPAIR,

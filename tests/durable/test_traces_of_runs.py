@@ -29,8 +29,8 @@ from effactor.durable import Durable
 from effactor.errors import RunStuck
 from effactor.interpreters import trace_messages
 from effactor.programs import Again, free_run_child
-from effactor_interpreters.durable.performer import LOG
-from effactor_interpreters.durable.positions import comes_before
+from effactor_interpreters.durable.performing.performer import LOG
+from effactor_interpreters.durable.records.events import comes_before
 from effactor_interpreters.storage.transactions import execute
 
 if TYPE_CHECKING:

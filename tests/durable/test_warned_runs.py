@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from effactor_interpreters.durable.warned_runs import WarnedRuns
+from effactor_interpreters.durable.records.warned_runs import WarnedRuns
 
 
 def test_only_the_oldest_of_10_001_runs_is_forgotten() -> None:

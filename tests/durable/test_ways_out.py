@@ -54,16 +54,16 @@ from effactor import (
 )
 from effactor.errors import RunStuck, Unencodable
 from effactor.programs import Again
-from effactor_interpreters.durable.damage import StoredDifference
-from effactor_interpreters.durable.held_exceptions import CodeMismatch
+from effactor_interpreters.durable.machine.held_exceptions import CodeMismatch
 from effactor_interpreters.durable.pages.actions import read_previews
 from effactor_interpreters.durable.pages.one_run import read_record
-from effactor_interpreters.durable.programs import Programs
-from effactor_interpreters.durable.run_steps import PermitStep
+from effactor_interpreters.durable.performing.run_steps import PermitStep
+from effactor_interpreters.durable.records.damage import StoredDifference
+from effactor_interpreters.durable.records.programs import Programs
+from effactor_interpreters.durable.records.steps import DurableStep, origin_of
 from effactor_interpreters.durable.sql.crash_isolation import MAX_ATTRIBUTED_CRASHES
 from effactor_interpreters.durable.sql.engine import SqlEngine
 from effactor_interpreters.durable.sql.run_ownership import _with_mismatch
-from effactor_interpreters.durable.steps import DurableStep, origin_of
 from effactor_interpreters.fibers.outcomes import WorkflowRefused
 from effactor_interpreters.storage.transactions import execute
 from effactor_interpreters.storage.values import Values

@@ -22,12 +22,14 @@ from waiting import until
 from effactor import ActorSystem, Do, free_call, free_wait_for_signal, program
 from effactor.coordination import Limit
 from effactor.durable import Durable
-from effactor_interpreters.durable import own_permits, permits
-from effactor_interpreters.durable.damage import LARGEST_COUNT
 from effactor_interpreters.durable.engine import RunFilter
-from effactor_interpreters.durable.events import JournalEvent
 from effactor_interpreters.durable.interpreter import sql_engine_of
-from effactor_interpreters.durable.programs import ProgramCall
+from effactor_interpreters.durable.machine import own_permits
+from effactor_interpreters.durable.machine.state_machine import Ending
+from effactor_interpreters.durable.performing import permits
+from effactor_interpreters.durable.records.damage import LARGEST_COUNT
+from effactor_interpreters.durable.records.events import JournalEvent
+from effactor_interpreters.durable.records.programs import ProgramCall
 from effactor_interpreters.durable.sql import (
     admission,
     admitter,
@@ -46,7 +48,6 @@ from effactor_interpreters.durable.sql import (
 )
 from effactor_interpreters.durable.sql.replica import Replica
 from effactor_interpreters.durable.sql.run_ownership import Ownership
-from effactor_interpreters.durable.state_machine import Ending
 from effactor_interpreters.storage import actor_leases, checkpoints, outbox, store, timers
 from effactor_interpreters.storage.transactions import Transaction, execute
 from effactor_interpreters.storage.values import Values

@@ -50,7 +50,7 @@ from effactor import (
 )
 from effactor.errors import RunStuck
 from effactor.programs import Again, step_cancelled
-from effactor_interpreters.durable.performer import Performer
+from effactor_interpreters.durable.performing.performer import Performer
 from effactor_interpreters.durable.transactions import attempts, records
 
 if TYPE_CHECKING:

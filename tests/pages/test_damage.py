@@ -26,7 +26,7 @@ from effactor.durable import Durable, RunStatus
 from effactor.errors import RunStuck
 from effactor.interpreters import simulate
 from effactor.programs import checkpoint, free_progress, free_run_child
-from effactor_interpreters.durable.held_exceptions import HeldException
+from effactor_interpreters.durable.machine.held_exceptions import HeldException
 from effactor_interpreters.durable.sql import run_ownership
 from effactor_interpreters.storage.schema import creation_script
 from effactor_interpreters.storage.transactions import execute, execute_many, for_sqlite

@@ -25,11 +25,11 @@ from effactor.durable import Durable, RunHistory
 from effactor.errors import RunStuck
 from effactor.interpreters import simulate
 from effactor.programs import free_cron
-from effactor_interpreters.durable.events import JournalEntry, Reaction
 from effactor_interpreters.durable.interpreter import sql_engine_of
 from effactor_interpreters.durable.pages import one_run
 from effactor_interpreters.durable.pages.timeline import TimelineRow, fold, place
 from effactor_interpreters.durable.pages.times import duration_text
+from effactor_interpreters.durable.records.events import JournalEntry, Reaction
 
 DAY = 86_400
 

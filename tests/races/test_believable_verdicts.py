@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Final
 import pytest
 from race_sessions import baseline_in, failed_tests, kinds_in, output_of, reason_for, report_on
 
-from effactor_interpreters.testing.races.users import Credentials
+from effactor_interpreters.testing.races.capture.users import Credentials
 
 if TYPE_CHECKING:
     from pathlib import Path

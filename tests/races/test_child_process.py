@@ -16,7 +16,7 @@ from pathlib import Path
 import pytest
 from waiting import TIMEOUT
 
-from effactor_interpreters.testing.races.child_process import ChildFailed, ChildProcess
+from effactor_interpreters.testing.races.capture.child_process import ChildFailed, ChildProcess
 
 pytestmark = pytest.mark.process
 

@@ -10,10 +10,8 @@ from typing import Final
 import pytest
 from fragments import DOCS
 
-from effactor_interpreters.testing.races import django_support, fixes
-from effactor_interpreters.testing.races.findings import Finding, Symptom
-from effactor_interpreters.testing.races.fixes import Evidence, Remedy, fix_for, remedy_for
-from effactor_interpreters.testing.races.outcomes import (
+from effactor_interpreters.testing.races.capture import django_support
+from effactor_interpreters.testing.races.comparing.outcomes import (
     Column,
     OperationResult,
     Outcome,
@@ -21,7 +19,10 @@ from effactor_interpreters.testing.races.outcomes import (
     SerialRun,
     Table,
 )
-from effactor_interpreters.testing.races.stale_reads import StaleRead, Statement
+from effactor_interpreters.testing.races.racing import fixes
+from effactor_interpreters.testing.races.racing.findings import Finding, Symptom
+from effactor_interpreters.testing.races.racing.fixes import Evidence, Remedy, fix_for, remedy_for
+from effactor_interpreters.testing.races.racing.stale_reads import StaleRead, Statement
 
 COLUMNS: Final = [
     Column("id"),
@@ -183,7 +184,7 @@ CASES: Final[dict[str, tuple[Evidence, Remedy | None]]] = {
 def test_the_remedy(name: str) -> None:
     found, remedy = CASES[name]
     assert remedy_for(found) == remedy
-    assert (fix_for(found, {}) is None) is (remedy is None)
+    assert (fix_for(found) is None) is (remedy is None)
 
 
 @pytest.mark.parametrize(
@@ -201,17 +202,17 @@ def test_the_fix_is_in_the_words_of_the_orm(
     modules = {module: sys, "django.conf": settings}
     monkeypatch.setattr(fixes, "sys", SimpleNamespace(modules=modules))
     monkeypatch.setattr(django_support, "sys", SimpleNamespace(modules=modules))
-    fix = fix_for(LOST, django_support.fix_examples())
+    fix = fix_for(LOST)
     assert fix is not None
     assert fix.text.endswith(code)
     assert fix.link.endswith("#an-update-is-lost")
 
 
 def test_the_advice_to_lock_says_how_sqlite_locks() -> None:
-    on_sqlite = str(fix_for(LOST._replace(is_on_sqlite=True), {}))
+    on_sqlite = str(fix_for(LOST._replace(is_on_sqlite=True)))
     assert "calculate" in on_sqlite
     assert "BEGIN IMMEDIATE" in on_sqlite
-    assert fix_for(NEW_NAME._replace(is_on_sqlite=True), {}) == fix_for(NEW_NAME, {})
+    assert fix_for(NEW_NAME._replace(is_on_sqlite=True)) == fix_for(NEW_NAME)
 
 
 def as_crash(found: Evidence) -> Evidence:
@@ -246,7 +247,7 @@ TITLES: Final[list[tuple[Evidence, str]]] = [
 
 @pytest.mark.parametrize(("found", "title"), TITLES)
 def test_a_finding_links_the_section_on_its_own_kind(found: Evidence, title: str) -> None:
-    fix = fix_for(found, {})
+    fix = fix_for(found)
     assert fix is not None
     assert fix.link.endswith(f"#{anchor_of(title)}")
     assert f"## {title}\n" in (DOCS / "testing/fix-races.md").read_text(encoding="utf-8")

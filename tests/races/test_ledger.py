@@ -11,12 +11,20 @@ from unittest.mock import AsyncMock
 import pytest
 
 from effactor_interpreters.testing.races import ledger as reasons
-from effactor_interpreters.testing.races.child_process import Inherited
-from effactor_interpreters.testing.races.findings import Finding, KnownSymptoms, read_accepted
+from effactor_interpreters.testing.races.capture.child_process import Inherited
+from effactor_interpreters.testing.races.capture.operations import Change, Operation, TargetRow
+from effactor_interpreters.testing.races.capture.recording import RecordedRequest, SkipReason, State
+from effactor_interpreters.testing.races.capture.requests import Content, SentRequest
+from effactor_interpreters.testing.races.capture.routes import leads_to
+from effactor_interpreters.testing.races.capture.users import Credentials
+from effactor_interpreters.testing.races.comparing.outcomes import Response
 from effactor_interpreters.testing.races.ledger import Entry, Ledger
-from effactor_interpreters.testing.races.operations import Change, Operation, TargetRow
-from effactor_interpreters.testing.races.outcomes import Response
-from effactor_interpreters.testing.races.pairs import (
+from effactor_interpreters.testing.races.racing.findings import (
+    Finding,
+    KnownSymptoms,
+    read_accepted,
+)
+from effactor_interpreters.testing.races.racing.pairs import (
     Pair,
     PairResult,
     RequestHistory,
@@ -24,11 +32,7 @@ from effactor_interpreters.testing.races.pairs import (
     pairs_of_two_users,
     twice,
 )
-from effactor_interpreters.testing.races.recording import RecordedRequest, SkipReason, State
-from effactor_interpreters.testing.races.requests import Content, SentRequest
-from effactor_interpreters.testing.races.routes import leads_to
 from effactor_interpreters.testing.races.summary import Summary
-from effactor_interpreters.testing.races.users import Credentials
 
 UUID: Final = "12345678-1234-1234-1234-123456789abc"
 VISITS: Final = "middleware shop.count visits.n"

@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 
-from effactor_interpreters.testing.races.outcomes import (
+from effactor_interpreters.testing.races.comparing.outcomes import (
     ChangedRow,
     Column,
     Leaf,

@@ -19,7 +19,8 @@ if TYPE_CHECKING:
     from plugin_sessions import Session
 
 HURRIED: Final = """
-from effactor_interpreters.testing.races import child_process, progress
+from effactor_interpreters.testing.races.capture import child_process
+from effactor_interpreters.testing.races import progress
 
 progress._LINE_INTERVAL = 0.05
 child_process._TICK_INTERVAL = 0.05

@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING, Any, Final
 import pytest
 
 from effactor.errors import NotComparable
-from effactor_interpreters.testing.races.generated import GeneratedValues
-from effactor_interpreters.testing.races.outcomes import (
+from effactor_interpreters.testing.races.comparing.generated import GeneratedValues
+from effactor_interpreters.testing.races.comparing.outcomes import (
     Column,
     OperationResult,
     Outcome,
@@ -17,7 +17,10 @@ from effactor_interpreters.testing.races.outcomes import (
     Table,
     observed_table,
 )
-from effactor_interpreters.testing.races.serial_outcomes import SerialOutcomes, check_restored
+from effactor_interpreters.testing.races.comparing.serial_outcomes import (
+    SerialOutcomes,
+    check_restored,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

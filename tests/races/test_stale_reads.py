@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from effactor_interpreters.simulation.reports.facts import RacingStatement
 from effactor_interpreters.simulation.reports.statement_order import StatementCause
-from effactor_interpreters.testing.races.stale_reads import is_read_and_write
+from effactor_interpreters.testing.races.racing.stale_reads import is_read_and_write
 
 
 def test_a_protocol_action_is_no_write_whatever_its_description() -> None:

@@ -10,8 +10,11 @@ import pytest
 
 from effactor_interpreters.simulation.events.events import Firing
 from effactor_interpreters.simulation.servers.requests import DatabaseRequest, RequestRole
-from effactor_interpreters.testing.races.serial_outcomes import NAMES
-from effactor_interpreters.testing.races.statement_orders import FollowingSchedule, StatementOrders
+from effactor_interpreters.testing.races.comparing.serial_outcomes import NAMES
+from effactor_interpreters.testing.races.comparing.statement_orders import (
+    FollowingSchedule,
+    StatementOrders,
+)
 
 READ: Final = "SELECT n FROM a"
 WRITE: Final = "UPDATE a SET n = 1"

@@ -33,8 +33,8 @@ import effactor
 import effactor_interpreters
 from effactor import ActorSystem
 from effactor.errors import RunStuck, RunTooNew
-from effactor_interpreters.durable.damage import damaged_fields, reaction_in
-from effactor_interpreters.durable.events import Reaction
+from effactor_interpreters.durable.records.damage import damaged_fields, reaction_in
+from effactor_interpreters.durable.records.events import Reaction
 
 if TYPE_CHECKING:
     from effactor.durable import Durable

@@ -27,8 +27,8 @@ from effactor import (
 )
 from effactor.durable import Durable
 from effactor.programs import Again, step_attempt
-from effactor_interpreters.durable import formats
-from effactor_interpreters.durable.events import to_json
+from effactor_interpreters.durable.records import formats
+from effactor_interpreters.durable.records.events import to_json
 from effactor_interpreters.durable.step_codec import StepCodec
 from effactor_interpreters.durable.temporal import memo, payloads
 

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from collections.abc import AsyncGenerator, Awaitable, Callable
     from contextlib import AbstractAsyncContextManager
 
-    from effactor_interpreters.durable.events import JournalEvent
+    from effactor_interpreters.durable.records.events import JournalEvent
 
 P = ParamSpec("P")
 

@@ -21,9 +21,10 @@ from typing import Any, Final, TypeAlias, get_args, get_type_hints
 from direct_tables import direct_tables
 
 import effactor_interpreters
-from effactor_interpreters.durable import events, step_codec
-from effactor_interpreters.durable.engine import State
-from effactor_interpreters.durable.held_exceptions import Repair
+from effactor_interpreters.durable import step_codec
+from effactor_interpreters.durable.machine.held_exceptions import Repair
+from effactor_interpreters.durable.records import events
+from effactor_interpreters.durable.records.events import State
 from effactor_interpreters.durable.sql.inbox import InboxKind
 from effactor_interpreters.durable.sql.marks import Mark
 from effactor_interpreters.runtime.outbox.receivers import Need

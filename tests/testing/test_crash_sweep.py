@@ -42,12 +42,12 @@ from effactor.interpreters import SimulationFailure, Verdict
 from effactor.programs import Again, FailedWith, step_key
 from effactor.schedules import recurs
 from effactor.testing import crash_sweep
-from effactor_interpreters.durable.performer import Performer
+from effactor_interpreters.durable.performing.performer import Performer
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from effactor_interpreters.durable.steps import DurableStep
+    from effactor_interpreters.durable.records.steps import DurableStep
 
 LEDGER = virtual(Ledger, "ada")
 

@@ -32,7 +32,7 @@ from effactor.errors import BadToken, RunStuck
 from effactor.programs import step_attempt, step_key
 from effactor.schedules import spaced
 from effactor.testing import crash_sweep
-from effactor_interpreters.durable.uncaught import RunErrorGuard
+from effactor_interpreters.durable.machine.uncaught import RunErrorGuard
 from effactor_interpreters.fibers import frames
 from effactor_interpreters.fibers.outcomes import INTERRUPT
 from effactor_interpreters.testing.crash_sweep.history import TrialHistory
@@ -41,7 +41,7 @@ from effactor_interpreters.testing.crash_sweep.trials import AFTER, PlannedCrash
 
 if TYPE_CHECKING:
     from effactor.durable import Durable
-    from effactor_interpreters.durable.held_exceptions import RunRaised
+    from effactor_interpreters.durable.machine.held_exceptions import RunRaised
     from effactor_interpreters.fibers.fiber import Fiber
 
 pytestmark = pytest.mark.search

@@ -11,16 +11,17 @@ from effactor._internal.quoting import quoted
 from effactor.programs._errors import RunStuck
 from effactor.topics._errors import Undecodable
 from effactor_interpreters.durable.engine import check_open_steps, replay_cooperatively
-from effactor_interpreters.durable.formats import (
+from effactor_interpreters.durable.machine.held_exceptions import CodeMismatch, RunRaised
+from effactor_interpreters.durable.machine.python_cleanup import RefusedBlock, cleanup_steps_from
+from effactor_interpreters.durable.machine.state_machine import Machine
+from effactor_interpreters.durable.records.formats import (
     RunTooNew,
     needs_later_release,
 )
-from effactor_interpreters.durable.held_exceptions import CodeMismatch, RunRaised
-from effactor_interpreters.durable.python_cleanup import RefusedBlock, cleanup_steps_from
-from effactor_interpreters.durable.state_machine import Machine
 
 if TYPE_CHECKING:
-    from effactor_interpreters.durable.engine import Engine, Environment, PendingRound, RunSnapshot
+    from effactor_interpreters.durable.engine import Engine, PendingRound, RunSnapshot
+    from effactor_interpreters.durable.machine.environment import Environment
 
 
 @final

@@ -26,7 +26,7 @@ from effactor._internal.quoting import quoted
 from effactor.programs._again import Again
 from effactor.programs._program import Program
 from effactor.topics._codecs import Codec
-from effactor_interpreters.durable.engine import ProgressEntry, RunStatus, State
+from effactor_interpreters.durable.engine import ProgressEntry, RunStatus
 from effactor_interpreters.durable.interpreter import (
     Durable,
     check_progress_position,
@@ -34,7 +34,8 @@ from effactor_interpreters.durable.interpreter import (
     next_progress,
 )
 from effactor_interpreters.durable.pages.history import RunHistory
-from effactor_interpreters.durable.programs import AnyFunction, Programs
+from effactor_interpreters.durable.records.events import State
+from effactor_interpreters.durable.records.programs import AnyFunction, Programs
 from effactor_interpreters.durable.sql.engine import SqlEngine
 from effactor_interpreters.runtime.interface.blocking import CallerThread, LoopThread, is_on_a_loop
 from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of

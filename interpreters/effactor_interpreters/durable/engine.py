@@ -5,10 +5,10 @@ from __future__ import annotations
 import asyncio
 import logging
 import re
-from collections.abc import Awaitable, Callable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, fields, replace
 from datetime import datetime
-from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, Protocol, final
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol, final
 
 from typing_extensions import override
 
@@ -17,30 +17,29 @@ from effactor._internal.shown_errors import without_secrets
 from effactor.actors._errors import AskFailed
 from effactor.programs._signals import is_reserved
 from effactor.topics._errors import Undecodable
-from effactor_interpreters.durable.metrics import RunMetrics, run_metrics_of
-from effactor_interpreters.durable.performer import LOG
-from effactor_interpreters.durable.plain_json import StoredValue
-from effactor_interpreters.durable.run_steps import EngineStep
+from effactor_interpreters.durable.performing.performer import LOG
+from effactor_interpreters.durable.performing.run_steps import EngineStep
+from effactor_interpreters.durable.records.events import State
+from effactor_interpreters.durable.records.plain_json import StoredValue
 from effactor_interpreters.fibers.context_variables import using_values
 from effactor_interpreters.fibers.synchronous import error_of
 from effactor_interpreters.storage.values import shown
 
 if TYPE_CHECKING:
-    from effactor_interpreters.durable.events import JournalEvent
-    from effactor_interpreters.durable.held_exceptions import HeldException, Repair, RunRaised
-    from effactor_interpreters.durable.own_permits import OwnPermitWarnings
-    from effactor_interpreters.durable.performer import Performer, StepOutcome
-    from effactor_interpreters.durable.permits import LimitWaits
-    from effactor_interpreters.durable.programs import ProgramCall, Programs
-    from effactor_interpreters.durable.state_machine import Machine
-    from effactor_interpreters.durable.steps import DurableStep, JournalName
-    from effactor_interpreters.durable.warned_runs import WarnedRuns
-    from effactor_interpreters.runtime.state.system import System
+    from effactor_interpreters.durable.machine.held_exceptions import (
+        HeldException,
+        Repair,
+    )
+    from effactor_interpreters.durable.machine.state_machine import Machine
+    from effactor_interpreters.durable.performing.performer import Performer
+    from effactor_interpreters.durable.performing.permits import LimitWaits
+    from effactor_interpreters.durable.records.events import JournalEvent
+    from effactor_interpreters.durable.records.programs import ProgramCall
+    from effactor_interpreters.durable.records.steps import DurableStep, JournalName
     from effactor_interpreters.storage.store import Store
     from effactor_interpreters.storage.user_connections import UserConnection
     from effactor_interpreters.storage.values import Values
 
-State = Literal["running", "stuck", "succeeded", "failed", "cancelled"]
 
 # Decoding these types can take quadratic time, because it may divide huge numbers or insert many
 # keys that have the same hash.
@@ -159,64 +158,6 @@ class RunFilter(NamedTuple):
     since: datetime | None = None
     after: RunStatus | None = None
     limit: int | None = None
-
-
-class RunObserver(Protocol):
-    """Hooks that let a crash test watch the SQL engine's runs, and inject faults into them."""
-
-    def on_reaction(self, machine: Machine, event: JournalEvent) -> None:
-        """Called after the program has reacted to *event*, and before the event is stored."""
-
-    async def before_step(self, run: str, step: DurableStep) -> None:
-        """Called before a step starts. The step waits until this method returns."""
-
-    async def perform(
-        self, machine: Machine, step: DurableStep, attempt: Callable[[], Awaitable[StepOutcome]]
-    ) -> StepOutcome:
-        """Wrap the execution of a step, and return the outcome that the program will see.
-
-        Call *attempt* to really perform the step.
-        """
-        ...
-
-    def should_fail(self, raised: RunRaised) -> bool:
-        """Return True to let an uncaught exception fail the run, instead of making it stuck."""
-        ...
-
-    def should_resume(self, raised: RunRaised) -> bool:
-        """Return True to resume a run immediately when an uncaught exception makes it stuck.
-
-        The run is resumed in the same transaction that would have stored it as stuck.
-        """
-        ...
-
-
-class Environment(NamedTuple):
-    """The objects and settings that all runs of one `Durable` share.
-
-    Attributes:
-        only: The names of the workflows that this process runs; None for all.
-        is_on_temporal: Whether the runs are on Temporal, or on SQL that simulates Temporal.
-        encode_step: On Temporal, encodes an operation for another worker, or raises `Unencodable`.
-    """
-
-    system: System
-    programs: Programs
-    performer: Performer
-    own_permit_warnings: OwnPermitWarnings
-    warned_of_replays: WarnedRuns
-    observers: Sequence[RunObserver] = ()
-    only: tuple[str, ...] | None = None
-    is_on_temporal: bool = False
-    encode_step: Callable[[object], str] | None = None
-
-    def runs(self, program: str) -> bool:
-        """Return whether this process runs the workflow named *program*."""
-        return self.only is None or program in self.only
-
-    @property
-    def metrics(self) -> RunMetrics:
-        return run_metrics_of(self.system)
 
 
 class StartedRun(NamedTuple):

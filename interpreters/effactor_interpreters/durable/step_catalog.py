@@ -40,7 +40,7 @@ from effactor._internal.module_names import importable_module, module_of
 from effactor._internal.quoting import class_of
 from effactor.programs._structure import ProgramNode
 from effactor.topics._topic import Topic
-from effactor_interpreters.durable.global_reads import GlobalRead, global_reads
+from effactor_interpreters.durable.machine.global_reads import GlobalRead, global_reads
 from effactor_interpreters.fibers.user_code import is_user_file
 
 if TYPE_CHECKING:

@@ -19,9 +19,9 @@ from effactor.actors._ref import ActorRef, HowToStop
 from effactor.programs._effects import Effect
 from effactor.topics._errors import Unencodable
 from effactor.topics._topic import Topic
-from effactor_interpreters.durable.run_steps import ReturnPermit, TakePermit
+from effactor_interpreters.durable.performing.run_steps import ReturnPermit, TakePermit
+from effactor_interpreters.durable.records.steps import STEPS
 from effactor_interpreters.durable.step_catalog import StepCatalog
-from effactor_interpreters.durable.steps import STEPS
 from effactor_interpreters.storage.values.refusal import (
     RefusedPart,
     expect,
@@ -31,7 +31,7 @@ from effactor_interpreters.storage.values.refusal import (
 from effactor_interpreters.storage.values.values import undecodable
 
 if TYPE_CHECKING:
-    from effactor_interpreters.durable.programs import Programs
+    from effactor_interpreters.durable.records.programs import Programs
 
 # The step classes that we can encode, by name. `StartRun` and `CancelRun` are never sent to a
 # worker, because the Temporal workflow performs them itself.

@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING, Final, final
 
 from typing_extensions import override
 
-from effactor_interpreters.durable.metrics import run_metrics_of
-from effactor_interpreters.durable.programs import ProgramCall, Programs
+from effactor_interpreters.durable.performing.metrics import run_metrics_of
+from effactor_interpreters.durable.records.programs import ProgramCall, Programs
 from effactor_interpreters.fibers.fiber import Fiber
 from effactor_interpreters.runtime.outbox.relays import outbox_of
 from effactor_interpreters.runtime.persistence.stores import stores_of
@@ -22,7 +22,7 @@ from effactor_interpreters.storage.store import Store
 
 if TYPE_CHECKING:
     from effactor_interpreters.durable.engine import Engine
-    from effactor_interpreters.durable.performer import Performer
+    from effactor_interpreters.durable.performing.performer import Performer
 
 _RUNS: Final = "effactor.durable.runs"
 _DUE_AGE: Final = "effactor.runs.due.age"

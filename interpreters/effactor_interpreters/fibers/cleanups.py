@@ -13,8 +13,9 @@ Invariants:
   fails.
 * The error of a cleanup never looks like an error of the program that it cleans up after. During an
   outage, a charge and its refund raise the same exception class, and the `except` for the charge
-  must not catch the refund's error. A durable run is stuck at that error: see `durable.uncaught`.
-  Any other run cannot wait for an operator, so it logs the error and wraps it in `CleanupFailed`.
+  must not catch the refund's error. A durable run is stuck at that error: see
+  `durable.machine.uncaught`. Any other run cannot wait for an operator, so it logs the error and
+  wraps it in `CleanupFailed`.
 
 Rejected:
 

@@ -17,9 +17,9 @@ from typing_extensions import override
 
 from effactor._internal.quoting import quoted
 from effactor._internal.typevars import A, E
+from effactor.actors._ask_tell_stop import AskEphemeral
 from effactor.actors._errors import AskTimeout
 from effactor.actors._ref import Ask
-from effactor.actors._sending import AskEphemeral
 from effactor.actors._streamed_replies import AskStream, CloseReplies, NextReply
 from effactor.programs._effects import Perform
 from effactor.programs._errors import UnhandledEffect

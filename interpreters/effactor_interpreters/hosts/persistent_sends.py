@@ -13,8 +13,8 @@ from typing import TYPE_CHECKING, Any, TypeAlias, cast, final
 
 from typing_extensions import override
 
+from effactor.actors._ask_tell_stop import free_tell
 from effactor.actors._envelope import Middleware
-from effactor.actors._sending import free_tell
 from effactor.programs._runs import free_start
 from effactor.topics._operations import free_publish
 from effactor_interpreters.runtime.state.held_sends import (

@@ -3,7 +3,7 @@
 A record is stored as a JSON object with the names of its fields, or as a JSON list in the order of
 its fields. A later release may add a field with a default, at the end. An earlier release then
 ignores that field, and may drop it when it writes the record again. If that would give a wrong
-result, the record needs a new format; see `durable/formats.py`.
+result, the record needs a new format; see `durable/records/formats.py`.
 """
 
 from __future__ import annotations

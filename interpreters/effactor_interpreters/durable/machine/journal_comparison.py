@@ -25,8 +25,8 @@ from __future__ import annotations
 from functools import cached_property
 from typing import TYPE_CHECKING, Final, NamedTuple, final
 
-from effactor_interpreters.durable.events import JournalEntry, JournalEvent, Reaction
-from effactor_interpreters.durable.positions import may_be_concurrent
+from effactor_interpreters.durable.machine.positions import may_be_concurrent
+from effactor_interpreters.durable.records.events import JournalEntry, JournalEvent, Reaction
 from effactor_interpreters.storage.values import is_same_digest
 
 if TYPE_CHECKING:

@@ -24,8 +24,8 @@ from effactor_interpreters.storage.values import is_loaded, unloaded_modules
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from effactor_interpreters.durable.events import JournalEvent
-    from effactor_interpreters.durable.state_machine import Machine
+    from effactor_interpreters.durable.machine.state_machine import Machine
+    from effactor_interpreters.durable.records.events import JournalEvent
 
 
 def _digest_of_end(machine: Machine) -> str:

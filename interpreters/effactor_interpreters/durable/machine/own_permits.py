@@ -15,8 +15,8 @@ from collections import Counter
 from typing import TYPE_CHECKING, Final, NamedTuple, final
 
 from effactor._internal.quoting import quoted
-from effactor_interpreters.durable.performer import LOG
-from effactor_interpreters.durable.warned_runs import WarnedRuns
+from effactor_interpreters.durable.performing.performer import LOG
+from effactor_interpreters.durable.records.warned_runs import WarnedRuns
 from effactor_interpreters.storage.transactions import execute
 
 if TYPE_CHECKING:

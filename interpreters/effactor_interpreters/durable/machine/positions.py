@@ -17,10 +17,11 @@ from typing import TYPE_CHECKING, Any, Final, Protocol, final
 
 from effactor._internal.quoting import class_of
 from effactor.programs._program import Block, FlatMap, Pure
-from effactor_interpreters.durable.python_cleanup import (
+from effactor_interpreters.durable.machine.python_cleanup import (
     cleanup_step_of_function,
     cleanup_step_of_helpers,
 )
+from effactor_interpreters.durable.records.events import comes_before
 from effactor_interpreters.fibers.durable_branches import DurableGroup
 from effactor_interpreters.fibers.outcomes import WorkflowRefused
 
@@ -29,9 +30,9 @@ if TYPE_CHECKING:
     from types import GeneratorType
 
     from effactor.programs._program import Program
-    from effactor_interpreters.durable.events import EntryKind, JournalEntry
-    from effactor_interpreters.durable.python_cleanup import CleanupStep
-    from effactor_interpreters.durable.run_steps import StartRun
+    from effactor_interpreters.durable.machine.python_cleanup import CleanupStep
+    from effactor_interpreters.durable.performing.run_steps import StartRun
+    from effactor_interpreters.durable.records.events import EntryKind, JournalEntry
     from effactor_interpreters.fibers.durable_branches import ErrorGuard
     from effactor_interpreters.fibers.timer_handle import TimerHandle
 
@@ -175,21 +176,6 @@ class NumberedBranch:
 def _refuse(step: CleanupStep | None) -> None:
     if step is not None:
         raise WorkflowRefused(step.refusal, has_line=True)
-
-
-def comes_before(first: str, second: str) -> bool:
-    """Return whether position *first* precedes *second*, and is not in a concurrent branch."""
-    for depth, (one, other) in enumerate(zip(first.split("."), second.split("."), strict=False)):
-        if one != other:
-            if not (one.isdigit() and other.isdigit()):
-                # A long branch path was replaced by its hash, so we cannot compare the positions.
-                # Assume that *first* comes first.
-                return True
-            # The dot-separated parts of a position alternate in meaning. Even parts are sequence
-            # numbers within a branch. Odd parts say which concurrent branch was entered.
-            is_index_of_branch = depth % 2 == 1
-            return not is_index_of_branch and int(one) < int(other)
-    return False
 
 
 def may_be_concurrent(earlier: str, later: str, forks: Container[str]) -> bool:

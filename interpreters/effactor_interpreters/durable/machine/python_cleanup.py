@@ -32,7 +32,7 @@ from typing_extensions import override
 from effactor import programs
 from effactor._internal.quoting import class_of
 from effactor.programs._errors import RunStuck
-from effactor_interpreters.durable.global_reads import global_reads
+from effactor_interpreters.durable.machine.global_reads import global_reads
 from effactor_interpreters.fibers.user_code import OWN_FOLDERS
 
 if TYPE_CHECKING:

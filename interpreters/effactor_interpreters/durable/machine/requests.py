@@ -27,9 +27,9 @@ from uuid import UUID
 
 from effactor import programs as operations
 from effactor._internal.quoting import class_of, quoted
+from effactor.actors._ask_tell_stop import AskEphemeral
 from effactor.actors._errors import AskFailed
 from effactor.actors._ref import Ask, Tell
-from effactor.actors._sending import AskEphemeral
 from effactor.programs._cron import OtherCron
 from effactor.programs._errors import NoInterpreter
 from effactor.programs._exits import FailedWith, Succeeded
@@ -38,8 +38,19 @@ from effactor.programs._runs import ReportProgress
 from effactor.programs._signals import is_reserved
 from effactor.streams import _sources as sources
 from effactor.topics._errors import Unencodable
-from effactor_interpreters.durable import positions
-from effactor_interpreters.durable.events import (
+from effactor_interpreters.durable.machine import positions
+from effactor_interpreters.durable.machine.own_permits import HeldTickets, nesting_reason
+from effactor_interpreters.durable.machine.signal_values import SignalValues, UnusableSignal
+from effactor_interpreters.durable.machine.timers import RunTimer, RunTimers
+from effactor_interpreters.durable.performing.performer import LOG
+from effactor_interpreters.durable.performing.run_steps import (
+    RUN_STEPS,
+    ReservedSignal,
+    ReturnPermit,
+    TakePermit,
+    check_start,
+)
+from effactor_interpreters.durable.records.events import (
     CRON,
     CRON_CHANGED,
     EXIT_SIGNAL,
@@ -47,18 +58,8 @@ from effactor_interpreters.durable.events import (
     JournalEvent,
     RunWait,
 )
-from effactor_interpreters.durable.own_permits import HeldTickets, nesting_reason
-from effactor_interpreters.durable.performer import LOG
-from effactor_interpreters.durable.run_steps import (
-    RUN_STEPS,
-    ReservedSignal,
-    ReturnPermit,
-    TakePermit,
-    check_start,
-)
-from effactor_interpreters.durable.seeds import DRAW_BITS, derived, label_of
-from effactor_interpreters.durable.signal_values import SignalValues, UnusableSignal
-from effactor_interpreters.durable.steps import (
+from effactor_interpreters.durable.records.seeds import DRAW_BITS, derived, label_of
+from effactor_interpreters.durable.records.steps import (
     STEPS,
     DurableStep,
     advice_for_unstorable,
@@ -66,7 +67,6 @@ from effactor_interpreters.durable.steps import (
     is_immutable,
     shown_arguments,
 )
-from effactor_interpreters.durable.timers import RunTimer, RunTimers
 from effactor_interpreters.fibers.attempts import begin_step
 from effactor_interpreters.fibers.coordination import WRONG_SIGNAL_TYPE
 from effactor_interpreters.fibers.discarded_programs import text_of_program
@@ -80,12 +80,12 @@ if TYPE_CHECKING:
 
     from effactor.programs._exits import Exit
     from effactor.programs._program import Program
-    from effactor_interpreters.durable.events import EntryKind
-    from effactor_interpreters.durable.journal_comparison import ReactionRecorder
-    from effactor_interpreters.durable.positions import NumberedBranch
-    from effactor_interpreters.durable.programs import Programs
-    from effactor_interpreters.durable.run_steps import StartRun
-    from effactor_interpreters.durable.traces import RunTrace
+    from effactor_interpreters.durable.machine.journal_comparison import ReactionRecorder
+    from effactor_interpreters.durable.machine.positions import NumberedBranch
+    from effactor_interpreters.durable.performing.run_steps import StartRun
+    from effactor_interpreters.durable.performing.traces import RunTrace
+    from effactor_interpreters.durable.records.events import EntryKind
+    from effactor_interpreters.durable.records.programs import Programs
     from effactor_interpreters.fibers.attempts import SharedKey
     from effactor_interpreters.fibers.durable_branches import ErrorGuard
     from effactor_interpreters.fibers.fiber import Fiber

@@ -23,7 +23,7 @@ from effactor.programs._program import Fail, Pure
 from effactor.programs._resources import Bracket
 from effactor.programs._runs import RunChild, StartIndependent
 from effactor.programs._time_random_log import Sleep, free_now
-from effactor_interpreters.durable.run_steps import (
+from effactor_interpreters.durable.performing.run_steps import (
     CancelRun,
     ReservedSignal,
     ReturnPermit,
@@ -43,7 +43,7 @@ if TYPE_CHECKING:
 
     from effactor.coordination._limit import Limit
     from effactor.programs._program import AnyProgram
-    from effactor_interpreters.durable.positions import NumberedBranch
+    from effactor_interpreters.durable.machine.positions import NumberedBranch
     from effactor_interpreters.fibers.fiber import Fiber
 
 

@@ -46,8 +46,35 @@ from effactor.programs._signals import is_reserved
 from effactor.programs._step_keys import PROGRAM_BODY, current_scope
 from effactor.programs._structure import is_program, on_build
 from effactor.topics._errors import Undecodable, Unencodable
-from effactor_interpreters.durable.damage import is_time
-from effactor_interpreters.durable.events import (
+from effactor_interpreters.durable.machine.held_exceptions import (
+    CodeMismatch,
+    HeldException,
+    LiveException,
+    RunRaised,
+    marked_as_held,
+)
+from effactor_interpreters.durable.machine.journal_comparison import ReactionRecorder
+from effactor_interpreters.durable.machine.late_imports import LateImports
+from effactor_interpreters.durable.machine.points import WITH_POINTS
+from effactor_interpreters.durable.machine.positions import NumberedBranch
+from effactor_interpreters.durable.machine.requests import (
+    Requests,
+    has_returned,
+)
+from effactor_interpreters.durable.machine.run_programs import RUN_PROGRAMS
+from effactor_interpreters.durable.machine.stuck_reasons import (
+    EndedStep,
+    stuck_at_step,
+    text_of_refusal,
+    user_frame_of,
+    with_explanation,
+)
+from effactor_interpreters.durable.machine.uncaught import REPLAYED_EVENTS_TO_WARN, RunErrorGuard
+from effactor_interpreters.durable.performing.performer import LOG, with_traceback_of
+from effactor_interpreters.durable.performing.run_steps import signal_text
+from effactor_interpreters.durable.performing.traces import RunTrace
+from effactor_interpreters.durable.records.damage import is_time
+from effactor_interpreters.durable.records.events import (
     CRON_CHANGED,
     EXIT_SIGNAL,
     FAILED,
@@ -61,36 +88,9 @@ from effactor_interpreters.durable.events import (
     timeout_description,
     to_json,
 )
-from effactor_interpreters.durable.held_exceptions import (
-    CodeMismatch,
-    HeldException,
-    LiveException,
-    RunRaised,
-    marked_as_held,
-)
-from effactor_interpreters.durable.journal_comparison import ReactionRecorder
-from effactor_interpreters.durable.late_imports import LateImports
-from effactor_interpreters.durable.logged_errors import traceback_of
-from effactor_interpreters.durable.past_events import PastEvents
-from effactor_interpreters.durable.performer import LOG, with_traceback_of
-from effactor_interpreters.durable.points import WITH_POINTS
-from effactor_interpreters.durable.positions import NumberedBranch
-from effactor_interpreters.durable.requests import (
-    Requests,
-    has_returned,
-)
-from effactor_interpreters.durable.run_programs import RUN_PROGRAMS
-from effactor_interpreters.durable.run_steps import signal_text
-from effactor_interpreters.durable.seeds import seed_after_again
-from effactor_interpreters.durable.stuck_reasons import (
-    EndedStep,
-    stuck_at_step,
-    text_of_refusal,
-    user_frame_of,
-    with_explanation,
-)
-from effactor_interpreters.durable.traces import RunTrace
-from effactor_interpreters.durable.uncaught import REPLAYED_EVENTS_TO_WARN, RunErrorGuard
+from effactor_interpreters.durable.records.logged_errors import traceback_of
+from effactor_interpreters.durable.records.past_events import PastEvents
+from effactor_interpreters.durable.records.seeds import seed_after_again
 from effactor_interpreters.fibers.cleanups import next_moment
 from effactor_interpreters.fibers.coordination import Contents
 from effactor_interpreters.fibers.discarded_programs import (
@@ -113,13 +113,13 @@ if TYPE_CHECKING:
 
     from effactor.coordination._handle import CoordinationHandle
     from effactor.programs._exits import Exit
-    from effactor_interpreters.durable.engine import Environment
-    from effactor_interpreters.durable.events import EventKind
-    from effactor_interpreters.durable.performer import StepOutcome
-    from effactor_interpreters.durable.programs import ProgramCall, Programs
-    from effactor_interpreters.durable.steps import DurableStep
-    from effactor_interpreters.durable.timers import RunTimer
-    from effactor_interpreters.durable.uncaught import CatchQuestion, Uncaught
+    from effactor_interpreters.durable.machine.environment import Environment
+    from effactor_interpreters.durable.machine.timers import RunTimer
+    from effactor_interpreters.durable.machine.uncaught import CatchQuestion, Uncaught
+    from effactor_interpreters.durable.performing.performer import StepOutcome
+    from effactor_interpreters.durable.records.events import EventKind
+    from effactor_interpreters.durable.records.programs import ProgramCall, Programs
+    from effactor_interpreters.durable.records.steps import DurableStep
     from effactor_interpreters.fibers.outcomes import WorkflowRefused
     from effactor_interpreters.fibers.own_interpreters import Request
 

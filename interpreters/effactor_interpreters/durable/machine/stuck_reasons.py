@@ -13,12 +13,12 @@ from effactor.actors._errors import HandlerFailed
 from effactor.actors._ref import Tell
 from effactor.programs._errors import BranchesFailed, Failed
 from effactor.programs._exits import FailedWith, Succeeded
-from effactor_interpreters.durable.held_exceptions import FORK_BOUNDARY, CodeMismatch
-from effactor_interpreters.durable.logged_errors import traceback_of
-from effactor_interpreters.durable.metrics import function_of
-from effactor_interpreters.durable.performer import causes_of
-from effactor_interpreters.durable.steps import is_call
-from effactor_interpreters.durable.uncaught import can_be_interrupted
+from effactor_interpreters.durable.machine.held_exceptions import FORK_BOUNDARY, CodeMismatch
+from effactor_interpreters.durable.machine.uncaught import can_be_interrupted
+from effactor_interpreters.durable.performing.metrics import function_of
+from effactor_interpreters.durable.performing.performer import causes_of
+from effactor_interpreters.durable.records.logged_errors import traceback_of
+from effactor_interpreters.durable.records.steps import is_call
 from effactor_interpreters.fibers import frames
 from effactor_interpreters.fibers.catching import fiber_and_ancestors, frames_of
 from effactor_interpreters.fibers.outcomes import WorkflowRefused
@@ -31,9 +31,9 @@ if TYPE_CHECKING:
     from types import FrameType
 
     from effactor.programs._exits import Exit
-    from effactor_interpreters.durable.held_exceptions import HeldException
-    from effactor_interpreters.durable.steps import DurableStep
-    from effactor_interpreters.durable.uncaught import RunErrorGuard, Uncaught
+    from effactor_interpreters.durable.machine.held_exceptions import HeldException
+    from effactor_interpreters.durable.machine.uncaught import RunErrorGuard, Uncaught
+    from effactor_interpreters.durable.records.steps import DurableStep
     from effactor_interpreters.fibers.fiber import Fiber
 
 _FIX_AND_RESUME: Final = "fix the cause and resume the run"

@@ -24,7 +24,7 @@ from dataclasses import dataclass
 from itertools import count
 from typing import TYPE_CHECKING, NamedTuple, final
 
-from effactor_interpreters.durable.events import RunWait, TimeoutRank
+from effactor_interpreters.durable.records.events import RunWait, TimeoutRank
 from effactor_interpreters.fibers.frames import continues_with_attempt
 
 if TYPE_CHECKING:

@@ -64,7 +64,7 @@ from effactor._internal.shown_errors import without_secrets
 from effactor.actors._errors import HandlerFailed
 from effactor.programs._errors import is_one_of
 from effactor.programs._exits import Died, FailedWith
-from effactor_interpreters.durable.events import Unwinding
+from effactor_interpreters.durable.records.events import Unwinding
 from effactor_interpreters.fibers import frames
 from effactor_interpreters.fibers.catching import (
     fiber_and_ancestors,
@@ -85,8 +85,8 @@ from effactor_interpreters.fibers.parallel import group_of
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from effactor_interpreters.durable.events import JournalEvent
-    from effactor_interpreters.durable.journal_comparison import ReactionRecorder
+    from effactor_interpreters.durable.machine.journal_comparison import ReactionRecorder
+    from effactor_interpreters.durable.records.events import JournalEvent
     from effactor_interpreters.fibers.durable_branches import ErrorAction
     from effactor_interpreters.fibers.fiber import Fiber
 

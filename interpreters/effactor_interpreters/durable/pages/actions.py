@@ -29,10 +29,10 @@ from effactor.programs._runs import check_run_id
 from effactor.programs._signals import is_reserved, why_name_is_refused
 from effactor.topics._errors import Unencodable
 from effactor_interpreters.durable.engine import receives_no_signal_text
-from effactor_interpreters.durable.formats import (
+from effactor_interpreters.durable.pages.one_run import RunRow, RunView, no_such_run, read_record
+from effactor_interpreters.durable.records.formats import (
     RunTooNew,
 )
-from effactor_interpreters.durable.pages.one_run import RunRow, RunView, no_such_run, read_record
 from effactor_interpreters.durable.sql.commands import stored_state
 from effactor_interpreters.durable.sql.inbox import UnknownRun
 from effactor_interpreters.durable.sql.routing import RUN_LACKS_WORKER
@@ -42,8 +42,8 @@ from effactor_interpreters.storage.transactions import execute
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
 
-    from effactor_interpreters.durable.held_exceptions import StoredState
     from effactor_interpreters.durable.interpreter import Durable
+    from effactor_interpreters.durable.machine.held_exceptions import StoredState
     from effactor_interpreters.durable.pages.causes import RunInList
     from effactor_interpreters.storage.database import Database
     from effactor_interpreters.storage.transactions import Transaction

@@ -28,9 +28,6 @@ from starlette.routing import Route
 from effactor._internal.input_limits import is_too_long_as_key
 from effactor._internal.quoting import Redact, quoted, redact_with, redacted
 from effactor._internal.shown_errors import get_logger
-from effactor_interpreters.durable.formats import (
-    RunTooNew,
-)
 from effactor_interpreters.durable.interpreter import store_of
 from effactor_interpreters.durable.pages import actions, run_list, stored_actors
 from effactor_interpreters.durable.pages.actions import VERBS, ActionPreview, Verb
@@ -43,14 +40,17 @@ from effactor_interpreters.durable.pages.replicas import read_replicas
 from effactor_interpreters.durable.pages.rounds import read_failed_rounds
 from effactor_interpreters.durable.pages.run_list import STATES, RunKey, RunSelection
 from effactor_interpreters.durable.pages.schedules import SEARCHED_RUNS, read_schedules
+from effactor_interpreters.durable.records.formats import (
+    RunTooNew,
+)
 from effactor_interpreters.durable.sql import routing
 from effactor_interpreters.durable.sql.statuses import RoundsOfId
 from effactor_interpreters.storage.errors import StoreFailed
 from effactor_interpreters.storage.urls import is_url
 
 if TYPE_CHECKING:
-    from effactor_interpreters.durable.held_exceptions import StoredState
     from effactor_interpreters.durable.interpreter import Durable
+    from effactor_interpreters.durable.machine.held_exceptions import StoredState
     from effactor_interpreters.durable.sql.engine import SqlEngine
 
 Action: TypeAlias = Literal["view", "signal", "resume", "fail", "cancel", "terminate"]

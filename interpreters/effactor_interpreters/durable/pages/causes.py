@@ -8,17 +8,16 @@ from hashlib import blake2b
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from effactor._internal.quoting import one_line, redacted
-from effactor_interpreters.durable.damage import difference_in, readable
-from effactor_interpreters.durable.engine import State
-from effactor_interpreters.durable.events import function_in_description
-from effactor_interpreters.durable.formats import (
+from effactor_interpreters.durable.machine.held_exceptions import HeldException
+from effactor_interpreters.durable.machine.journal_comparison import entry_in_phrase
+from effactor_interpreters.durable.machine.positions import PAUSE
+from effactor_interpreters.durable.pages.queries import select
+from effactor_interpreters.durable.performing.run_steps import RETURN_PERMIT
+from effactor_interpreters.durable.records.damage import difference_in, readable
+from effactor_interpreters.durable.records.events import State, function_in_description
+from effactor_interpreters.durable.records.formats import (
     needs_later_release,
 )
-from effactor_interpreters.durable.held_exceptions import HeldException
-from effactor_interpreters.durable.journal_comparison import entry_in_phrase
-from effactor_interpreters.durable.pages.queries import select
-from effactor_interpreters.durable.positions import PAUSE
-from effactor_interpreters.durable.run_steps import RETURN_PERMIT
 from effactor_interpreters.durable.sql.run_formats import (
     LATER_FORMAT,
 )

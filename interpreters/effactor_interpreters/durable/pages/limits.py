@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from effactor_interpreters.durable.damage import readable
 from effactor_interpreters.durable.pages.queries import PAGE_SIZE, select
+from effactor_interpreters.durable.records.damage import readable
 from effactor_interpreters.durable.sql.statuses import ChildRun
 
 if TYPE_CHECKING:

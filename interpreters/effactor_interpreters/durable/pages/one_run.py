@@ -9,26 +9,25 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from effactor._internal.quoting import quoted, redacted
 from effactor.programs._errors import RunStuck
 from effactor.programs._signals import is_reserved
-from effactor_interpreters.durable.damage import (
+from effactor_interpreters.durable.machine.held_exceptions import HeldException
+from effactor_interpreters.durable.machine.journal_comparison import words_of_phrase
+from effactor_interpreters.durable.machine.positions import PAUSE
+from effactor_interpreters.durable.pages import timeline
+from effactor_interpreters.durable.pages.queries import select
+from effactor_interpreters.durable.pages.rounds import read_rounds
+from effactor_interpreters.durable.pages.value_trees import ValueTree, argument_trees, stored_tree
+from effactor_interpreters.durable.performing.run_steps import signal_text
+from effactor_interpreters.durable.records.damage import (
     difference_in,
     is_count,
     reaction_in,
     readable,
     waits_in,
 )
-from effactor_interpreters.durable.engine import State
-from effactor_interpreters.durable.events import JournalEvent, RunWait, error_tag
-from effactor_interpreters.durable.formats import (
+from effactor_interpreters.durable.records.events import JournalEvent, RunWait, State, error_tag
+from effactor_interpreters.durable.records.formats import (
     RunTooNew,
 )
-from effactor_interpreters.durable.held_exceptions import HeldException
-from effactor_interpreters.durable.journal_comparison import words_of_phrase
-from effactor_interpreters.durable.pages import timeline
-from effactor_interpreters.durable.pages.queries import select
-from effactor_interpreters.durable.pages.rounds import read_rounds
-from effactor_interpreters.durable.pages.value_trees import ValueTree, argument_trees, stored_tree
-from effactor_interpreters.durable.positions import PAUSE
-from effactor_interpreters.durable.run_steps import signal_text
 from effactor_interpreters.durable.sql import marks, statuses
 from effactor_interpreters.durable.sql.journal import UNREAD, unread_names_in
 from effactor_interpreters.durable.sql.progress_log import LATEST_VALUE

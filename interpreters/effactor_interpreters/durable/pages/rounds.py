@@ -7,8 +7,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from effactor_interpreters.durable.damage import readable
 from effactor_interpreters.durable.pages.queries import select
+from effactor_interpreters.durable.records.damage import readable
 from effactor_interpreters.durable.sql.statuses import READ_ROUNDS, RoundsOfId
 
 if TYPE_CHECKING:

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from effactor_interpreters.durable.damage import readable
-from effactor_interpreters.durable.engine import State
 from effactor_interpreters.durable.pages.causes import LIST_COLUMNS, RunInList
 from effactor_interpreters.durable.pages.queries import LAST_CHARACTER, PAGE_SIZE, select
+from effactor_interpreters.durable.records.damage import readable
+from effactor_interpreters.durable.records.events import State
 
 if TYPE_CHECKING:
     from effactor_interpreters.storage.database import Database

@@ -10,10 +10,10 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from effactor_interpreters.durable.damage import is_time, reaction_in, readable
-from effactor_interpreters.durable.events import CRON
 from effactor_interpreters.durable.pages.one_run import RunRow, open_waits, read_record
 from effactor_interpreters.durable.pages.queries import select
+from effactor_interpreters.durable.records.damage import is_time, reaction_in, readable
+from effactor_interpreters.durable.records.events import CRON
 from effactor_interpreters.durable.sql.statuses import ChildRun
 
 if TYPE_CHECKING:

@@ -15,8 +15,9 @@ from itertools import pairwise
 from typing import TYPE_CHECKING, Final, NamedTuple, final
 
 from effactor._internal.quoting import quoted
-from effactor_interpreters.durable.damage import reaction_in, record_in
-from effactor_interpreters.durable.events import (
+from effactor_interpreters.durable.pages.value_trees import ValueTree, stored_tree, text_tree
+from effactor_interpreters.durable.records.damage import reaction_in, record_in
+from effactor_interpreters.durable.records.events import (
     CHILD_VERB,
     CRON,
     CRON_CHANGED,
@@ -33,12 +34,11 @@ from effactor_interpreters.durable.events import (
     is_success,
     name_in_description,
 )
-from effactor_interpreters.durable.pages.value_trees import ValueTree, stored_tree, text_tree
 
 if TYPE_CHECKING:
     from collections.abc import Container, Iterable, Sequence
 
-    from effactor_interpreters.durable.events import JournalEvent, RunWait
+    from effactor_interpreters.durable.records.events import JournalEvent, RunWait
     from effactor_interpreters.durable.sql.marks import Mark
 
 _MIN_SHADED_SECONDS: Final = 2.0  # an idle period of at least this many seconds is shaded

@@ -5,8 +5,8 @@ from __future__ import annotations
 from typing import Final, NamedTuple
 
 from effactor._internal.unix_time import utc_datetime
-from effactor_interpreters.durable.damage import EARLIEST_TIME
-from effactor_interpreters.durable.events import LATEST_TIME
+from effactor_interpreters.durable.records.damage import EARLIEST_TIME
+from effactor_interpreters.durable.records.events import LATEST_TIME
 
 _TWO_DIGITS: Final = 10
 

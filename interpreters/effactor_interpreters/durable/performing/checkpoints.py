@@ -28,7 +28,7 @@ from effactor._internal.quoting import quoted
 from effactor._internal.shown_errors import get_logger
 from effactor.programs._step_keys import CheckpointId, ProgressAttempt
 from effactor.topics._errors import Undecodable, Unencodable
-from effactor_interpreters.durable.step_errors import OutcomeUnstorable, StepStuck
+from effactor_interpreters.durable.records.step_errors import OutcomeUnstorable, StepStuck
 from effactor_interpreters.runtime.turns.current_task import running_loop
 from effactor_interpreters.storage.checkpoints import CheckpointRow, ListedCheckpoint
 from effactor_interpreters.storage.errors import StoreFailed
@@ -38,7 +38,7 @@ if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
     from effactor.programs._exits import Exit
-    from effactor_interpreters.durable.steps import DurableStep, JournalName
+    from effactor_interpreters.durable.records.steps import DurableStep, JournalName
     from effactor_interpreters.runtime.state.system import System
     from effactor_interpreters.storage.values import Values
 

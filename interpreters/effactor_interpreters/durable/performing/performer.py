@@ -11,9 +11,9 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast, final
 from effactor._internal.arguments import check_callable, check_type
 from effactor._internal.quoting import class_of, error_text
 from effactor._internal.shown_errors import get_logger
+from effactor.actors._ask_tell_stop import AskEphemeral
 from effactor.actors._errors import HandlerFailed, MailboxFull
 from effactor.actors._ref import Ask, Tell, binding_of
-from effactor.actors._sending import AskEphemeral
 from effactor.actors._virtual import ROOT, Address
 from effactor.programs._call import Call, free_call
 from effactor.programs._effects import Perform, effect_class
@@ -24,11 +24,11 @@ from effactor.programs._program import pure
 from effactor.programs._step_keys import KeyedWork, KeyScope
 from effactor.programs._structure import is_program
 from effactor.topics._errors import Undecodable, Unencodable
-from effactor_interpreters.durable.checkpoints import StepCheckpoints
-from effactor_interpreters.durable.metrics import run_metrics_of
-from effactor_interpreters.durable.step_errors import OutcomeUnstorable, StepStuck
-from effactor_interpreters.durable.steps import why_arguments_do_not_fit
-from effactor_interpreters.durable.traces import continued_with_links
+from effactor_interpreters.durable.performing.checkpoints import StepCheckpoints
+from effactor_interpreters.durable.performing.metrics import run_metrics_of
+from effactor_interpreters.durable.performing.traces import continued_with_links
+from effactor_interpreters.durable.records.step_errors import OutcomeUnstorable, StepStuck
+from effactor_interpreters.durable.records.steps import why_arguments_do_not_fit
 from effactor_interpreters.fibers.context_variables import using_values
 from effactor_interpreters.fibers.synchronous import error_of
 from effactor_interpreters.runtime.actors.virtual_actors import activations_of
@@ -47,8 +47,8 @@ if TYPE_CHECKING:
     from effactor.actors._ref import ActorRef
     from effactor.programs._exits import Exit
     from effactor.programs._program import Program
-    from effactor_interpreters.durable.checkpoints import CheckpointTable, ProgressWriter
-    from effactor_interpreters.durable.steps import DurableStep, JournalName
+    from effactor_interpreters.durable.performing.checkpoints import CheckpointTable, ProgressWriter
+    from effactor_interpreters.durable.records.steps import DurableStep, JournalName
     from effactor_interpreters.runtime.system.actor_system import ActorSystem
     from effactor_interpreters.storage.values import Values
 

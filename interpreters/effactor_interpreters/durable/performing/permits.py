@@ -28,7 +28,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from effactor_interpreters.durable.damage import is_time
+from effactor_interpreters.durable.records.damage import is_time
 from effactor_interpreters.storage.transactions import execute, execute_many
 
 if TYPE_CHECKING:

@@ -59,13 +59,18 @@ from effactor.programs._exits import Died, Succeeded
 from effactor.programs._operation import InternalOperation
 from effactor.programs._runs import text_of_call
 from effactor.topics._errors import Unencodable
-from effactor_interpreters.durable.child_ids import default_id
-from effactor_interpreters.durable.events import CHILD_VERB, EXIT_SIGNAL, PERMIT_SIGNAL, PERMIT_STEP
-from effactor_interpreters.durable.performer import StepOutcome
-from effactor_interpreters.durable.seeds import seed_of_child
-from effactor_interpreters.durable.step_errors import StepStuck
-from effactor_interpreters.durable.steps import Identity, identify_program
-from effactor_interpreters.durable.traces import trace_of_child
+from effactor_interpreters.durable.performing.performer import StepOutcome
+from effactor_interpreters.durable.performing.traces import trace_of_child
+from effactor_interpreters.durable.records.child_ids import default_id
+from effactor_interpreters.durable.records.events import (
+    CHILD_VERB,
+    EXIT_SIGNAL,
+    PERMIT_SIGNAL,
+    PERMIT_STEP,
+)
+from effactor_interpreters.durable.records.seeds import seed_of_child
+from effactor_interpreters.durable.records.step_errors import StepStuck
+from effactor_interpreters.durable.records.steps import Identity, identify_program
 from effactor_interpreters.fibers.outcomes import WorkflowRefused
 from effactor_interpreters.storage.records import record_from
 from effactor_interpreters.storage.values import Values, is_same_digest
@@ -74,9 +79,9 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
 
     from effactor.programs._program import Block
-    from effactor_interpreters.durable.events import JournalEntry
-    from effactor_interpreters.durable.programs import ProgramCall, Programs
-    from effactor_interpreters.durable.steps import DurableStep
+    from effactor_interpreters.durable.records.events import JournalEntry
+    from effactor_interpreters.durable.records.programs import ProgramCall, Programs
+    from effactor_interpreters.durable.records.steps import DurableStep
 
 TAKE_PERMIT: Final = f"{PERMIT_STEP}take "
 """The prefix of a `TakePermit` step's name in the journal."""

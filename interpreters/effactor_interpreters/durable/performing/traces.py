@@ -23,14 +23,13 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final, TypeAlias, final
 
 from effactor._internal.quoting import class_of
-from effactor_interpreters.durable.events import to_json
-from effactor_interpreters.durable.positions import comes_before
+from effactor_interpreters.durable.records.events import comes_before, to_json
 from effactor_interpreters.fibers.spans import CurrentSpan
 
 if TYPE_CHECKING:
     from collections.abc import Generator
 
-    from effactor_interpreters.durable.events import JournalEvent
+    from effactor_interpreters.durable.records.events import JournalEvent
     from effactor_interpreters.fibers.context_propagation import Carrier
     from effactor_interpreters.fibers.context_variables import Carried
 

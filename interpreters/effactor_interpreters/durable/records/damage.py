@@ -29,12 +29,12 @@ from typing import (
 )
 
 from effactor._internal.quoting import class_of
-from effactor_interpreters.durable.engine import State
-from effactor_interpreters.durable.events import (
+from effactor_interpreters.durable.records.events import (
     LATEST_TIME,
     ONLY_CHILDREN,
     Reaction,
     RunWait,
+    State,
     to_json,
 )
 from effactor_interpreters.storage.records import record_from

@@ -18,6 +18,7 @@ from effactor.programs._signals import RESERVED_PREFIX
 from effactor_interpreters.storage.records import record_from
 from effactor_interpreters.storage.values import from_json
 
+State = Literal["running", "stuck", "succeeded", "failed", "cancelled"]
 EventKind = Literal[
     "start",
     "step",
@@ -347,3 +348,18 @@ class RunWait(NamedTuple):
 def listed_unread(names: Iterable[str]) -> list[str]:
     """Return the names of unread signals as a status lists them: each once, up to the limit."""
     return list(dict.fromkeys(names))[:LISTED_UNREAD]
+
+
+def comes_before(first: str, second: str) -> bool:
+    """Return whether position *first* precedes *second*, and is not in a concurrent branch."""
+    for depth, (one, other) in enumerate(zip(first.split("."), second.split("."), strict=False)):
+        if one != other:
+            if not (one.isdigit() and other.isdigit()):
+                # A long branch path was replaced by its hash, so we cannot compare the positions.
+                # Assume that *first* comes first.
+                return True
+            # The dot-separated parts of a position alternate in meaning. Even parts are sequence
+            # numbers within a branch. Odd parts say which concurrent branch was entered.
+            is_index_of_branch = depth % 2 == 1
+            return not is_index_of_branch and int(one) < int(other)
+    return False

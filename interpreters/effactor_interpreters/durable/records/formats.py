@@ -26,7 +26,7 @@ from effactor_interpreters.storage.schema import this_release
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-    from effactor_interpreters.durable.events import JournalEvent
+    from effactor_interpreters.durable.records.events import JournalEvent
 
 FIRST_FORMAT: Final = 6
 """The format that effactor 0.1 writes. No release has written an earlier format."""

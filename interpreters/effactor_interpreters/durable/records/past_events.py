@@ -9,7 +9,7 @@ import json
 import zlib
 from typing import Final, final
 
-from effactor_interpreters.durable.events import JournalEvent, to_json
+from effactor_interpreters.durable.records.events import JournalEvent, to_json
 
 _PACKED_EVENTS: Final = 50
 # The size in bytes of the largest batch of events that we compress. Compressing a larger batch

@@ -16,7 +16,7 @@ from effactor._internal.quoting import class_of, quoted
 from effactor.programs._program import Block
 from effactor.programs._structure import function_name, is_program, require_program
 from effactor.topics._errors import Undecodable, Unencodable
-from effactor_interpreters.durable.seeds import first_seed, without_secret
+from effactor_interpreters.durable.records.seeds import first_seed, without_secret
 from effactor_interpreters.storage.django_databases import has_django_app, unless_django_app
 from effactor_interpreters.storage.values.vocabulary import MAX_BYTES
 

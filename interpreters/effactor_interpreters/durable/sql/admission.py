@@ -16,11 +16,11 @@ import json
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from effactor._internal.quoting import quoted
-from effactor_interpreters.durable.damage import damaged_fields
-from effactor_interpreters.durable.events import JournalEvent
-from effactor_interpreters.durable.performer import LOG
-from effactor_interpreters.durable.programs import ProgramCall
-from effactor_interpreters.durable.run_steps import signal_text
+from effactor_interpreters.durable.performing.performer import LOG
+from effactor_interpreters.durable.performing.run_steps import signal_text
+from effactor_interpreters.durable.records.damage import damaged_fields
+from effactor_interpreters.durable.records.events import JournalEvent
+from effactor_interpreters.durable.records.programs import ProgramCall
 from effactor_interpreters.durable.sql import commands, inbox, journal, rounds, waiting_signals
 from effactor_interpreters.durable.sql.inbox import NewItem
 from effactor_interpreters.durable.sql.run_formats import IS_READABLE

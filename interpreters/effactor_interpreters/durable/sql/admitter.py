@@ -19,8 +19,8 @@ import asyncio
 from functools import partial
 from typing import TYPE_CHECKING, Final, final
 
-from effactor_interpreters.durable.damage import LARGEST_COUNT
-from effactor_interpreters.durable.performer import LOG
+from effactor_interpreters.durable.performing.performer import LOG
+from effactor_interpreters.durable.records.damage import LARGEST_COUNT
 from effactor_interpreters.durable.sql import admission
 from effactor_interpreters.durable.sql.run_ownership import DUE, LostRun
 from effactor_interpreters.storage.database import DataRejected

@@ -16,7 +16,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from effactor_interpreters.durable.run_steps import exit_signal
+from effactor_interpreters.durable.performing.run_steps import exit_signal
 from effactor_interpreters.durable.sql import commands, inbox, journal
 from effactor_interpreters.durable.sql.inbox import NewItem
 from effactor_interpreters.durable.sql.run_ownership import HAS_NEVER_BEGUN
@@ -25,9 +25,9 @@ from effactor_interpreters.storage.transactions import execute, execute_many
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from effactor_interpreters.durable.run_steps import RunToStart
+    from effactor_interpreters.durable.machine.state_machine import Ending
+    from effactor_interpreters.durable.performing.run_steps import RunToStart
     from effactor_interpreters.durable.sql.inbox import StoredItem
-    from effactor_interpreters.durable.state_machine import Ending
     from effactor_interpreters.storage.transactions import Transaction
 
 _INSERT_CHILD: Final = """

@@ -19,7 +19,7 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Final, NamedTuple, final
 
-from effactor_interpreters.durable.performer import LOG
+from effactor_interpreters.durable.performing.performer import LOG
 from effactor_interpreters.durable.sql import run_ownership
 from effactor_interpreters.durable.sql.polling import wait_for_event
 from effactor_interpreters.storage.errors import StoreFailed

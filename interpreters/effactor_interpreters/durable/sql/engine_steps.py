@@ -24,9 +24,10 @@ from itertools import islice
 from typing import TYPE_CHECKING, Final, NamedTuple, Protocol, final
 
 from effactor.programs._exits import Interrupted
-from effactor_interpreters.durable import permits
-from effactor_interpreters.durable.own_permits import QueuedTicket, own_waits
-from effactor_interpreters.durable.run_steps import (
+from effactor_interpreters.durable.machine.own_permits import QueuedTicket, own_waits
+from effactor_interpreters.durable.machine.state_machine import TERMINATED, Ending
+from effactor_interpreters.durable.performing import permits
+from effactor_interpreters.durable.performing.run_steps import (
     CancelRun,
     PermitStep,
     ReturnPermit,
@@ -46,18 +47,17 @@ from effactor_interpreters.durable.sql.run_formats import (
     require_readable,
 )
 from effactor_interpreters.durable.sql.run_ownership import DUE, ENDED, LostRun, Ownership
-from effactor_interpreters.durable.state_machine import TERMINATED, Ending
 from effactor_interpreters.storage.transactions import execute, execute_many
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
     from effactor.coordination._limit import Limit
-    from effactor_interpreters.durable.performer import StepOutcome
-    from effactor_interpreters.durable.programs import Programs
+    from effactor_interpreters.durable.performing.performer import StepOutcome
+    from effactor_interpreters.durable.records.programs import Programs
+    from effactor_interpreters.durable.records.steps import DurableStep
     from effactor_interpreters.durable.sql.admitter import Admitter
     from effactor_interpreters.durable.sql.inbox import StoredItem
-    from effactor_interpreters.durable.steps import DurableStep
     from effactor_interpreters.storage.database import Database
     from effactor_interpreters.storage.transactions import Transaction
     from effactor_interpreters.storage.values import Values

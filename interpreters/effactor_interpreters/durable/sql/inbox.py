@@ -23,13 +23,13 @@ from heapq import heapify, heappop, heappush
 from typing import TYPE_CHECKING, Final, Literal, NamedTuple, cast, final
 
 from effactor.programs._signals import RESERVED_PREFIX, is_reserved
-from effactor_interpreters.durable.damage import LARGEST_COUNT, readable
+from effactor_interpreters.durable.records.damage import LARGEST_COUNT, readable
 from effactor_interpreters.storage.transactions import as_key, execute, execute_many
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Sequence
 
-    from effactor_interpreters.durable.events import JournalEvent
+    from effactor_interpreters.durable.records.events import JournalEvent
     from effactor_interpreters.storage.transactions import Transaction
 
 InboxKind = Literal["signal", "cancel"]

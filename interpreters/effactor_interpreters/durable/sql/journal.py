@@ -15,19 +15,19 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING, Final, Literal, NamedTuple
 
-from effactor_interpreters.durable.damage import readable, waits_in
-from effactor_interpreters.durable.events import (
+from effactor_interpreters.durable.performing.run_steps import signal_text
+from effactor_interpreters.durable.records.damage import readable, waits_in
+from effactor_interpreters.durable.records.events import (
     ONLY_CHILDREN,
     JournalEvent,
     RunWait,
     listed_unread,
     to_json,
 )
-from effactor_interpreters.durable.formats import (
+from effactor_interpreters.durable.records.formats import (
     RunTooNew,
     format_of,
 )
-from effactor_interpreters.durable.run_steps import signal_text
 from effactor_interpreters.durable.sql import inbox, marks, progress_log
 from effactor_interpreters.durable.sql.inbox import UnknownRun, read_items
 from effactor_interpreters.durable.sql.run_formats import (
@@ -41,11 +41,11 @@ from effactor_interpreters.storage.transactions import as_text, execute, execute
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
-    from effactor_interpreters.durable.held_exceptions import HeldException, Repair
-    from effactor_interpreters.durable.programs import ProgramCall
+    from effactor_interpreters.durable.machine.held_exceptions import HeldException, Repair
+    from effactor_interpreters.durable.machine.state_machine import Ending
+    from effactor_interpreters.durable.records.programs import ProgramCall
     from effactor_interpreters.durable.sql.marks import Mark
     from effactor_interpreters.durable.sql.run_ownership import Ownership
-    from effactor_interpreters.durable.state_machine import Ending
     from effactor_interpreters.storage.database import Database
     from effactor_interpreters.storage.transactions import Transaction
 

@@ -34,7 +34,7 @@ from typing import TYPE_CHECKING, Any, Final, TypeVar, final
 
 from typing_extensions import override
 
-from effactor_interpreters.durable.performer import LOG
+from effactor_interpreters.durable.performing.performer import LOG
 from effactor_interpreters.storage.django_databases import where_to_set_option
 from effactor_interpreters.storage.postgres import ServerIsFull
 from effactor_interpreters.storage.transactions import execute

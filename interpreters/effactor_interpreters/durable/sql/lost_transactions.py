@@ -27,7 +27,7 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING, Final, final
 
-from effactor_interpreters.durable.performer import LOG
+from effactor_interpreters.durable.performing.performer import LOG
 from effactor_interpreters.durable.sql.run_ownership import replica_names
 from effactor_interpreters.durable.transactions.records import HOLDS_LOCK, LOCK_OF_WORKER
 from effactor_interpreters.storage.database import PermissionDenied

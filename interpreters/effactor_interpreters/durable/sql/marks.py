@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final, Literal, NamedTuple
 
-from effactor_interpreters.durable.damage import readable
+from effactor_interpreters.durable.records.damage import readable
 from effactor_interpreters.storage.transactions import as_text, execute, execute_many
 
 if TYPE_CHECKING:

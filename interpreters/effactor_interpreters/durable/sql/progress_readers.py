@@ -18,11 +18,11 @@ from typing import TYPE_CHECKING, Final, TypeAlias, final
 
 from effactor._internal.quoting import quoted
 from effactor.programs._errors import RunSuspended
-from effactor_interpreters.durable.damage import LARGEST_COUNT
-from effactor_interpreters.durable.formats import (
+from effactor_interpreters.durable.performing.performer import LOG
+from effactor_interpreters.durable.records.damage import LARGEST_COUNT
+from effactor_interpreters.durable.records.formats import (
     RunTooNew,
 )
-from effactor_interpreters.durable.performer import LOG
 from effactor_interpreters.durable.sql import progress_log, statuses
 from effactor_interpreters.durable.sql.inbox import UnknownRun
 from effactor_interpreters.durable.sql.polling import Poller

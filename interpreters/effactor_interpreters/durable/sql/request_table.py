@@ -28,7 +28,7 @@ from effactor_interpreters.durable.sql.inbox import UnknownRun
 from effactor_interpreters.storage.transactions import as_key, as_text, execute
 
 if TYPE_CHECKING:
-    from effactor_interpreters.durable.programs import ProgramCall
+    from effactor_interpreters.durable.records.programs import ProgramCall
     from effactor_interpreters.durable.sql.inbox import NewItem
     from effactor_interpreters.storage.transactions import Transaction
 

@@ -30,12 +30,12 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from effactor._internal.quoting import quoted
-from effactor_interpreters.durable.damage import incremented, numbers_in, readable
 from effactor_interpreters.durable.engine import PendingRound
-from effactor_interpreters.durable.formats import (
+from effactor_interpreters.durable.records.damage import incremented, numbers_in, readable
+from effactor_interpreters.durable.records.formats import (
     FIRST_FORMAT,
 )
-from effactor_interpreters.durable.programs import ProgramCall
+from effactor_interpreters.durable.records.programs import ProgramCall
 from effactor_interpreters.durable.sql import commands, inbox, journal
 from effactor_interpreters.durable.sql.inbox import DeliveryOutcome
 from effactor_interpreters.durable.sql.run_formats import (
@@ -47,9 +47,9 @@ from effactor_interpreters.storage.transactions import as_text, execute
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from effactor_interpreters.durable.events import JournalEvent
+    from effactor_interpreters.durable.machine.state_machine import Ending
+    from effactor_interpreters.durable.records.events import JournalEvent
     from effactor_interpreters.durable.sql.inbox import NewItem
-    from effactor_interpreters.durable.state_machine import Ending
     from effactor_interpreters.storage.transactions import Transaction
 
 _PRUNE_BATCH_SIZE: Final = 5000  # how many signal keys one transaction deletes

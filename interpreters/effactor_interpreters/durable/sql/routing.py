@@ -16,7 +16,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from effactor_interpreters.durable.damage import is_time
+from effactor_interpreters.durable.records.damage import is_time
 from effactor_interpreters.durable.sql.run_formats import is_readable_by
 from effactor_interpreters.storage.transactions import execute, execute_many
 

@@ -1,20 +1,21 @@
 """SQL for the `format` column, which keeps older releases away from runs that they cannot read.
 
-`durable/formats.py` has the rules. An earlier release never claims a run of a later format. Each
-replica's row says which formats it reads, so that no run waits for a replica that will not try it.
+`durable/records/formats.py` has the rules. An earlier release never claims a run of a later format.
+Each replica's row says which formats it reads, so that no run waits for a replica that will not try
+it.
 """
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from effactor_interpreters.durable.formats import FIRST_FORMAT, FORMAT, RunTooNew, format_of
+from effactor_interpreters.durable.records.formats import FIRST_FORMAT, FORMAT, RunTooNew, format_of
 from effactor_interpreters.storage.transactions import execute
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-    from effactor_interpreters.durable.events import JournalEvent
+    from effactor_interpreters.durable.records.events import JournalEvent
     from effactor_interpreters.storage.transactions import Transaction
 
 # The largest plausible format version. A larger value means a damaged row, not a future release.

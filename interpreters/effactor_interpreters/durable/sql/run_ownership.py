@@ -28,7 +28,13 @@ from itertools import pairwise
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, get_args
 
 from effactor.programs._errors import RunStuck
-from effactor_interpreters.durable.damage import (
+from effactor_interpreters.durable.machine.held_exceptions import (
+    CodeMismatch,
+    HeldException,
+    RunRaised,
+)
+from effactor_interpreters.durable.performing.performer import LOG
+from effactor_interpreters.durable.records.damage import (
     LARGEST_COUNT,
     StoredDifference,
     damaged_fields,
@@ -38,13 +44,10 @@ from effactor_interpreters.durable.damage import (
     is_time,
     readable,
 )
-from effactor_interpreters.durable.engine import State
-from effactor_interpreters.durable.events import LATEST_TIME
-from effactor_interpreters.durable.formats import (
+from effactor_interpreters.durable.records.events import LATEST_TIME, State
+from effactor_interpreters.durable.records.formats import (
     FORMAT,
 )
-from effactor_interpreters.durable.held_exceptions import CodeMismatch, HeldException, RunRaised
-from effactor_interpreters.durable.performer import LOG
 from effactor_interpreters.durable.sql.routing import (
     ALL_WORKFLOWS,
     WITH_QUEUES,

@@ -19,7 +19,7 @@ from effactor._internal.quoting import quoted
 from effactor_interpreters.storage.transactions import execute
 
 if TYPE_CHECKING:
-    from effactor_interpreters.durable.programs import Programs
+    from effactor_interpreters.durable.records.programs import Programs
     from effactor_interpreters.storage.transactions import Transaction
 
 _SEPARATOR: Final = "+"

@@ -12,10 +12,10 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from effactor._internal.quoting import quoted
-from effactor_interpreters.durable.damage import LARGEST_COUNT
-from effactor_interpreters.durable.events import LISTED_UNREAD
-from effactor_interpreters.durable.performer import LOG
-from effactor_interpreters.durable.run_steps import signal_text
+from effactor_interpreters.durable.performing.performer import LOG
+from effactor_interpreters.durable.performing.run_steps import signal_text
+from effactor_interpreters.durable.records.damage import LARGEST_COUNT
+from effactor_interpreters.durable.records.events import LISTED_UNREAD
 from effactor_interpreters.durable.sql.inbox import IS_USER_SIGNAL
 from effactor_interpreters.storage.transactions import execute
 

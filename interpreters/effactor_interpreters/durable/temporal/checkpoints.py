@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, final
 from temporalio.client import AsyncActivityCancelledError
 from temporalio.service import RPCError, RPCStatusCode
 
-from effactor_interpreters.durable.performer import LOG
+from effactor_interpreters.durable.performing.performer import LOG
 from effactor_interpreters.durable.temporal.workflow_state import Heartbeat
 from effactor_interpreters.storage import checkpoints
 

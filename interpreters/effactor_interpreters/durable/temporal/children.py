@@ -21,12 +21,12 @@ from temporalio import exceptions
 
 from effactor._internal.quoting import quoted
 from effactor.programs._exits import Died, Interrupted
-from effactor_interpreters.durable.formats import FIRST_FORMAT
-from effactor_interpreters.durable.run_steps import died, id_taken_error, succeeded
+from effactor_interpreters.durable.performing.run_steps import died, id_taken_error, succeeded
+from effactor_interpreters.durable.records.formats import FIRST_FORMAT
 from effactor_interpreters.storage.values import Values
 
 if TYPE_CHECKING:
-    from effactor_interpreters.durable.programs import ProgramCall
+    from effactor_interpreters.durable.records.programs import ProgramCall
 
 StartAnswer = Literal["started", "exists", "refused"]
 

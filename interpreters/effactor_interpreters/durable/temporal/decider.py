@@ -25,11 +25,10 @@ from effactor_interpreters.durable.engine import (
     replay_cooperatively,
     report_repetition,
 )
-from effactor_interpreters.durable.events import JournalEvent, Reaction, is_success, listed_unread
-from effactor_interpreters.durable.formats import format_of
-from effactor_interpreters.durable.held_exceptions import CodeMismatch, RunRaised
-from effactor_interpreters.durable.performer import LOG, StepOutcome
-from effactor_interpreters.durable.run_steps import (
+from effactor_interpreters.durable.machine.held_exceptions import CodeMismatch, RunRaised
+from effactor_interpreters.durable.machine.state_machine import Machine
+from effactor_interpreters.durable.performing.performer import LOG, StepOutcome
+from effactor_interpreters.durable.performing.run_steps import (
     CancelRun,
     ReturnPermit,
     StartRun,
@@ -37,8 +36,14 @@ from effactor_interpreters.durable.run_steps import (
     run_to_start,
     succeeded,
 )
-from effactor_interpreters.durable.state_machine import Machine
-from effactor_interpreters.durable.step_errors import StepStuck
+from effactor_interpreters.durable.records.events import (
+    JournalEvent,
+    Reaction,
+    is_success,
+    listed_unread,
+)
+from effactor_interpreters.durable.records.formats import format_of
+from effactor_interpreters.durable.records.step_errors import StepStuck
 from effactor_interpreters.durable.temporal.children import ChildOrder
 from effactor_interpreters.durable.temporal.history import WorkflowReader
 from effactor_interpreters.durable.temporal.run_format import (
@@ -61,9 +66,9 @@ from effactor_interpreters.durable.temporal.workflow_state import (
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-    from effactor_interpreters.durable.engine import Environment
+    from effactor_interpreters.durable.machine.environment import Environment
+    from effactor_interpreters.durable.records.steps import DurableStep
     from effactor_interpreters.durable.step_codec import StepCodec
-    from effactor_interpreters.durable.steps import DurableStep
     from effactor_interpreters.durable.temporal.connection import TemporalConnection
     from effactor_interpreters.durable.temporal.history import PendingStep
     from effactor_interpreters.durable.temporal.limits import StoredLimits

@@ -33,20 +33,20 @@ from effactor_interpreters.durable.engine import (
     decode_progress,
     with_exception,
 )
-from effactor_interpreters.durable.events import JournalEvent
-from effactor_interpreters.durable.formats import RunTooNew
-from effactor_interpreters.durable.held_exceptions import (
+from effactor_interpreters.durable.machine.held_exceptions import (
     CodeMismatch,
     RunRaised,
     StoredState,
     stuck_descendants_error,
 )
-from effactor_interpreters.durable.performer import LOG
-from effactor_interpreters.durable.permits import LimitWaits
-from effactor_interpreters.durable.run_steps import awaited_limits
-from effactor_interpreters.durable.state_machine import DAMAGED, TERMINATED
+from effactor_interpreters.durable.machine.state_machine import DAMAGED, TERMINATED
+from effactor_interpreters.durable.performing.performer import LOG
+from effactor_interpreters.durable.performing.permits import LimitWaits
+from effactor_interpreters.durable.performing.run_steps import awaited_limits
+from effactor_interpreters.durable.records.events import JournalEvent
+from effactor_interpreters.durable.records.formats import RunTooNew
+from effactor_interpreters.durable.records.steps import JournalName
 from effactor_interpreters.durable.step_codec import StepCodec
-from effactor_interpreters.durable.steps import JournalName
 from effactor_interpreters.durable.temporal import listing, memo, same_store
 from effactor_interpreters.durable.temporal.checkpoints import (
     prune_checkpoints,
@@ -81,10 +81,12 @@ from effactor_interpreters.storage.postgres_schema import DEFAULT_SCHEMA
 if TYPE_CHECKING:
     from temporalio.client import Client, WorkflowExecution
 
-    from effactor_interpreters.durable.engine import Environment, PendingRound, RunFilter, State
-    from effactor_interpreters.durable.held_exceptions import Repair
-    from effactor_interpreters.durable.programs import ProgramCall
-    from effactor_interpreters.durable.state_machine import Machine
+    from effactor_interpreters.durable.engine import PendingRound, RunFilter
+    from effactor_interpreters.durable.machine.environment import Environment
+    from effactor_interpreters.durable.machine.held_exceptions import Repair
+    from effactor_interpreters.durable.machine.state_machine import Machine
+    from effactor_interpreters.durable.records.events import State
+    from effactor_interpreters.durable.records.programs import ProgramCall
     from effactor_interpreters.durable.temporal.workflow_state import (
         WorkflowDecision,
         WorkflowState,

@@ -20,9 +20,9 @@ from temporalio.converter import (
 )
 
 from effactor.programs._errors import RunStuck
-from effactor_interpreters.durable.events import listed_unread
-from effactor_interpreters.durable.formats import RunTooNew
-from effactor_interpreters.durable.held_exceptions import CodeMismatch
+from effactor_interpreters.durable.machine.held_exceptions import CodeMismatch
+from effactor_interpreters.durable.records.events import listed_unread
+from effactor_interpreters.durable.records.formats import RunTooNew
 from effactor_interpreters.durable.temporal import memo
 from effactor_interpreters.durable.temporal.children import exit_after, interrupted_exit
 from effactor_interpreters.durable.temporal.payloads import text_in
@@ -51,7 +51,7 @@ if TYPE_CHECKING:
     from temporalio.client import WorkflowExecutionDescription
     from temporalio.converter import DataConverter
 
-    from effactor_interpreters.durable.held_exceptions import HeldException
+    from effactor_interpreters.durable.machine.held_exceptions import HeldException
     from effactor_interpreters.durable.temporal.connection import TemporalConnection
 
 # The error type with which a worker reports that it cannot continue a run.

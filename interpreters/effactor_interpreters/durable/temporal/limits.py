@@ -30,18 +30,22 @@ from typing import TYPE_CHECKING, Final, final
 from temporalio.client import WorkflowExecutionStatus
 
 from effactor._internal.quoting import error_text, quoted
-from effactor_interpreters.durable import permits
-from effactor_interpreters.durable.formats import RunTooNew
-from effactor_interpreters.durable.own_permits import QueuedTicket, own_waits, queued_tickets
-from effactor_interpreters.durable.performer import LOG
-from effactor_interpreters.durable.run_steps import (
+from effactor_interpreters.durable.machine.own_permits import (
+    QueuedTicket,
+    own_waits,
+    queued_tickets,
+)
+from effactor_interpreters.durable.performing import permits
+from effactor_interpreters.durable.performing.performer import LOG
+from effactor_interpreters.durable.performing.run_steps import (
     ReturnPermit,
     permit_body,
     permit_signal,
     succeeded,
     taken,
 )
-from effactor_interpreters.durable.step_errors import StepStuck
+from effactor_interpreters.durable.records.formats import RunTooNew
+from effactor_interpreters.durable.records.step_errors import StepStuck
 from effactor_interpreters.durable.temporal import memo
 from effactor_interpreters.durable.temporal.history import WorkflowReader
 from effactor_interpreters.durable.temporal.workflow_state import PERMIT, SignalItem
@@ -51,9 +55,9 @@ if TYPE_CHECKING:
     from collections.abc import Container, Sequence
 
     from effactor.coordination._limit import Limit
-    from effactor_interpreters.durable.own_permits import OwnWaits
-    from effactor_interpreters.durable.performer import StepOutcome
-    from effactor_interpreters.durable.run_steps import PermitStep
+    from effactor_interpreters.durable.machine.own_permits import OwnWaits
+    from effactor_interpreters.durable.performing.performer import StepOutcome
+    from effactor_interpreters.durable.performing.run_steps import PermitStep
     from effactor_interpreters.durable.temporal.connection import TemporalConnection
     from effactor_interpreters.storage.database import Database
     from effactor_interpreters.storage.values import Values

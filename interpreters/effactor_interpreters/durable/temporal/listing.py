@@ -16,7 +16,8 @@ from effactor_interpreters.durable.temporal.memo import start_of_run
 if TYPE_CHECKING:
     from temporalio.client import WorkflowExecution
 
-    from effactor_interpreters.durable.engine import RunFilter, State
+    from effactor_interpreters.durable.engine import RunFilter
+    from effactor_interpreters.durable.records.events import State
     from effactor_interpreters.durable.temporal.connection import TemporalConnection
 
 RUNNING: Final = "ExecutionStatus = 'Running'"

@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING, Final
 
 from temporalio.common import RawValue
 
-from effactor_interpreters.durable.formats import FIRST_FORMAT
-from effactor_interpreters.durable.programs import is_call_of_cleanup
+from effactor_interpreters.durable.records.formats import FIRST_FORMAT
+from effactor_interpreters.durable.records.programs import is_call_of_cleanup
 from effactor_interpreters.durable.temporal.payloads import text_in
 from effactor_interpreters.durable.temporal.run_format import (
     BEFORE_FORMATS,
@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 
     from temporalio.client import WorkflowExecution
 
-    from effactor_interpreters.durable.programs import ProgramCall
+    from effactor_interpreters.durable.records.programs import ProgramCall
 
 CALL: Final = "call"  # the program call that started the run, for display
 DIGEST: Final = "digest"  # the hash of the program call that started the run

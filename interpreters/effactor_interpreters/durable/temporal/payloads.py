@@ -13,7 +13,7 @@ from typing import Any, Final
 from temporalio.api.common.v1 import Payload
 from temporalio.common import RawValue
 
-from effactor_interpreters.durable.events import to_json
+from effactor_interpreters.durable.records.events import to_json
 
 # The maximum size of a payload, in bytes. This is a little below Temporal's limit of 2 MiB, to
 # leave room for a payload codec's overhead. We can raise it if Temporal raises its default:

@@ -19,13 +19,13 @@ import re
 from typing import TYPE_CHECKING, Final
 
 from effactor.programs._errors import RunStuck
-from effactor_interpreters.durable import formats
-from effactor_interpreters.durable.events import JournalEvent
+from effactor_interpreters.durable.records import formats
+from effactor_interpreters.durable.records.events import JournalEvent
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
 
-    from effactor_interpreters.durable.programs import ProgramCall
+    from effactor_interpreters.durable.records.programs import ProgramCall
 
 BEFORE_FORMATS: Final = 0
 """The format number for runs from development versions of effactor, which stored no format."""

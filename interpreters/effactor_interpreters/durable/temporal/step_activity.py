@@ -28,13 +28,13 @@ from temporalio.exceptions import ApplicationError, ApplicationErrorCategory
 
 from effactor._internal.quoting import quoted
 from effactor.topics._errors import Undecodable
-from effactor_interpreters.durable.events import JournalEvent, to_json
-from effactor_interpreters.durable.formats import format_of, needs_later_release
-from effactor_interpreters.durable.logged_errors import traceback_of
-from effactor_interpreters.durable.performer import LOG
-from effactor_interpreters.durable.run_steps import PermitStep
-from effactor_interpreters.durable.step_errors import OutcomeUnstorable, StepStuck
-from effactor_interpreters.durable.steps import DurableStep
+from effactor_interpreters.durable.performing.performer import LOG
+from effactor_interpreters.durable.performing.run_steps import PermitStep
+from effactor_interpreters.durable.records.events import JournalEvent, to_json
+from effactor_interpreters.durable.records.formats import format_of, needs_later_release
+from effactor_interpreters.durable.records.logged_errors import traceback_of
+from effactor_interpreters.durable.records.step_errors import OutcomeUnstorable, StepStuck
+from effactor_interpreters.durable.records.steps import DurableStep
 from effactor_interpreters.durable.temporal.checkpoints import ActivityEnded, TemporalCheckpoints
 from effactor_interpreters.durable.temporal.limits import no_store_error, run_of
 from effactor_interpreters.durable.temporal.payloads import label_of, payload_of, text_in
@@ -49,7 +49,7 @@ from effactor_interpreters.storage.errors import StoreFailed
 if TYPE_CHECKING:
     from temporalio.common import RawValue
 
-    from effactor_interpreters.durable.performer import StepOutcome
+    from effactor_interpreters.durable.performing.performer import StepOutcome
     from effactor_interpreters.durable.temporal.decider import WorkerState
     from effactor_interpreters.durable.temporal.system_loop import SystemLoop
     from effactor_interpreters.durable.temporal.workflow_state import StepFate, StepPhase

@@ -34,10 +34,10 @@ from typing_extensions import override
 from effactor._internal.quoting import error_text
 from effactor.programs._errors import RunStuck
 from effactor_interpreters.durable.engine import report_failure
-from effactor_interpreters.durable.formats import RunTooNew
-from effactor_interpreters.durable.held_exceptions import CodeMismatch
-from effactor_interpreters.durable.performer import LOG
-from effactor_interpreters.durable.state_machine import DAMAGED, Machine
+from effactor_interpreters.durable.machine.held_exceptions import CodeMismatch
+from effactor_interpreters.durable.machine.state_machine import DAMAGED, Machine
+from effactor_interpreters.durable.performing.performer import LOG
+from effactor_interpreters.durable.records.formats import RunTooNew
 from effactor_interpreters.durable.temporal.decider import Decider, WorkerState
 from effactor_interpreters.durable.temporal.history import STUCK, Refusal, WorkflowReader
 from effactor_interpreters.durable.temporal.payloads import (

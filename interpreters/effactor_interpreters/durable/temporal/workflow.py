@@ -22,9 +22,9 @@ from temporalio.common import RawValue, RetryPolicy, WorkflowIDReusePolicy
 from effactor._internal.quoting import quoted
 from effactor.programs._errors import RunStuck
 from effactor_interpreters.durable.engine import report_unread
-from effactor_interpreters.durable.events import listed_unread
-from effactor_interpreters.durable.performer import LOG
-from effactor_interpreters.durable.state_machine import Ending
+from effactor_interpreters.durable.machine.state_machine import Ending
+from effactor_interpreters.durable.performing.performer import LOG
+from effactor_interpreters.durable.records.events import listed_unread
 from effactor_interpreters.durable.temporal import memo
 from effactor_interpreters.durable.temporal.children import ChildOrder, exit_after
 from effactor_interpreters.durable.temporal.payloads import (

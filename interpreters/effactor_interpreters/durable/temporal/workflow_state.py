@@ -25,12 +25,12 @@ from hashlib import blake2b
 from typing import TYPE_CHECKING, Final, Literal, NamedTuple, Self, final, get_args
 
 from effactor.programs._signals import is_reserved
-from effactor_interpreters.durable.events import PERMIT_SIGNAL, JournalEvent, to_json
-from effactor_interpreters.durable.formats import FIRST_FORMAT, format_of
-from effactor_interpreters.durable.held_exceptions import HeldException, Repair
-from effactor_interpreters.durable.programs import ProgramCall
-from effactor_interpreters.durable.run_steps import exit_signal
-from effactor_interpreters.durable.state_machine import Ending
+from effactor_interpreters.durable.machine.held_exceptions import HeldException, Repair
+from effactor_interpreters.durable.machine.state_machine import Ending
+from effactor_interpreters.durable.performing.run_steps import exit_signal
+from effactor_interpreters.durable.records.events import PERMIT_SIGNAL, JournalEvent, to_json
+from effactor_interpreters.durable.records.formats import FIRST_FORMAT, format_of
+from effactor_interpreters.durable.records.programs import ProgramCall
 from effactor_interpreters.durable.temporal.children import COMMAND_BYTES, ChildOrder
 from effactor_interpreters.durable.temporal.payloads import label_of, payload_of, text_in, unpacked
 from effactor_interpreters.durable.temporal.run_format import (

@@ -32,8 +32,8 @@ if TYPE_CHECKING:
     from collections.abc import Generator, Iterable
 
     from effactor.programs._step_keys import KeyScope
-    from effactor_interpreters.durable.checkpoints import StepCheckpoints
-    from effactor_interpreters.durable.steps import JournalName
+    from effactor_interpreters.durable.performing.checkpoints import StepCheckpoints
+    from effactor_interpreters.durable.records.steps import JournalName
     from effactor_interpreters.durable.transactions.records import RecordKey, Records
 
 RETRY_TIME: Final = 60.0

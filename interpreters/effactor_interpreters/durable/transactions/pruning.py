@@ -10,7 +10,7 @@ import time
 from functools import partial
 from typing import TYPE_CHECKING, Protocol, TypeVar
 
-from effactor_interpreters.durable.formats import RunTooNew
+from effactor_interpreters.durable.records.formats import RunTooNew
 from effactor_interpreters.durable.transactions.records import RecordKey, Records
 from effactor_interpreters.storage.values import from_json
 
@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from effactor_interpreters.durable.engine import Engine
-    from effactor_interpreters.durable.steps import JournalName
+    from effactor_interpreters.durable.records.steps import JournalName
 
 A = TypeVar("A")
 

@@ -42,8 +42,8 @@ from effactor.programs._step_keys import (
     current_scope,
     step_cancelled,
 )
-from effactor_interpreters.durable.checkpoints import StepCheckpoints
-from effactor_interpreters.durable.steps import origin_of
+from effactor_interpreters.durable.performing.checkpoints import StepCheckpoints
+from effactor_interpreters.durable.records.steps import origin_of
 from effactor_interpreters.durable.transactions.attempts import (
     Attempt,
     DurableCall,

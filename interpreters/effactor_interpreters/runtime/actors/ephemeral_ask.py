@@ -17,9 +17,9 @@ from typing import TYPE_CHECKING, Any, cast
 from typing_extensions import override
 
 from effactor._internal.quoting import quoted
+from effactor.actors._ask_tell_stop import AskEphemeral
 from effactor.actors._errors import AskFailed, AskTimeout, Deadlock, HandlerFailed
 from effactor.actors._ref import ActorRef, Ask
-from effactor.actors._sending import AskEphemeral
 from effactor.programs._exits import Died, FailedWith, Interrupted, Succeeded
 from effactor.programs._step_keys import get_current_scope
 from effactor_interpreters.fibers.at_once import LATER, NEEDS_FIBER, NoReplyYet

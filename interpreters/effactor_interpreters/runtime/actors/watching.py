@@ -10,7 +10,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, Final
 
 from effactor.actors._message import Terminated
-from effactor.actors._spawn_stop_join import Unwatch, Watch
+from effactor.actors._spawn_join_watch import Unwatch, Watch
 from effactor_interpreters.runtime.actors.finding import known_cell, no_actor_error
 from effactor_interpreters.runtime.lifecycle.start_and_stop import forget_watch, send_notice
 from effactor_interpreters.runtime.state.runs import actor_of

@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from effactor.actors._actor import Actor
-    from effactor.actors._sending import AskEphemeral
+    from effactor.actors._ask_tell_stop import AskEphemeral
     from effactor_interpreters.fibers.fiber import Fiber
     from effactor_interpreters.runtime.state.cell import Cell
 

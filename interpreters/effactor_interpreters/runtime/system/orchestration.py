@@ -11,10 +11,10 @@ from typing import TYPE_CHECKING, Any, cast
 
 from effactor._internal.arguments import checked_timeout, count
 from effactor._internal.quoting import quoted
+from effactor.actors._ask_tell_stop import AskEphemeral
 from effactor.actors._checks import check_options, check_spawn
 from effactor.actors._ref import ActorRef, Ask
-from effactor.actors._sending import AskEphemeral
-from effactor.actors._spawn_stop_join import Lookup
+from effactor.actors._spawn_join_watch import Lookup
 from effactor.actors._streamed_replies import CREDITS
 from effactor.programs._errors import BranchesFailed
 from effactor.programs._parallel import FirstSuccess, Gather, Zip, check_concurrency, checked_tuple

@@ -35,7 +35,7 @@ import effactor_interpreters
 from effactor._internal.quoting import class_of
 from effactor.programs._errors import RunStuck
 from effactor.programs._structure import is_program
-from effactor_interpreters.durable.state_machine import Machine
+from effactor_interpreters.durable.machine.state_machine import Machine
 from effactor_interpreters.fibers.source_lines import line_of
 from effactor_interpreters.fibers.user_code import is_user_file
 from effactor_interpreters.simulation.internals.patches import Patches

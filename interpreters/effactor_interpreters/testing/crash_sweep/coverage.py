@@ -11,14 +11,14 @@ from typing import TYPE_CHECKING, Any, NamedTuple, final
 
 from effactor._internal.quoting import class_of
 from effactor.programs._program import Block, Catch, FailWith, Lash
-from effactor_interpreters.durable.events import Reaction, TimeoutRank
+from effactor_interpreters.durable.records.events import Reaction, TimeoutRank
 from effactor_interpreters.fibers.user_code import is_user_file
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
     from types import CodeType, FrameType
 
-    from effactor_interpreters.durable.events import JournalEvent
+    from effactor_interpreters.durable.records.events import JournalEvent
     from effactor_interpreters.testing.crash_sweep.history import BegunTimeout
     from effactor_interpreters.testing.crash_sweep.hooks import Hook
 

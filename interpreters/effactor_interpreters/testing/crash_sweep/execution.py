@@ -28,9 +28,9 @@ from effactor.programs._errors import Livelock, RunStuck
 from effactor.programs._exits import Died, Interrupted
 from effactor.programs._signals import Signal
 from effactor_interpreters.durable.engine import RunFilter
-from effactor_interpreters.durable.held_exceptions import RunRaised
 from effactor_interpreters.durable.interpreter import observe
-from effactor_interpreters.durable.run_steps import ReservedSignal
+from effactor_interpreters.durable.machine.held_exceptions import RunRaised
+from effactor_interpreters.durable.performing.run_steps import ReservedSignal
 from effactor_interpreters.durable.sql.engine import SqlEngine
 from effactor_interpreters.runtime.persistence.stores import stores_of
 from effactor_interpreters.runtime.system.actor_system import ActorSystem, system_of
@@ -52,9 +52,10 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from effactor.programs._exits import Exit
-    from effactor_interpreters.durable.engine import Environment, RunStatus
+    from effactor_interpreters.durable.engine import RunStatus
     from effactor_interpreters.durable.interpreter import Durable
-    from effactor_interpreters.durable.state_machine import Machine
+    from effactor_interpreters.durable.machine.environment import Environment
+    from effactor_interpreters.durable.machine.state_machine import Machine
     from effactor_interpreters.runtime.outbox.receivers import Need
     from effactor_interpreters.simulation.scenario.run import SimulatedRun
     from effactor_interpreters.simulation.scenario.simulation import Simulation

@@ -8,10 +8,10 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, final
 from effactor._internal.quoting import quoted
 from effactor.programs._errors import RunStuck
 from effactor.programs._exits import Succeeded
-from effactor_interpreters.durable.child_ids import default_id
-from effactor_interpreters.durable.events import Reaction
-from effactor_interpreters.durable.metrics import function_of
-from effactor_interpreters.durable.run_steps import EngineStep, StartRun
+from effactor_interpreters.durable.performing.metrics import function_of
+from effactor_interpreters.durable.performing.run_steps import EngineStep, StartRun
+from effactor_interpreters.durable.records.child_ids import default_id
+from effactor_interpreters.durable.records.events import Reaction
 from effactor_interpreters.fibers.outcomes import WorkflowRefused
 from effactor_interpreters.testing.crash_sweep.lost_answers import loss_of
 from effactor_interpreters.testing.crash_sweep.outages import has_cleanup_around
@@ -22,12 +22,12 @@ if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Iterator, Mapping
 
     from effactor.programs._exits import Exit
-    from effactor_interpreters.durable.engine import Environment
-    from effactor_interpreters.durable.events import JournalEvent
-    from effactor_interpreters.durable.held_exceptions import RunRaised
-    from effactor_interpreters.durable.performer import StepOutcome
-    from effactor_interpreters.durable.state_machine import Machine
-    from effactor_interpreters.durable.steps import DurableStep
+    from effactor_interpreters.durable.machine.environment import Environment
+    from effactor_interpreters.durable.machine.held_exceptions import RunRaised
+    from effactor_interpreters.durable.machine.state_machine import Machine
+    from effactor_interpreters.durable.performing.performer import StepOutcome
+    from effactor_interpreters.durable.records.events import JournalEvent
+    from effactor_interpreters.durable.records.steps import DurableStep
     from effactor_interpreters.testing.crash_sweep.outages import Outages
     from effactor_interpreters.testing.crash_sweep.trials import Trial
     from effactor_interpreters.testing.crash_sweep.world import SweptWorld

@@ -5,9 +5,9 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, Final, Literal
 
 from effactor._internal.exception_parts import ExceptionParts, put_together
+from effactor.actors._ask_tell_stop import AskEphemeral
 from effactor.actors._errors import AskTimeout
 from effactor.actors._ref import Ask
-from effactor.actors._sending import AskEphemeral
 from effactor.programs._call import Call
 from effactor.programs._errors import Timeout
 from effactor.programs._exits import Died, FailedWith
@@ -17,7 +17,7 @@ from effactor_interpreters.fibers.timeouts import TimeoutWait
 
 if TYPE_CHECKING:
     from effactor.programs._retries import RetryAttempt
-    from effactor_interpreters.durable.steps import DurableStep
+    from effactor_interpreters.durable.records.steps import DurableStep
     from effactor_interpreters.fibers.fiber import Fiber
 
     Loss = Died | FailedWith[AskTimeout] | Literal["silence"]

@@ -24,15 +24,15 @@ from typing import TYPE_CHECKING, Final, NamedTuple, final
 
 from effactor._internal.errors import EffactorError
 from effactor._internal.quoting import class_of
+from effactor.actors._ask_tell_stop import AskEphemeral
 from effactor.actors._ref import Ask
-from effactor.actors._sending import AskEphemeral
 from effactor.programs._call import Call
 from effactor.programs._effects import Perform
 from effactor.programs._errors import Timeout
 from effactor.programs._exits import Died
 from effactor.topics._errors import Unencodable
-from effactor_interpreters.durable.performer import StepOutcome, causes_of
-from effactor_interpreters.durable.state_machine import Machine
+from effactor_interpreters.durable.machine.state_machine import Machine
+from effactor_interpreters.durable.performing.performer import StepOutcome, causes_of
 from effactor_interpreters.fibers import frames
 from effactor_interpreters.fibers.catching import fiber_and_ancestors, frames_of, is_caught
 from effactor_interpreters.fibers.outcomes import DEFECT, FAILURE, INTERRUPT
@@ -48,8 +48,8 @@ from effactor_interpreters.testing.crash_sweep.subject import run_suffix
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
-    from effactor_interpreters.durable.held_exceptions import RunRaised
-    from effactor_interpreters.durable.steps import DurableStep
+    from effactor_interpreters.durable.machine.held_exceptions import RunRaised
+    from effactor_interpreters.durable.records.steps import DurableStep
     from effactor_interpreters.fibers.fiber import Fiber
     from effactor_interpreters.testing.crash_sweep.history import Generation
     from effactor_interpreters.testing.crash_sweep.lost_answers import Loss

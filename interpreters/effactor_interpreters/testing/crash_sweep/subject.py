@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Mapping, Sequence
 
     from effactor.programs._program import Program
-    from effactor_interpreters.durable.programs import AnyFunction
+    from effactor_interpreters.durable.records.programs import AnyFunction
     from effactor_interpreters.runtime.system.actor_system import ActorSystem
     from effactor_interpreters.runtime.virtual.registry import Actors
     from effactor_interpreters.simulation.choices.servers import RealServers

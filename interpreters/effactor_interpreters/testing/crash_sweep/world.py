@@ -12,7 +12,7 @@ from typing_extensions import override
 
 from effactor._internal.quoting import quoted
 from effactor.programs._signals import is_reserved
-from effactor_interpreters.durable.run_steps import signal_text
+from effactor_interpreters.durable.performing.run_steps import signal_text
 from effactor_interpreters.runtime.outbox.receivers import Need
 from effactor_interpreters.simulation.choices.conditions import Conditions
 from effactor_interpreters.simulation.choices.script import ChoiceLog, UniformRandom

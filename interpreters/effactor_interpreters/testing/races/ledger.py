@@ -17,9 +17,11 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import Final, NamedTuple
 
-from effactor_interpreters.testing.races.findings import Finding, KnownSymptoms, Symptom
-from effactor_interpreters.testing.races.operations import Operation
-from effactor_interpreters.testing.races.pairs import (
+from effactor_interpreters.testing.races.capture.operations import Operation
+from effactor_interpreters.testing.races.capture.recording import RecordedRequest, SkipReason
+from effactor_interpreters.testing.races.capture.routes import leads_to
+from effactor_interpreters.testing.races.racing.findings import Finding, KnownSymptoms, Symptom
+from effactor_interpreters.testing.races.racing.pairs import (
     ALWAYS_REFUSED,
     Pair,
     PairName,
@@ -28,8 +30,6 @@ from effactor_interpreters.testing.races.pairs import (
     shapes_of,
     twice,
 )
-from effactor_interpreters.testing.races.recording import RecordedRequest, SkipReason
-from effactor_interpreters.testing.races.routes import leads_to
 
 _ATTEMPTS: Final = 3
 """How many times we try to race a pair, each time with different recorded requests.

@@ -46,31 +46,43 @@ import pytest
 
 from effactor_interpreters.simulation.choices.servers import ServerUrl
 from effactor_interpreters.testing.options import ini_settings, races_urls
-from effactor_interpreters.testing.races import django_support
-from effactor_interpreters.testing.races.blocked_sockets import remember_real_sockets
-from effactor_interpreters.testing.races.child_process import (
+from effactor_interpreters.testing.races.capture import django_support
+from effactor_interpreters.testing.races.capture.child_process import (
     ChildFailed,
     ChildProcess,
     uninterrupted,
 )
-from effactor_interpreters.testing.races.databases import (
+from effactor_interpreters.testing.races.capture.named_databases import NamedDatabases
+from effactor_interpreters.testing.races.capture.operations import Operation
+from effactor_interpreters.testing.races.capture.private_names import check_test_runners
+from effactor_interpreters.testing.races.capture.recording import (
+    OnRecorded,
+    RecordedRequest,
+    Recorder,
+)
+from effactor_interpreters.testing.races.capture.shared_connections import (
+    OpenTransaction,
+    SharedConnections,
+)
+from effactor_interpreters.testing.races.capture.sqlite_copies import CONNECTOR
+from effactor_interpreters.testing.races.comparing.blocked_sockets import remember_real_sockets
+from effactor_interpreters.testing.races.comparing.databases import (
     DatabaseAccessError,
     PostgresDatabase,
     Snapshot,
     server_database_at,
 )
-from effactor_interpreters.testing.races.findings import KnownSymptoms, read_accepted
+from effactor_interpreters.testing.races.comparing.outcomes import changed_tables
 from effactor_interpreters.testing.races.ledger import Ledger
-from effactor_interpreters.testing.races.named_databases import NamedDatabases
-from effactor_interpreters.testing.races.operations import Operation
-from effactor_interpreters.testing.races.outcomes import changed_tables
-from effactor_interpreters.testing.races.pair_race import Assignment, PairRacer, RaceMessage
-from effactor_interpreters.testing.races.pair_runs import (
+from effactor_interpreters.testing.races.progress import Progress
+from effactor_interpreters.testing.races.racing.findings import KnownSymptoms, read_accepted
+from effactor_interpreters.testing.races.racing.pair_race import Assignment, PairRacer, RaceMessage
+from effactor_interpreters.testing.races.racing.pair_runs import (
     RUN_SECONDS,
     RaceSettings,
     RewrittenDatabases,
 )
-from effactor_interpreters.testing.races.pairs import (
+from effactor_interpreters.testing.races.racing.pairs import (
     Pair,
     PairResult,
     RequestHistory,
@@ -78,15 +90,7 @@ from effactor_interpreters.testing.races.pairs import (
     pairs_of_two_users,
     routes_in_words,
 )
-from effactor_interpreters.testing.races.private_names import check_test_runners
-from effactor_interpreters.testing.races.progress import Progress
-from effactor_interpreters.testing.races.recording import OnRecorded, RecordedRequest, Recorder
-from effactor_interpreters.testing.races.report import ReportOptions, test_for
-from effactor_interpreters.testing.races.shared_connections import (
-    OpenTransaction,
-    SharedConnections,
-)
-from effactor_interpreters.testing.races.sqlite_copies import CONNECTOR
+from effactor_interpreters.testing.races.racing.report import ReportOptions, test_for
 from effactor_interpreters.testing.races.start import HAS_DROPPED_WORKERS
 from effactor_interpreters.testing.races.summary import NO_REQUEST, Summary
 from effactor_interpreters.testing.selection import is_selection

@@ -8,8 +8,8 @@ from typing import Final
 
 import pytest
 
-from effactor_interpreters.testing.races.blocked_sockets import remember_real_sockets
-from effactor_interpreters.testing.races.sqlite_copies import CONNECTOR
+from effactor_interpreters.testing.races.capture.sqlite_copies import CONNECTOR
+from effactor_interpreters.testing.races.comparing.blocked_sockets import remember_real_sockets
 
 HAS_DROPPED_WORKERS: Final = pytest.StashKey[bool]()
 

@@ -16,10 +16,15 @@ from textwrap import TextWrapper
 from typing import Final, NamedTuple
 
 from effactor_interpreters.simulation.choices.conditions import plural
-from effactor_interpreters.testing.races.findings import ERROR, TWO_SUCCESSES, Symptom, owners_of
+from effactor_interpreters.testing.races.capture.operations import Change, Operation
 from effactor_interpreters.testing.races.ledger import ORDINARY_REFUSALS, Entry, Ledger, PairFinding
-from effactor_interpreters.testing.races.operations import Change, Operation
-from effactor_interpreters.testing.races.pairs import PairName, twice
+from effactor_interpreters.testing.races.racing.findings import (
+    ERROR,
+    TWO_SUCCESSES,
+    Symptom,
+    owners_of,
+)
+from effactor_interpreters.testing.races.racing.pairs import PairName, twice
 
 NO_REQUEST: Final = (
     "no test that passed has sent a request that changes a row, other than by GET, to an "

@@ -41,7 +41,7 @@ from weakref import WeakValueDictionary
 from typing_extensions import override
 
 from effactor_interpreters.hosts.exit_status import describe_exit
-from effactor_interpreters.testing.races.blocked_sockets import real_sockets
+from effactor_interpreters.testing.races.comparing.blocked_sockets import real_sockets
 
 if TYPE_CHECKING:
     from multiprocessing.connection import Connection

@@ -1,4 +1,4 @@
-"""Everything that `pytest --races` knows about Django and Django REST framework.
+"""How `pytest --races` works with Django and Django REST framework.
 
 Invariant: Django is never imported unless the tests have already imported it.
 
@@ -19,7 +19,7 @@ from __future__ import annotations
 
 import copy
 import sys
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
 from importlib import import_module
@@ -28,9 +28,7 @@ from typing import Final
 from effactor._internal.private_names import PrivateNames, Used
 from effactor_interpreters.simulation.drivers.django import CONNECTIONS
 from effactor_interpreters.simulation.internals.patches import Patches
-from effactor_interpreters.testing.races import fixes
-from effactor_interpreters.testing.races.outcomes import Response
-from effactor_interpreters.testing.races.requests import (
+from effactor_interpreters.testing.races.capture.requests import (
     Content,
     EntryPoints,
     Exchange,
@@ -49,8 +47,9 @@ from effactor_interpreters.testing.races.requests import (
     wrap_asgi,
     wrap_wsgi,
 )
-from effactor_interpreters.testing.races.routes import Match
-from effactor_interpreters.testing.races.shared_connections import Foreign, OpenTransaction
+from effactor_interpreters.testing.races.capture.routes import Match
+from effactor_interpreters.testing.races.capture.shared_connections import Foreign, OpenTransaction
+from effactor_interpreters.testing.races.comparing.outcomes import Response
 
 _DJANGO_CLIENT: Final = PrivateNames(
     "effactor", "django", Used("django.test.client:AsyncClientHandler", "_body_file")
@@ -69,7 +68,7 @@ PRIVATE_NAMES: Final = {
 """Maps a module to the private names that must exist if the tests have imported that module."""
 
 
-def _is_configured() -> bool:
+def is_configured() -> bool:
     return "django.db" in sys.modules and bool(sys.modules["django.conf"].settings.configured)
 
 
@@ -78,7 +77,7 @@ def _is_configured() -> bool:
 
 def _connections() -> list[Foreign]:
     """Return this thread's Django database connections, or [] if Django is not in use."""
-    if not _is_configured():
+    if not is_configured():
         return []
     return list(sys.modules["django.db"].connections.all(initialized_only=True))
 
@@ -291,24 +290,3 @@ MIDDLEWARE_CALLERS: Final = ("django.core.handlers.exception", "django.utils.dep
 def saves_model(module: str, function: str) -> bool:
     """Return whether this is the function in which `Model.save` updates a row."""
     return module == "django.db.models.base" and function == "_do_update"
-
-
-# ---------------------------------------------------------------- suggested fixes
-
-_FIX_EXAMPLES: Final = {
-    fixes.ONCE: "filter(<the check>).update(...), and its result",
-    fixes.TAKE_LAST: "filter(<the check>).update(...), and its result",
-    fixes.CALCULATE: 'update(n=F("n") + 1), or select_for_update()',
-    fixes.LOCK_ROW: "select_for_update() in atomic()",
-    fixes.OWN_COLUMNS: "save(update_fields=[...])",
-    fixes.NO_INSERT: "filter(pk=...).update(...) instead of save(), and its result",
-    fixes.LOCK: "select_for_update() in atomic()",
-    fixes.LOCK_BOTH: "select_for_update() in atomic()",
-    fixes.UNIQUE: "UniqueConstraint with get_or_create(), or except IntegrityError",
-    fixes.WRITE_FIRST: 'the option "transaction_mode": "IMMEDIATE"',
-}
-
-
-def fix_examples() -> Mapping[fixes.Remedy, str]:
-    """Return Django example code for each suggested fix, or nothing if Django is not in use."""
-    return _FIX_EXAMPLES if _is_configured() else {}

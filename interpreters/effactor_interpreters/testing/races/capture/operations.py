@@ -11,7 +11,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from typing import Literal, NamedTuple
 
 from effactor_interpreters.storage.schema import table_names
-from effactor_interpreters.testing.races.outcomes import Row, Table, Tables
+from effactor_interpreters.testing.races.comparing.outcomes import Row, Table, Tables
 
 
 class Change(NamedTuple):

@@ -34,14 +34,14 @@ from effactor_interpreters.simulation.internals.patches import Patches
 from effactor_interpreters.simulation.sandbox.escapes import escape
 from effactor_interpreters.simulation.sandbox.loop import SimulatedLoop, current_loop
 from effactor_interpreters.simulation.world.participants import current_participants
-from effactor_interpreters.testing.races import django_support
-from effactor_interpreters.testing.races.outcomes import Response
-from effactor_interpreters.testing.races.scenario import in_thread
-from effactor_interpreters.testing.races.serial_outcomes import NAMES
-from effactor_interpreters.testing.races.shared_connections import (
+from effactor_interpreters.testing.races.capture import django_support
+from effactor_interpreters.testing.races.capture.shared_connections import (
     Foreign,
     sqlalchemy_sessions,
 )
+from effactor_interpreters.testing.races.comparing.outcomes import Response
+from effactor_interpreters.testing.races.comparing.scenario import in_thread
+from effactor_interpreters.testing.races.comparing.serial_outcomes import NAMES
 
 _SESSION_OPTIONS: Final = frozenset(
     ("autoflush", "expire_on_commit", "info", "binds", "future", "_Session__binds", "_query_cls")

@@ -23,7 +23,7 @@ from typing import Final
 
 from effactor._internal.private_names import PYTHON, Defined, PrivateNames, Used
 from effactor_interpreters.simulation.drivers import shared_clients
-from effactor_interpreters.testing.races import django_support
+from effactor_interpreters.testing.races.capture import django_support
 
 _USER: Final = "effactor"
 

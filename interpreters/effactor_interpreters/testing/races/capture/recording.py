@@ -21,34 +21,33 @@ from effactor._internal.quoting import error_text
 from effactor_interpreters.current_test import eager_step
 from effactor_interpreters.simulation.choices.servers import ServerUrl
 from effactor_interpreters.simulation.internals.patches import Patches
-from effactor_interpreters.testing.races import django_support
-from effactor_interpreters.testing.races.child_process import Inherited
-from effactor_interpreters.testing.races.databases import (
-    DatabaseAccessError,
-    PostgresDatabase,
-    ServerDatabase,
-    Snapshot,
-    server_database_at,
-    watching_sqlite,
+from effactor_interpreters.testing.races.capture import django_support
+from effactor_interpreters.testing.races.capture.child_process import Inherited
+from effactor_interpreters.testing.races.capture.mock_answers import (
+    MockAnswers,
+    save_answers,
+    watch_mocks,
 )
-from effactor_interpreters.testing.races.mock_answers import MockAnswers, save_answers, watch_mocks
-from effactor_interpreters.testing.races.named_databases import NamedDatabases
-from effactor_interpreters.testing.races.operations import (
+from effactor_interpreters.testing.races.capture.named_databases import NamedDatabases
+from effactor_interpreters.testing.races.capture.operations import (
     Operation,
     TargetRow,
     changes_between,
     target_row,
 )
-from effactor_interpreters.testing.races.outcomes import Table
-from effactor_interpreters.testing.races.requests import ENTRY_POINTS, SentRequest, listening
-from effactor_interpreters.testing.races.shared_connections import (
+from effactor_interpreters.testing.races.capture.requests import (
+    ENTRY_POINTS,
+    SentRequest,
+    listening,
+)
+from effactor_interpreters.testing.races.capture.shared_connections import (
     Foreign,
     OpenTransaction,
     SharedConnections,
     has_unflushed_changes,
     transaction_of,
 )
-from effactor_interpreters.testing.races.sqlite_copies import (
+from effactor_interpreters.testing.races.capture.sqlite_copies import (
     CONNECTOR,
     PRIVATE_MEMORY,
     checks_foreign_keys,
@@ -56,7 +55,16 @@ from effactor_interpreters.testing.races.sqlite_copies import (
     image_through,
     tables_in,
 )
-from effactor_interpreters.testing.races.statements import uses_rows, written_tables
+from effactor_interpreters.testing.races.comparing.databases import (
+    DatabaseAccessError,
+    PostgresDatabase,
+    ServerDatabase,
+    Snapshot,
+    server_database_at,
+    watching_sqlite,
+)
+from effactor_interpreters.testing.races.comparing.outcomes import Table
+from effactor_interpreters.testing.races.comparing.statements import uses_rows, written_tables
 
 _NO_CHANGE: Final = "it changed no row"
 _NAME_IT: Final = "if it should have, name its Postgres or Redis in --races"

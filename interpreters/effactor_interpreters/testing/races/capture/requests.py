@@ -25,9 +25,8 @@ from effactor._internal.quoting import one_line
 from effactor_interpreters.simulation.internals.current import is_simulated
 from effactor_interpreters.simulation.internals.patches import Patches
 from effactor_interpreters.simulation.servers.sql_text import names_secret
-from effactor_interpreters.testing.races.child_process import Inherited
-from effactor_interpreters.testing.races.outcomes import Response, leaves_of
-from effactor_interpreters.testing.races.routes import (
+from effactor_interpreters.testing.races.capture.child_process import Inherited
+from effactor_interpreters.testing.races.capture.routes import (
     Match,
     Router,
     location_pattern,
@@ -35,11 +34,12 @@ from effactor_interpreters.testing.races.routes import (
     match_in_starlette,
     parameter_names,
 )
-from effactor_interpreters.testing.races.scenario import in_thread
-from effactor_interpreters.testing.races.users import (
+from effactor_interpreters.testing.races.capture.users import (
     Credentials,
     is_credential,
 )
+from effactor_interpreters.testing.races.comparing.outcomes import Response, leaves_of
+from effactor_interpreters.testing.races.comparing.scenario import in_thread
 
 if TYPE_CHECKING:
     from collections.abc import AsyncGenerator

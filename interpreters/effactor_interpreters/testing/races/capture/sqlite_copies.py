@@ -27,7 +27,7 @@ from typing_extensions import override
 from effactor_interpreters.simulation.internals.patches import Patches
 from effactor_interpreters.simulation.sandbox.escapes import escape
 from effactor_interpreters.storage.sqlite_files import FileConnection
-from effactor_interpreters.testing.races.databases import (
+from effactor_interpreters.testing.races.comparing.databases import (
     DatabaseAccessError,
     Reader,
     Snapshot,
@@ -36,7 +36,7 @@ from effactor_interpreters.testing.races.databases import (
     id_offset,
     quoted_name,
 )
-from effactor_interpreters.testing.races.outcomes import Table, Tables
+from effactor_interpreters.testing.races.comparing.outcomes import Table, Tables
 
 PRIVATE_MEMORY: Final = ":memory:"
 """Our name for any in-memory database that only one connection can see. Other databases are named

@@ -42,9 +42,9 @@ from effactor_interpreters.simulation.servers.postgres import connect_to_postgre
 from effactor_interpreters.simulation.servers.redis import RedisWatcher
 from effactor_interpreters.storage.sqlite_files import FileConnection
 from effactor_interpreters.storage.user_connections import OfAsyncpg
-from effactor_interpreters.testing.races.blocked_sockets import real_sockets
-from effactor_interpreters.testing.races.generated import MIN_GENERATED_INTEGER
-from effactor_interpreters.testing.races.outcomes import Column, Row, Table, pattern_of
+from effactor_interpreters.testing.races.comparing.blocked_sockets import real_sockets
+from effactor_interpreters.testing.races.comparing.generated import MIN_GENERATED_INTEGER
+from effactor_interpreters.testing.races.comparing.outcomes import Column, Row, Table, pattern_of
 
 T = TypeVar("T")
 

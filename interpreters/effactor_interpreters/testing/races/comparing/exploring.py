@@ -28,9 +28,9 @@ from effactor_interpreters.simulation.scenario.arguments import check_count, che
 from effactor_interpreters.simulation.scenario.ending import UNSAVED_MEMORY
 from effactor_interpreters.simulation.scenario.run import MAX_STEPS
 from effactor_interpreters.simulation.servers.interleaving import NEVER_INTERLEAVED, Interleaving
-from effactor_interpreters.testing.races.scenario import Databases, RaceScenario
-from effactor_interpreters.testing.races.search import RaceSearch, SerialRunFailed
-from effactor_interpreters.testing.races.serial_outcomes import NAMES
+from effactor_interpreters.testing.races.comparing.scenario import Databases, RaceScenario
+from effactor_interpreters.testing.races.comparing.search import RaceSearch, SerialRunFailed
+from effactor_interpreters.testing.races.comparing.serial_outcomes import NAMES
 
 _WHERE: Final = "explore_races"
 _STRATEGY: Final = "portfolio"

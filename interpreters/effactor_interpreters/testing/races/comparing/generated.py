@@ -22,7 +22,13 @@ from collections.abc import Hashable, Iterable, Sequence
 from enum import Enum
 from typing import Final, NamedTuple, TypeAlias
 
-from effactor_interpreters.testing.races.outcomes import Leaf, Outcome, Place, Table, Tables
+from effactor_interpreters.testing.races.comparing.outcomes import (
+    Leaf,
+    Outcome,
+    Place,
+    Table,
+    Tables,
+)
 
 MIN_GENERATED_INTEGER: Final = 1000
 """The smallest integer that we may treat as a generated value, such as an id.

@@ -22,7 +22,7 @@ from effactor_interpreters.simulation.sandbox.escapes import escape
 from effactor_interpreters.simulation.sandbox.guard import current_campaign
 from effactor_interpreters.simulation.servers.connections import current_connections
 from effactor_interpreters.simulation.world.participants import current_participants
-from effactor_interpreters.testing.races.databases import (
+from effactor_interpreters.testing.races.comparing.databases import (
     Database,
     DatabaseAccessError,
     Location,
@@ -30,14 +30,14 @@ from effactor_interpreters.testing.races.databases import (
     database_at,
     watching_sqlite,
 )
-from effactor_interpreters.testing.races.outcomes import (
+from effactor_interpreters.testing.races.comparing.outcomes import (
     OBSERVED,
     OperationResult,
     Outcome,
     Table,
     observed_table,
 )
-from effactor_interpreters.testing.races.serial_outcomes import NAMES
+from effactor_interpreters.testing.races.comparing.serial_outcomes import NAMES
 
 if TYPE_CHECKING:
     from effactor_interpreters.simulation.scenario.simulation import Simulation

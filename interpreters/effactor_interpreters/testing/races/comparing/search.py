@@ -19,16 +19,19 @@ from effactor_interpreters.simulation.exploration.search_loop import SearchOutco
 from effactor_interpreters.simulation.exploration.trials import Trials, without_gc
 from effactor_interpreters.simulation.scenario.arguments import as_scenario
 from effactor_interpreters.simulation.scenario.run import MAX_STEPS, Setup, SimulatedRun
-from effactor_interpreters.testing.races.errors import RaceFound
-from effactor_interpreters.testing.races.outcomes import Outcome
-from effactor_interpreters.testing.races.serial_outcomes import SerialOutcomes, check_restored
-from effactor_interpreters.testing.races.statement_orders import StatementOrders
+from effactor_interpreters.testing.races.comparing.errors import RaceFound
+from effactor_interpreters.testing.races.comparing.outcomes import Outcome
+from effactor_interpreters.testing.races.comparing.serial_outcomes import (
+    SerialOutcomes,
+    check_restored,
+)
+from effactor_interpreters.testing.races.comparing.statement_orders import StatementOrders
 
 if TYPE_CHECKING:
     from effactor_interpreters.simulation.choices.conditions import Conditions
     from effactor_interpreters.simulation.scenario.simulation import Simulation
     from effactor_interpreters.simulation.strategies.strategy import Strategy
-    from effactor_interpreters.testing.races.scenario import RaceScenario
+    from effactor_interpreters.testing.races.comparing.scenario import RaceScenario
 
 Order: TypeAlias = tuple[int, ...]
 

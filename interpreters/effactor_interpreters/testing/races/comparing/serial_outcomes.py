@@ -25,8 +25,8 @@ from effactor._internal.quoting import quoted
 from effactor_interpreters.simulation.choices.conditions import plural
 from effactor_interpreters.simulation.errors import NotComparable
 from effactor_interpreters.simulation.servers.sql_text import names_secret
-from effactor_interpreters.testing.races.errors import RaceFound
-from effactor_interpreters.testing.races.generated import (
+from effactor_interpreters.testing.races.comparing.errors import RaceFound
+from effactor_interpreters.testing.races.comparing.generated import (
     ComparedOutcome,
     ComparedResult,
     ComparedRow,
@@ -35,7 +35,7 @@ from effactor_interpreters.testing.races.generated import (
     GeneratedValues,
     RowId,
 )
-from effactor_interpreters.testing.races.outcomes import (
+from effactor_interpreters.testing.races.comparing.outcomes import (
     OBSERVED,
     Leaf,
     OperationResult,

@@ -35,8 +35,8 @@ from effactor_interpreters.simulation.servers.requests import (
     RequestRole,
 )
 from effactor_interpreters.simulation.strategies.strategy import Proposal, Strategy
-from effactor_interpreters.testing.races.serial_outcomes import NAMES
-from effactor_interpreters.testing.races.statements import bare_name, words_of
+from effactor_interpreters.testing.races.comparing.serial_outcomes import NAMES
+from effactor_interpreters.testing.races.comparing.statements import bare_name, words_of
 
 if TYPE_CHECKING:
     from effactor.traces._record import TraceRecord

@@ -19,13 +19,18 @@ from http import HTTPStatus
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from effactor_interpreters.testing.races.errors import RaceFound
-from effactor_interpreters.testing.races.findings import ERROR, TWO_SUCCESSES, Finding, Symptom
-from effactor_interpreters.testing.races.outcomes import Outcome, SerialRun
-from effactor_interpreters.testing.races.pairs import Start
-from effactor_interpreters.testing.races.report import frames_from_user, is_own_file
-from effactor_interpreters.testing.races.run_state import RunState
-from effactor_interpreters.testing.races.serial_outcomes import SerialOutcomes
+from effactor_interpreters.testing.races.comparing.errors import RaceFound
+from effactor_interpreters.testing.races.comparing.outcomes import Outcome, SerialRun
+from effactor_interpreters.testing.races.comparing.serial_outcomes import SerialOutcomes
+from effactor_interpreters.testing.races.racing.findings import (
+    ERROR,
+    TWO_SUCCESSES,
+    Finding,
+    Symptom,
+)
+from effactor_interpreters.testing.races.racing.pairs import Start
+from effactor_interpreters.testing.races.racing.report import frames_from_user, is_own_file
+from effactor_interpreters.testing.races.racing.run_state import RunState
 
 ONLY_BODIES_DIFFER: Final = (
     "both requests can get the first answer, while sequentially the second gets another body with "

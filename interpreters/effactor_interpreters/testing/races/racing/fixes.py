@@ -22,22 +22,23 @@ Invariant: if the stale read is uncertain, we suggest an SQL fix only for a data
 from __future__ import annotations
 
 import sys
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Sequence
 from decimal import Decimal
 from typing import Final, NamedTuple
 
 from effactor_interpreters.testing.addresses import link_to_guide
-from effactor_interpreters.testing.races.findings import Finding
-from effactor_interpreters.testing.races.operations import changes_between
-from effactor_interpreters.testing.races.outcomes import Outcome, Row, SerialRun, Table
-from effactor_interpreters.testing.races.stale_reads import StaleRead
-from effactor_interpreters.testing.races.statements import (
+from effactor_interpreters.testing.races.capture import django_support
+from effactor_interpreters.testing.races.capture.operations import changes_between
+from effactor_interpreters.testing.races.comparing.outcomes import Outcome, Row, SerialRun, Table
+from effactor_interpreters.testing.races.comparing.statements import (
     aggregates_in,
     bare_name,
     shape_of,
     words_of_exact_match,
     written_tables,
 )
+from effactor_interpreters.testing.races.racing.findings import Finding
+from effactor_interpreters.testing.races.racing.stale_reads import StaleRead
 
 
 class Remedy(NamedTuple):
@@ -52,6 +53,13 @@ class Remedy(NamedTuple):
     advice: str
     sqlalchemy: str = ""
     sql: str = ""
+    django: str = ""
+
+    def example(self) -> str:
+        """Return the example code for the ORM that the user's project has."""
+        if django_support.is_configured():
+            return self.django
+        return self.sqlalchemy if "sqlalchemy" in sys.modules else self.sql
 
 
 ONCE: Final = Remedy(
@@ -59,36 +67,42 @@ ONCE: Final = Remedy(
     "make the write conditional and refuse the request that changes no row, or lock the row: {}",
     "update(...).where(<the check>), and its rowcount",
     "UPDATE ... WHERE <the check>",
+    django="filter(<the check>).update(...), and its result",
 )
 CALCULATE: Final = Remedy(
     "an-update-is-lost",
     "let the database calculate, or lock the row before you read it: {}",
     "update(...).values(n=Model.n + 1), or with_for_update()",
     "UPDATE ... SET n = n + 1, or SELECT ... FOR UPDATE",
+    django='update(n=F("n") + 1), or select_for_update()',
 )
 LOCK_ROW: Final = Remedy(
     "an-update-is-lost-that-the-database-cannot-calculate",
     "lock the row before you read it: {}",
     "with_for_update()",
     "SELECT ... FOR UPDATE",
+    django="select_for_update() in atomic()",
 )
 OWN_COLUMNS: Final = Remedy(
     "one-edit-undoes-another",
     "write only the columns that the request changes: {}",
     "update(...).values(...), or a version_id_col",
     "UPDATE ... SET only_that = ?",
+    django="save(update_fields=[...])",
 )
 NO_INSERT: Final = Remedy(
     "a-deleted-row-comes-back",
     "update the row without inserting it, and refuse the request that changes no row: {}",
     "update(...) instead of merge(), and its rowcount",
     "UPDATE instead of INSERT ... ON CONFLICT",
+    django="filter(pk=...).update(...) instead of save(), and its result",
 )
 LOCK: Final = Remedy(
     "the-last-item-is-sold-twice",
     "lock the row that the requests share, before you check anything: {}",
     "session.get(..., with_for_update=True)",
     "SELECT ... FOR UPDATE",
+    django="select_for_update() in atomic()",
 )
 LOCK_BOTH: Final = LOCK._replace(section="two-changes-of-different-rows-break-a-rule")
 TAKE_LAST: Final = ONCE._replace(section=LOCK.section)
@@ -97,12 +111,14 @@ UNIQUE: Final = Remedy(
     "let a unique constraint refuse the second row, and handle that: {}",
     "UniqueConstraint, and except IntegrityError",
     "UNIQUE, and INSERT ... ON CONFLICT",
+    django="UniqueConstraint with get_or_create(), or except IntegrityError",
 )
 WRITE_FIRST: Final = Remedy(
     "on-sqlite-database-is-locked",
     "SQLite fails a transaction that reads before it writes; test on Postgres, or use {}",
     "a write as the first statement",
     "BEGIN IMMEDIATE",
+    django='the option "transaction_mode": "IMMEDIATE"',
 )
 SAME_ORDER: Final = Remedy("two-requests-deadlock", "lock the rows in the same order everywhere")
 ONE_COMMAND: Final = Remedy(
@@ -141,16 +157,12 @@ class Evidence(NamedTuple):
     is_on_sqlite: bool
 
 
-def fix_for(evidence: Evidence, examples: Mapping[Remedy, str]) -> Fix | None:
-    """Return the fix for a race, or None if the evidence does not show which fix is right.
-
-    *examples* holds example code for the user's ORM. It overrides the SQLAlchemy or SQL example.
-    """
+def fix_for(evidence: Evidence) -> Fix | None:
+    """Return the fix for a race, or None if the evidence does not show which fix is right."""
     remedy = remedy_for(evidence)
     if remedy is None:
         return None
-    default = remedy.sqlalchemy if "sqlalchemy" in sys.modules else remedy.sql
-    text = remedy.advice.format(examples.get(remedy, default))
+    text = remedy.advice.format(remedy.example())
     if evidence.is_on_sqlite and remedy in {CALCULATE, LOCK, LOCK_BOTH, LOCK_ROW}:
         text += _NO_ROW_LOCKS
     return Fix(text, link_to_guide("testing/fix-races", _section_for(remedy, evidence)))

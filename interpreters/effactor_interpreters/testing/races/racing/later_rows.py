@@ -23,14 +23,18 @@ from dataclasses import replace
 from typing import Final, NamedTuple, TypeAlias
 
 from effactor_interpreters.simulation.choices.servers import ServerUrl
-from effactor_interpreters.testing.races import django_support
-from effactor_interpreters.testing.races.databases import Snapshot
-from effactor_interpreters.testing.races.operations import Change, RowChange, row_changes
-from effactor_interpreters.testing.races.outcomes import Column, Row, Table, Tables
-from effactor_interpreters.testing.races.pairs import Start, has_unseen_statements
-from effactor_interpreters.testing.races.recording import RecordedRequest, State
-from effactor_interpreters.testing.races.sqlite_copies import image_with, tables_in
-from effactor_interpreters.testing.races.statements import bare_name, is_plain_insert, names_table
+from effactor_interpreters.testing.races.capture import django_support
+from effactor_interpreters.testing.races.capture.operations import Change, RowChange, row_changes
+from effactor_interpreters.testing.races.capture.recording import RecordedRequest, State
+from effactor_interpreters.testing.races.capture.sqlite_copies import image_with, tables_in
+from effactor_interpreters.testing.races.comparing.databases import Snapshot
+from effactor_interpreters.testing.races.comparing.outcomes import Column, Row, Table, Tables
+from effactor_interpreters.testing.races.comparing.statements import (
+    bare_name,
+    is_plain_insert,
+    names_table,
+)
+from effactor_interpreters.testing.races.racing.pairs import Start, has_unseen_statements
 
 _Database: TypeAlias = ServerUrl | str
 """The URL of a server database, or the name of an SQLite database."""

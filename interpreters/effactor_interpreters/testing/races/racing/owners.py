@@ -31,10 +31,10 @@ from effactor_interpreters.simulation.reports.observer import task_stack, thread
 from effactor_interpreters.simulation.reports.statement_lines import is_decorator
 from effactor_interpreters.simulation.servers.requests import RESUMED
 from effactor_interpreters.simulation.stepping.simulated_world import current_world
-from effactor_interpreters.testing.races import django_support
-from effactor_interpreters.testing.races.operations import Change
-from effactor_interpreters.testing.races.statement_orders import Turn
-from effactor_interpreters.testing.races.statements import (
+from effactor_interpreters.testing.races.capture import django_support
+from effactor_interpreters.testing.races.capture.operations import Change
+from effactor_interpreters.testing.races.comparing.statement_orders import Turn
+from effactor_interpreters.testing.races.comparing.statements import (
     bare_name,
     is_read,
     names_table,

@@ -38,27 +38,42 @@ from effactor_interpreters.simulation.drivers.installation import patch_drivers
 from effactor_interpreters.simulation.errors import NotComparable
 from effactor_interpreters.simulation.reports.statement_order import statement_cause
 from effactor_interpreters.simulation.sandbox.guard import current_campaign, guarded
-from effactor_interpreters.testing.races.blocked_sockets import real_sockets
-from effactor_interpreters.testing.races.child_process import ChildFailed
-from effactor_interpreters.testing.races.classifier import (
+from effactor_interpreters.testing.races.capture.child_process import ChildFailed
+from effactor_interpreters.testing.races.capture.operations import Change, changes_between
+from effactor_interpreters.testing.races.capture.own_connections import (
+    separate_requests,
+)
+from effactor_interpreters.testing.races.capture.private_names import missing_private_name
+from effactor_interpreters.testing.races.capture.recording import RecordedRequest
+from effactor_interpreters.testing.races.capture.sqlite_copies import CONNECTOR
+from effactor_interpreters.testing.races.comparing.blocked_sockets import real_sockets
+from effactor_interpreters.testing.races.comparing.outcomes import (
+    OperationResult,
+    Outcome,
+    SerialRun,
+)
+from effactor_interpreters.testing.races.comparing.search import CONFIRMATIONS, Order
+from effactor_interpreters.testing.races.comparing.statement_orders import (
+    FollowingSchedule,
+    Schedule,
+    StatementOrders,
+    Turn,
+)
+from effactor_interpreters.testing.races.comparing.statements import bare_name
+from effactor_interpreters.testing.races.racing.classifier import (
     ONLY_BODIES_DIFFER,
     OutcomeClassifier,
 )
-from effactor_interpreters.testing.races.findings import (
+from effactor_interpreters.testing.races.racing.findings import (
     ERROR,
     Finding,
     KnownSymptoms,
     Symptom,
     owners_of,
 )
-from effactor_interpreters.testing.races.fixes import Evidence
-from effactor_interpreters.testing.races.later_rows import LaterRows, not_combined
-from effactor_interpreters.testing.races.operations import Change, changes_between
-from effactor_interpreters.testing.races.outcomes import OperationResult, Outcome, SerialRun
-from effactor_interpreters.testing.races.own_connections import (
-    separate_requests,
-)
-from effactor_interpreters.testing.races.pair_runs import (
+from effactor_interpreters.testing.races.racing.fixes import Evidence
+from effactor_interpreters.testing.races.racing.later_rows import LaterRows, not_combined
+from effactor_interpreters.testing.races.racing.pair_runs import (
     RUN_STATE,
     BehaviorMismatch,
     Deployment,
@@ -69,7 +84,7 @@ from effactor_interpreters.testing.races.pair_runs import (
     RewrittenDatabases,
     RunReport,
 )
-from effactor_interpreters.testing.races.pairs import (
+from effactor_interpreters.testing.races.racing.pairs import (
     ALWAYS_REFUSED,
     ONLY_MIDDLEWARE,
     Pair,
@@ -77,27 +92,16 @@ from effactor_interpreters.testing.races.pairs import (
     PairResult,
     Start,
 )
-from effactor_interpreters.testing.races.private_names import missing_private_name
-from effactor_interpreters.testing.races.recording import RecordedRequest
-from effactor_interpreters.testing.races.report import (
+from effactor_interpreters.testing.races.racing.report import (
     FoundRun,
     finding_in_words,
 )
-from effactor_interpreters.testing.races.run_state import LoggedError
-from effactor_interpreters.testing.races.search import CONFIRMATIONS, Order
-from effactor_interpreters.testing.races.sqlite_copies import CONNECTOR
-from effactor_interpreters.testing.races.stale_reads import (
+from effactor_interpreters.testing.races.racing.run_state import LoggedError
+from effactor_interpreters.testing.races.racing.stale_reads import (
     cause_to_show,
     is_read_and_write,
     stale_read_in,
 )
-from effactor_interpreters.testing.races.statement_orders import (
-    FollowingSchedule,
-    Schedule,
-    StatementOrders,
-    Turn,
-)
-from effactor_interpreters.testing.races.statements import bare_name
 from effactor_interpreters.testing.server_options import without_passwords
 
 if TYPE_CHECKING:

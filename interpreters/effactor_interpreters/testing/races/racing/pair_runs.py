@@ -30,9 +30,15 @@ from effactor_interpreters.simulation.scenario.run import MAX_STEPS, Setup
 from effactor_interpreters.simulation.scenario.server_setup import claim
 from effactor_interpreters.simulation.servers.requests import DatabaseRequest, RequestOutcome
 from effactor_interpreters.simulation.stepping.simulated_world import current_world
-from effactor_interpreters.testing.races.child_process import ChildProcess
-from effactor_interpreters.testing.races.classifier import class_and_place
-from effactor_interpreters.testing.races.databases import (
+from effactor_interpreters.testing.races.capture.child_process import ChildProcess
+from effactor_interpreters.testing.races.capture.named_databases import NOT_NAMED
+from effactor_interpreters.testing.races.capture.own_connections import (
+    forget_clones,
+    with_own_connections,
+)
+from effactor_interpreters.testing.races.capture.recording import RecordedRequest, State
+from effactor_interpreters.testing.races.capture.sqlite_copies import CONNECTOR, SqliteCopy
+from effactor_interpreters.testing.races.comparing.databases import (
     Database,
     DatabaseAccessError,
     Location,
@@ -40,18 +46,15 @@ from effactor_interpreters.testing.races.databases import (
     name_of,
     server_database_at,
 )
-from effactor_interpreters.testing.races.errors import RaceFound
-from effactor_interpreters.testing.races.named_databases import NOT_NAMED
-from effactor_interpreters.testing.races.own_connections import forget_clones, with_own_connections
-from effactor_interpreters.testing.races.pairs import Start
-from effactor_interpreters.testing.races.recording import RecordedRequest, State
-from effactor_interpreters.testing.races.report import ReportOptions
-from effactor_interpreters.testing.races.run_state import RunState
-from effactor_interpreters.testing.races.scenario import Databases, RaceScenario
-from effactor_interpreters.testing.races.separate_memory import SeparateMemory
-from effactor_interpreters.testing.races.sqlite_copies import CONNECTOR, SqliteCopy
-from effactor_interpreters.testing.races.statement_orders import FollowingSchedule, Turn
-from effactor_interpreters.testing.races.workers import TwoWorkers
+from effactor_interpreters.testing.races.comparing.errors import RaceFound
+from effactor_interpreters.testing.races.comparing.scenario import Databases, RaceScenario
+from effactor_interpreters.testing.races.comparing.statement_orders import FollowingSchedule, Turn
+from effactor_interpreters.testing.races.racing.classifier import class_and_place
+from effactor_interpreters.testing.races.racing.pairs import Start
+from effactor_interpreters.testing.races.racing.report import ReportOptions
+from effactor_interpreters.testing.races.racing.run_state import RunState
+from effactor_interpreters.testing.races.racing.separate_memory import SeparateMemory
+from effactor_interpreters.testing.races.racing.workers import TwoWorkers
 
 if TYPE_CHECKING:
     from effactor.traces._record import TraceRecord

@@ -28,10 +28,18 @@ from http import HTTPStatus
 from typing import Final, NamedTuple
 from uuid import UUID
 
-from effactor_interpreters.testing.races.findings import Finding
-from effactor_interpreters.testing.races.operations import Operation, TargetRow, is_same_value
-from effactor_interpreters.testing.races.recording import RecordedRequest, State
-from effactor_interpreters.testing.races.statements import names_table, shape_of, uses_rows
+from effactor_interpreters.testing.races.capture.operations import (
+    Operation,
+    TargetRow,
+    is_same_value,
+)
+from effactor_interpreters.testing.races.capture.recording import RecordedRequest, State
+from effactor_interpreters.testing.races.comparing.statements import (
+    names_table,
+    shape_of,
+    uses_rows,
+)
+from effactor_interpreters.testing.races.racing.findings import Finding
 
 _UUID_DIGITS: Final = 32
 

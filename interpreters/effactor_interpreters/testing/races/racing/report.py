@@ -26,10 +26,9 @@ from effactor_interpreters.simulation.exploration.explore import (
 from effactor_interpreters.simulation.exploration.watching import observe
 from effactor_interpreters.simulation.reports.failure_page import compare_runs
 from effactor_interpreters.simulation.scenario.run import MAX_STEPS
-from effactor_interpreters.testing.races import django_support
-from effactor_interpreters.testing.races.errors import RaceFound
-from effactor_interpreters.testing.races.fixes import Evidence, fix_for
-from effactor_interpreters.testing.races.serial_outcomes import NAMES
+from effactor_interpreters.testing.races.comparing.errors import RaceFound
+from effactor_interpreters.testing.races.comparing.serial_outcomes import NAMES
+from effactor_interpreters.testing.races.racing.fixes import Evidence, fix_for
 from effactor_interpreters.testing.server_options import without_passwords
 
 if TYPE_CHECKING:
@@ -41,8 +40,8 @@ if TYPE_CHECKING:
     from effactor_interpreters.simulation.choices.servers import RealServers
     from effactor_interpreters.simulation.reports.statement_order import StatementCause
     from effactor_interpreters.simulation.scenario.simulation import Simulation
-    from effactor_interpreters.testing.races.findings import Finding
-    from effactor_interpreters.testing.races.pairs import PairName, Start
+    from effactor_interpreters.testing.races.racing.findings import Finding
+    from effactor_interpreters.testing.races.racing.pairs import PairName, Start
 
 _TWO_PROCESSES: Final = (
     "two processes, such as two workers of a server; in one process, the blocking calls in an "
@@ -103,7 +102,7 @@ def finding_in_words(
     failed = found.evidence.errors if finding.kind == "error" else ()
     lines += _what_differs(failure.error, failed, options.root)
     lines += _cause(failure, options.root)
-    fix = fix_for(found.evidence, django_support.fix_examples())
+    fix = fix_for(found.evidence)
     if fix is not None:
         lines += [_labelled("fix", fix.text), _labelled("see", fix.link)]
     identity = repr((name.operations, sorted(finding.reported)))

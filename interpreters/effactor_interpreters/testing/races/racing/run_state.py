@@ -6,17 +6,21 @@ import logging
 import sys
 from typing import TYPE_CHECKING, NamedTuple
 
-from effactor_interpreters.testing.races import django_support
-from effactor_interpreters.testing.races.mock_answers import rewound, use_answers, watch_mocks
-from effactor_interpreters.testing.races.own_connections import current_request
-from effactor_interpreters.testing.races.owners import StatementOwners, watch_endpoints
+from effactor_interpreters.testing.races.capture import django_support
+from effactor_interpreters.testing.races.capture.mock_answers import (
+    rewound,
+    use_answers,
+    watch_mocks,
+)
+from effactor_interpreters.testing.races.capture.own_connections import current_request
+from effactor_interpreters.testing.races.racing.owners import StatementOwners, watch_endpoints
 
 if TYPE_CHECKING:
     from unittest.mock import Mock
 
     from effactor_interpreters.simulation.internals.patches import Patches
-    from effactor_interpreters.testing.races.pairs import Start
-    from effactor_interpreters.testing.races.workers import TwoWorkers
+    from effactor_interpreters.testing.races.racing.pairs import Start
+    from effactor_interpreters.testing.races.racing.workers import TwoWorkers
 
 
 class LoggedError(NamedTuple):

@@ -9,9 +9,13 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from effactor_interpreters.simulation.reports.facts import RacingStatement
 from effactor_interpreters.simulation.reports.statement_order import StatementCause
 from effactor_interpreters.simulation.servers.requests import RequestRole
-from effactor_interpreters.testing.races.serial_outcomes import NAMES
-from effactor_interpreters.testing.races.statement_orders import operation_of
-from effactor_interpreters.testing.races.statements import is_read, names_table, written_tables
+from effactor_interpreters.testing.races.comparing.serial_outcomes import NAMES
+from effactor_interpreters.testing.races.comparing.statement_orders import operation_of
+from effactor_interpreters.testing.races.comparing.statements import (
+    is_read,
+    names_table,
+    written_tables,
+)
 
 if TYPE_CHECKING:
     from effactor.traces._record import TraceRecord

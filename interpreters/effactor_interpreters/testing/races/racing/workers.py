@@ -33,7 +33,7 @@ from effactor_interpreters.runtime.turns.current_task import current_tasks
 from effactor_interpreters.simulation.internals.asyncio_internals import switch_loop
 from effactor_interpreters.simulation.internals.handles import SimulatedHandle
 from effactor_interpreters.simulation.sandbox.threads.calls import SimulatedPool
-from effactor_interpreters.testing.races.serial_outcomes import NAMES
+from effactor_interpreters.testing.races.comparing.serial_outcomes import NAMES
 
 if TYPE_CHECKING:
     from collections.abc import Generator
@@ -41,7 +41,7 @@ if TYPE_CHECKING:
     from effactor_interpreters.simulation.sandbox.loop import SimulatedTask
     from effactor_interpreters.simulation.sandbox.threads.calls import ThreadCall
     from effactor_interpreters.simulation.stepping.simulated_world import SimulatedWorld
-    from effactor_interpreters.testing.races.separate_memory import SeparateMemory
+    from effactor_interpreters.testing.races.racing.separate_memory import SeparateMemory
 
 _LOCK_METHODS: Final = frozenset(("Lock.acquire", "Semaphore.acquire"))
 """The coroutines of asyncio and anyio in which a task waits for a lock."""

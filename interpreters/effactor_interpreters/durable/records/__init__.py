@@ -1,0 +1,15 @@
+"""What a run stores, and how those records are read and shown.
+
+* `events`: the records of a journal, and their JSON
+* `formats`: which releases of effactor can read a run; `RunTooNew`
+* `seeds`: the public label and the secret of a run, and how a child or the next round gets its own
+* `steps`: defines which operations are steps, and compares steps by name and arguments
+* `programs`: which programs may run; how a call is stored, as a name and arguments
+* `child_ids`: the default id of a child run
+* `past_events`: keeps a run's events in memory, compressed, so that we can replay them again
+* `damage`: detects damaged or forged rows, and makes them readable
+* `plain_json`: a stored value as JSON, for a status endpoint and `--json`
+* `step_errors`: why a step has no outcome, such as a result that cannot be stored
+* `logged_errors`: tracebacks for the log, shortened and without secrets
+* `warned_runs`: lets a process log a warning only once for each run
+"""
