@@ -76,7 +76,7 @@ pytest_plugins = [
 
 # `make test` does not install what these import. In the gate, other tests fail if it is missing.
 _NEED_LIBRARIES = [
-    "tests/durable_agents",
+    "tests/durable/durable_agents",
     "tests/durable/test_marked_secrets.py",
     "tests/storage/test_hostile_roles.py",
 ]
@@ -234,7 +234,7 @@ def run_session(example: Example) -> str | None:
     assert isinstance(page, Page)
     command, _, expected = str(example.parsed).partition("\n")
     prompt, program, *arguments = shlex.split(command)
-    # A worker never ends; tests/in_django runs that command.
+    # A worker never ends; tests/durable/in_django runs that command.
     if arguments[:1] == ["manage.py"] and "worker" not in arguments:
         program = "django"
         arguments = [*arguments[1:], "--settings=settings"]

@@ -15,15 +15,15 @@ import pytest
 TESTS = Path(__file__).parents[1]
 
 AGENTS = "agents/test_pydantic_ai.py"
-COMMAND = "pages/test_command.py"
-FLOWS = "flow/test_forms.py"
+COMMAND = "durable/pages/test_command.py"
+FLOWS = "flow/test_serialization.py"
 FORGED = "storage/test_values_forged.py"
 LEVELS = "api/test_stable_api.py"
 LIMITS = "durable/test_input_limits.py"
 MARKED = "durable/test_marked_secrets.py"
 MESSAGES = "storage/test_released_messages.py"
 NEXT_RELEASE = "durable/test_next_release.py"
-PAGES = "pages/test_security.py"
+PAGES = "durable/pages/test_security.py"
 REDIS = "redis_mailboxes/test_live_and_simulated.py"
 RELEASED = "durable/test_released_stores.py"
 ROLES = "storage/test_hostile_roles.py"
@@ -141,7 +141,7 @@ PROMISES: dict[str, list[str]] = {
         f"{STORAGE}::test_nothing_of_a_shared_object_but_its_name_is_stored_or_shown",
         f"{MARKED}::test_a_persistent_actor_stores_only_the_name_of_a_shared_object",
     ],
-    "can be read only by their owner": ["storage/test_database.py::test_new_files_are_private"],
+    "can be read only by their owner": ["storage/test_sqlite_store.py::test_new_files_are_private"],
     "decides what your programs see": [
         f"{STORAGE}::test_whoever_writes_the_file_decides_what_a_program_sees",
     ],

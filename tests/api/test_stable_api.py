@@ -9,7 +9,7 @@ import re
 
 import griffe
 import pytest
-from stable_api import (
+from releases.stable_api import (
     COMMAND,
     LEVELS,
     LIST,

@@ -20,7 +20,7 @@ from pathlib import Path
 from time import monotonic
 from typing import TYPE_CHECKING, Any, Final
 
-from campaign_worker import APP, WINDOW, ClosedWindow, Counted, Order, Pair, Payment
+from brokers.campaign_worker import APP, WINDOW, ClosedWindow, Counted, Order, Pair, Payment
 from kafka_cluster import SecuredCluster, acls_of_the_guide, kafka
 from waiting import block_until
 
@@ -257,9 +257,9 @@ class Campaign:
                     "-m",
                     "effactor",
                     "worker",
-                    "campaign_worker",
+                    "brokers.campaign_worker",
                 ],
-                cwd=Path(__file__).parent,
+                cwd=Path(__file__).parents[1],
                 env=os.environ | variables,
                 stdout=log,
                 stderr=log,

@@ -2,7 +2,7 @@
 
 A new broker joins `BROKERS`. Kafka runs by the real clock, so these scenarios wait for conditions.
 What only the broker in memory promises, or what needs a virtual clock, is in
-test_brokers.py and test_dead_letters.py.
+test_memory_broker.py and test_dead_letters.py.
 """
 
 from __future__ import annotations

@@ -10,8 +10,8 @@ from itertools import repeat
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 import pytest
+from brokers.table_workers import Replica, Site
 from kafka_servers import new_name
-from table_workers import Replica, Site
 from waiting import until
 from worlds import WORLDS, marks_of
 

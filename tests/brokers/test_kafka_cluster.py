@@ -14,9 +14,9 @@ from time import monotonic
 from typing import Any, Final
 
 import pytest
-from campaign_worker import ClosedWindow, Counted, Pair
+from brokers.campaign_worker import ClosedWindow, Counted, Pair
+from brokers.kafka_campaign import Results, new_campaign, order_of
 from effort import scaled
-from kafka_campaign import Results, new_campaign, order_of
 from kafka_cluster import (
     READER,
     Acl,

@@ -14,8 +14,8 @@ from unittest.mock import Mock, patch
 import confluent_kafka
 import confluent_kafka.admin
 import pytest
+from brokers.table_workers import Replica, Site, TableWorker
 from kafka_servers import new_name
-from table_workers import Replica, Site, TableWorker
 from waiting import until
 
 from effactor import Actor, ActorSystem

@@ -1,6 +1,6 @@
 """`Durable`, `DurableClient`, the command and the web page answer each verb alike.
 
-tests/in_django/test_project.py checks the same table through Django.
+tests/durable/in_django/test_project.py checks the same table through Django.
 """
 
 from __future__ import annotations

@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Any
 import pytest
 from browsers import axe_violations, chromium
 from failure_kinds import KINDS, failure_of
-from stable_api import LEVELS, page_of
+from releases.stable_api import LEVELS, page_of
 
 from effactor import Actor, free_ask
 from effactor.interpreters import Simulation, simulate

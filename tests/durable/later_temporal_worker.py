@@ -117,3 +117,7 @@ async def main(where: str, kind: str) -> None:
     _add_fields()
     async with ActorSystem("shop") as system, Durable(system, where, [script]):
         await asyncio.to_thread(sys.stdin.read)
+
+
+if __name__ == "__main__":
+    asyncio.run(main(*sys.argv[1:]))

@@ -11,8 +11,8 @@ from itertools import count
 from random import Random
 from typing import Final, Literal, TypeVar, get_args
 
-from order_provider import DAY, Outage, Symptom
-from random_orders import (
+from durable.order_provider import DAY, Outage, Symptom
+from durable.random_orders import (
     Around,
     AroundKind,
     Bug,

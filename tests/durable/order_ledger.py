@@ -13,7 +13,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
-from order_provider import SESSIONS, Paid, Wallet, here
+from durable.order_provider import SESSIONS, Paid, Wallet, here
 from sqlalchemy import text
 
 from effactor import virtual
@@ -21,7 +21,7 @@ from effactor import virtual
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from random_orders import Order
+    from durable.random_orders import Order
 
     from effactor import ActorSystem
 

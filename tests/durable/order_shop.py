@@ -18,16 +18,16 @@ from dataclasses import dataclass, field
 from random import Random
 from typing import TYPE_CHECKING, Final, NamedTuple, Protocol
 
-from order_ledger import Record, check_ledger
-from order_provider import DAY, here, sleep
-from random_orders import BUG_IN_WORKFLOW, Around, Decline, fulfil
+from durable.order_ledger import Record, check_ledger
+from durable.order_provider import DAY, here, sleep
+from durable.random_orders import BUG_IN_WORKFLOW, Around, Decline, fulfil
 
 from effactor.errors import RunStuck
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from random_orders import Order, Verb
+    from durable.random_orders import Order, Verb
 
     from effactor import ActorSystem
     from effactor.durable import Durable, RunStatus

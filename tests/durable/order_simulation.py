@@ -1,8 +1,8 @@
 """Runs random orders in the simulator, with `Durable` or without it.
 
-    python tests/support/order_simulation.py --orders 10000
-    python tests/support/order_simulation.py --orders 10000 --without-durable
-    python tests/support/order_simulation.py --seed 17 --orders 10    # one shop again
+    python tests/support/run_module.py durable.order_simulation --orders 10000
+    python tests/support/run_module.py durable.order_simulation --orders 10000 --without-durable
+    python tests/support/run_module.py durable.order_simulation --seed 17 --orders 10
 
 Each seed is a shop of ten orders, and an order is named after its seed and its number.
 """
@@ -22,11 +22,11 @@ from logging.handlers import BufferingHandler
 from tempfile import TemporaryDirectory
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from order_drawing import FEATURES, Setting, draw_orders
-from order_ledger import Record, check_ledger, report_wrong_orders
-from order_provider import DAY, SESSIONS, WORKER, Provider, Wallet, here, sleep
-from order_shop import Shop
-from random_orders import PROGRAMS, fulfil
+from durable.order_drawing import FEATURES, Setting, draw_orders
+from durable.order_ledger import Record, check_ledger, report_wrong_orders
+from durable.order_provider import DAY, SESSIONS, WORKER, Provider, Wallet, here, sleep
+from durable.order_shop import Shop
+from durable.random_orders import PROGRAMS, fulfil
 from sqlalchemy import NullPool, create_engine, text
 
 from effactor import ActorSystem
@@ -37,8 +37,8 @@ from effactor.programs import Again
 if TYPE_CHECKING:
     from collections.abc import Generator
 
-    from order_drawing import Feature
-    from random_orders import Order
+    from durable.order_drawing import Feature
+    from durable.random_orders import Order
     from sqlalchemy import Engine
 
 ORDERS_IN_A_SHOP: Final = 10

@@ -1,4 +1,4 @@
-"""A worker for `test_random_orders.py`: `python order_worker.py SETTINGS`.
+"""A worker for `test_random_orders.py`: `order_worker SETTINGS`.
 
 It prints a line when it performs runs, and leaves when its input is closed.
 """
@@ -11,8 +11,8 @@ import sys
 from multiprocessing.managers import BaseManager
 from typing import Any, Final, NamedTuple
 
-from order_provider import SESSIONS, WORKER, Wallet, here
-from random_orders import PROGRAMS
+from durable.order_provider import SESSIONS, WORKER, Wallet, here
+from durable.random_orders import PROGRAMS
 from sqlalchemy import create_engine
 from temporal_worker import short_timeouts
 

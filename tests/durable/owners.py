@@ -23,6 +23,7 @@ from typing import TYPE_CHECKING, Any, Final, NoReturn
 from uuid import uuid4
 
 from lives import engine_of
+from run_module import command_for
 from waiting import block_until
 from workload import HANDLERS, Ledger, everything
 
@@ -221,12 +222,12 @@ def serve(lives: dict[str, Any]) -> None:
 class Owners:
     """Starts processes in a folder. Closing it kills all that are left."""
 
-    def __init__(self, folder: Path, script: str = __file__) -> None:
+    def __init__(self, folder: Path) -> None:
         self.folder = folder
         self.path = folder / FILE
         self._codes: dict[int, int | None] = {}
         self._server = subprocess.Popen(
-            [sys.executable, script],
+            command_for(__name__),
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
             text=True,

@@ -17,7 +17,7 @@ from functools import partial
 from itertools import chain
 from typing import TYPE_CHECKING, Any, Final, Literal, TypeAlias
 
-from order_provider import (
+from durable.order_provider import (
     GATEWAY_TIMEOUT,
     HOUR,
     PERMITS,

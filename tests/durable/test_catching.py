@@ -1,4 +1,4 @@
-"""`is_caught` on stacks of frames. `test_stuck_in_detail` compares whole runs with `run_free`."""
+"""`is_caught` on stacks of frames. `test_stuck_edge_cases` compares whole runs with `run_free`."""
 
 from __future__ import annotations
 

@@ -11,7 +11,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
 import pytest
-from keyed_provider import (
+from durable.keyed_provider import (
     act,
     also_under_run_free,
     named,

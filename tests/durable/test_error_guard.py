@@ -1,4 +1,4 @@
-"""`RunErrorGuard` on bare fibers. The scenarios are in `test_money` and `test_stuck*`."""
+"""`RunErrorGuard` on bare fibers. The scenarios are in `test_payment_rules` and `test_stuck*`."""
 
 from __future__ import annotations
 

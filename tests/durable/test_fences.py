@@ -10,7 +10,7 @@ from functools import partial
 from typing import TYPE_CHECKING, cast
 
 import pytest
-from lease_without_thread import lease_without_thread
+from durable.lease_without_thread import lease_without_thread
 from overlaps import Tables, new_tables
 
 from effactor import ActorSystem

@@ -1,6 +1,6 @@
 """Each input from outside has the limit that docs/reference/input-limits.md lists.
 
-The dashboard's inputs are in tests/pages/test_security.py, and the command's in
+The dashboard's inputs are in tests/durable/pages/test_security.py, and the command's in
 tests/cli/test_hostile_arguments.py.
 """
 

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 from unittest.mock import Mock, call
 
 import pytest
-from direct_tables import HELD, DirectTables, direct_tables
+from releases.direct_tables import HELD, DirectTables, direct_tables
 
 from effactor_interpreters.durable.machine.state_machine import Ending
 from effactor_interpreters.durable.records.events import LISTED_UNREAD, JournalEvent, RunWait

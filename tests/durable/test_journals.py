@@ -13,15 +13,17 @@ from contextlib import closing
 from pathlib import Path
 
 import pytest
-from released_runs import JOURNALS, durable_of, load, second_life
-from releases import RELEASE
+from releases.released_runs import JOURNALS, durable_of, load, second_life
+from releases.versions import RELEASE
 
 from effactor import ActorSystem
 from effactor.errors import RunStuck
 
 
 def test_this_release_has_a_journal() -> None:
-    assert (JOURNALS / f"{RELEASE}.sql").exists(), "run tests/support/write_journal.py"
+    assert (JOURNALS / f"{RELEASE}.sql").exists(), (
+        "run python tests/support/run_module.py releases.write_journal"
+    )
 
 
 async def stuck_runs(path: Path) -> dict[str, RunStuck]:

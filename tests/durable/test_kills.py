@@ -15,11 +15,11 @@ from pathlib import Path
 from random import Random
 from typing import Any, TypeVar
 
-import owners as lives
 import pytest
+from durable import owners as lives
+from durable.owners import AT_ONCE, KILLED_ITSELF, Owners, order
 from effort import SEED, scaled
 from lives import outsider
-from owners import AT_ONCE, KILLED_ITSELF, Owners, order
 from waiting import block_until
 from workload import KNOCKS
 

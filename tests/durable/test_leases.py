@@ -10,8 +10,8 @@ from functools import wraps
 from typing import TYPE_CHECKING, NamedTuple, ParamSpec, TypeVar, cast
 
 import pytest
-from direct_tables import DirectTables, direct_tables
-from lease_without_thread import lease_without_thread
+from durable.lease_without_thread import lease_without_thread
+from releases.direct_tables import DirectTables, direct_tables
 from worlds import FakeClockLoop
 
 from effactor.errors import RunStuck, StoreFailed

@@ -8,10 +8,10 @@ from itertools import count
 from typing import TYPE_CHECKING, Any
 
 import pytest
+from durable.random_workflows import Node, Outside, racing_workflows
 from effort import scaled
 from hypothesis import given, settings
 from lives import Book, Note, Read, as_main, life, process, simulated
-from random_workflows import Node, Outside, racing_workflows
 
 from effactor import (
     Actor,

@@ -10,7 +10,6 @@ import asyncio
 import os
 import re
 import shutil
-import sys
 from collections.abc import AsyncGenerator
 from contextlib import AsyncExitStack, asynccontextmanager
 from pathlib import Path
@@ -18,11 +17,19 @@ from subprocess import PIPE
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 import pytest
-import upgraded_shop
-from cross_release import FITS, TOO_NEW, complaints_in, previous_code, python_path_of, verdicts_of
+from durable import upgraded_shop
+from durable.upgraded_shop import durable_of, order
 from lives import waits
-from releases import JOURNALS, MIGRATIONS, RELEASE, ROOT, Checkout, ScratchRepository
-from upgraded_shop import durable_of, order
+from releases.cross_release import (
+    FITS,
+    TOO_NEW,
+    complaints_in,
+    previous_code,
+    python_path_of,
+    verdicts_of,
+)
+from releases.versions import JOURNALS, MIGRATIONS, RELEASE, ROOT, Checkout, ScratchRepository
+from run_module import command_for
 from waiting import eventually
 
 from effactor import ActorSystem
@@ -47,7 +54,7 @@ class Edit(NamedTuple):
 
 DURABLE: Final = "interpreters/effactor_interpreters/durable"
 EVENTS: Final = f"{DURABLE}/events.py"
-FEATURES: Final = "tests/support/released_features.py"
+FEATURES: Final = "tests/support/releases/released_features.py"
 FEED: Final = "        event = JournalEvent(self.next_number, at, kind,"
 LAST_SIGNAL: Final = '            await durable.signal("patched", "begin")\n'
 NEW_EVENT: Final = [
@@ -211,7 +218,7 @@ def test_the_previous_release_notices_a_renamed_field(released: Path, tmp_path: 
 async def worker(url: str, release: Path | None = None) -> AsyncGenerator[None]:
     """Run a worker of today's code or of another *release*. It must log no warning."""
     variables = {} if release is None else {"PYTHONPATH": python_path_of(release)}
-    command = sys.executable, upgraded_shop.__file__, url
+    command = *command_for(upgraded_shop.__name__), url
     process = await asyncio.create_subprocess_exec(
         *command, stdin=PIPE, stdout=PIPE, stderr=PIPE, env=os.environ | variables
     )

@@ -6,7 +6,7 @@ import json
 from typing import TYPE_CHECKING
 
 import pytest
-from direct_tables import HELD, Columns, DirectTables, direct_tables
+from releases.direct_tables import HELD, Columns, DirectTables, direct_tables
 
 from effactor.errors import RunStuck
 from effactor_interpreters.durable.machine.held_exceptions import RunRaised

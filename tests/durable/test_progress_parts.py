@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING, Any, cast
 from unittest.mock import Mock
 
 import pytest
-from direct_tables import DirectTables, direct_tables
 from lives import simulated
+from releases.direct_tables import DirectTables, direct_tables
 
 from effactor.durable import ProgressEntry
 from effactor.errors import RunStuck, RunSuspended, StoreFailed

@@ -9,7 +9,14 @@ from pathlib import Path
 from typing import Final
 
 import pytest
-from releases import JOURNALS, MIGRATIONS, ROOT, Checkout, ScratchRepository, UnknownHistory
+from releases.versions import (
+    JOURNALS,
+    MIGRATIONS,
+    ROOT,
+    Checkout,
+    ScratchRepository,
+    UnknownHistory,
+)
 
 pytestmark = pytest.mark.process
 
@@ -174,7 +181,7 @@ def test_write_journal_leaves_a_published_version_alone(
     repository.publish("0.1.0")
     repository.commit(version)
     support = shutil.copytree(ROOT / "tests/support", repository.root / "tests/support")
-    command = [sys.executable, support / "write_journal.py"]
+    command = [sys.executable, support / "run_module.py", "releases.write_journal"]
     ended = subprocess.run(command, capture_output=True, text=True, check=False)
     assert ended.returncode == 1
     assert ended.stderr.startswith("write_journal.py has changed nothing, because 0.1.0 is ")

@@ -10,11 +10,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 import pytest
-from effort import scaled
-from hypothesis import event, given, settings
-from hypothesis import strategies as st
-from lives import as_main, outsider, process
-from random_workflows import (
+from durable.random_workflows import (
     CHANGES,
     NEVER,
     SIGNAL,
@@ -25,6 +21,10 @@ from random_workflows import (
     looping_workflows,
     steady_workflows,
 )
+from effort import scaled
+from hypothesis import event, given, settings
+from hypothesis import strategies as st
+from lives import as_main, outsider, process
 
 from effactor.durable import Durable
 from effactor.errors import RunStuck

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import json
-import sys
 from asyncio.subprocess import PIPE, Process
 from contextlib import asynccontextmanager
 from itertools import count
@@ -12,12 +11,13 @@ from typing import TYPE_CHECKING, Any, Final
 from uuid import uuid4
 
 import pytest
+from durable.order_drawing import Setting, draw_orders
+from durable.order_ledger import Record, report_wrong_orders
+from durable.order_provider import Provider, here
+from durable.order_shop import Shop
+from durable.order_simulation import create_bookings, simulate_shop, simulate_shop_without_durable
 from effort import SEED, scaled, seeds
-from order_drawing import Setting, draw_orders
-from order_ledger import Record, report_wrong_orders
-from order_provider import Provider, here
-from order_shop import Shop
-from order_simulation import create_bookings, simulate_shop, simulate_shop_without_durable
+from run_module import command_for
 
 from effactor import ActorSystem
 
@@ -65,11 +65,11 @@ class RealWorkers:
         self._all: list[Process] = []
 
     async def start(self) -> None:
-        import order_worker
+        from durable import order_worker
 
         name = f"worker-{next(self._numbers)}"
         settings = json.dumps(order_worker.Settings(name, *self._arguments, self._has_bugs))
-        command = sys.executable, order_worker.__file__, settings
+        command = *command_for(order_worker.__name__), settings
         worker = await asyncio.create_subprocess_exec(*command, stdin=PIPE, stdout=PIPE)
         self._all.append(worker)
         assert worker.stdout is not None
@@ -109,7 +109,7 @@ def _the_provider() -> Provider:
 
 @asynccontextmanager
 async def real_workers(where: str, database: str) -> AsyncGenerator[RealWorkers]:
-    from order_worker import AUTHKEY, TICK, ProviderManager
+    from durable.order_worker import AUTHKEY, TICK, ProviderManager
 
     ProviderManager.register("provider", _the_provider)
     _providers.append(Provider(SEED))
@@ -132,7 +132,7 @@ async def real_workers(where: str, database: str) -> AsyncGenerator[RealWorkers]
 async def test_no_order_ends_wrongly_while_real_workers_are_killed(
     kind: str, postgres_url: str, request: pytest.FixtureRequest
 ) -> None:
-    from order_worker import durable_of, use_database
+    from durable.order_worker import durable_of, use_database
     from temporal_worker import short_timeouts
 
     where = postgres_url

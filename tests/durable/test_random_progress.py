@@ -8,10 +8,10 @@ from random import Random
 from typing import TYPE_CHECKING
 
 import pytest
+from durable.unreliable_workers import SIMULATED_LEASE, with_real_workers, with_simulated_workers
 from effort import SEED, seeds
 from progress_writers import Scribe, write_and_check, write_stages
 from real_replicas import new_cluster, new_launcher
-from unreliable_workers import SIMULATED_LEASE, with_real_workers, with_simulated_workers
 
 from effactor.durable import Durable
 from effactor.interpreters import Simulation, simulate

@@ -9,10 +9,10 @@ from typing import TYPE_CHECKING
 
 import pytest
 import replica_programs
+from durable.unreliable_workers import SIMULATED_LEASE, with_real_workers, with_simulated_workers
 from effort import SEED, seeds
 from real_replicas import new_cluster, new_launcher
 from tenant_jobs import JOBS, KINDS_OF_WORKERS, RoundNote, Tenant, jobs_named
-from unreliable_workers import SIMULATED_LEASE, with_real_workers, with_simulated_workers
 
 from effactor.durable import Durable
 from effactor.interpreters import Simulation, simulate

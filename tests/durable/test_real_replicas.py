@@ -10,7 +10,6 @@ import asyncio
 import os
 import socket
 import subprocess
-import sys
 from collections.abc import AsyncIterator, Generator, Iterator
 from contextlib import AsyncExitStack, contextmanager
 from pathlib import Path
@@ -38,6 +37,7 @@ from replica_programs import (
     outcome_of,
     through,
 )
+from run_module import command_for
 from waiting import until
 
 from effactor.errors import RunStuck
@@ -294,8 +294,7 @@ def uvicorn_with_workers(where: str, folder: Path) -> Generator[str]:
     """Give the address of `replica_service`."""
     environment = {**os.environ, "EFFACTOR_STORE": where, FOLDER_VARIABLE: str(folder)}
     with socket.create_server(("127.0.0.1", 0)) as listener:
-        command = [sys.executable, "-m", "uvicorn", "replica_service:app"]
-        command += ["--app-dir", str(Path(__file__).parents[1] / "support")]
+        command = [*command_for("uvicorn"), "durable.replica_service:app"]
         command += ["--workers", str(WORKERS), "--fd", str(listener.fileno())]
         command += ["--timeout-keep-alive", "600", "--timeout-worker-healthcheck", "600"]
         # The pipe closes when this process ends, even by kill -9. The shell then kills its group.

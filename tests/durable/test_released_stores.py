@@ -1,7 +1,7 @@
 """Each feature of each release continues under this code, and no stored name has changed.
 
 If a test of a published release fails, undo the change, or read the old form too. If you have added
-a kind of record, use it in `released_features.py`, and run tests/support/write_journal.py.
+a kind of record, use it in `released_features.py`, and run `write_journal.py`.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from typing import Any, Final
 from unittest.mock import Mock
 
 import pytest
-from released_features import (
+from releases.released_features import (
     LAST,
     Account,
     Add,
@@ -26,10 +26,15 @@ from released_features import (
     finish,
     new_system,
 )
-from released_runs import JOURNALS, dump, load
-from released_stores import RELEASES, histories_of, states_of
-from releases import RELEASE
-from stored_names import declared_records, declared_words, found_in_sqlite, found_on_temporal
+from releases.released_runs import JOURNALS, dump, load
+from releases.released_stores import RELEASES, histories_of, states_of
+from releases.stored_names import (
+    declared_records,
+    declared_words,
+    found_in_sqlite,
+    found_on_temporal,
+)
+from releases.versions import RELEASE
 from temporal_servers import replay_histories
 
 from effactor import ActorSystem, SendOptions, free_ask, virtual
@@ -125,7 +130,9 @@ def test_no_stored_name_has_changed(release: Path) -> None:
 
 def test_this_release_has_saved_its_names() -> None:
     names = {"records": declared_records(), "words": declared_words()}
-    assert json_of(THIS_RELEASE / "names.json") == names, "run tests/support/write_journal.py"
+    assert json_of(THIS_RELEASE / "names.json") == names, (
+        "run python tests/support/run_module.py releases.write_journal"
+    )
 
 
 def test_the_service_still_writes_the_saved_names(tmp_path: Path) -> None:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import os
-import sys
 from asyncio.subprocess import PIPE
 from contextlib import asynccontextmanager
 from importlib.metadata import version
@@ -13,10 +12,11 @@ from typing import TYPE_CHECKING, Any
 from unittest.mock import patch
 from uuid import uuid4
 
-import later_temporal_worker
 import pytest
-from later_temporal_worker import ADDED, LATER_FORMAT, script
+from durable import later_temporal_worker
+from durable.later_temporal_worker import ADDED, LATER_FORMAT, script
 from lives import Engine, ticking
+from run_module import command_for
 from temporal_servers import connected, replay
 from temporalio.client import WorkflowExecutionStatus
 from waiting import eventually, until
@@ -54,12 +54,7 @@ class Queue:
 
     @asynccontextmanager
     async def later_worker(self, new_kind: str = "timer") -> AsyncGenerator[int]:
-        code = (
-            "import asyncio, sys; sys.path.append(sys.argv[1]); import later_temporal_worker; "
-            "asyncio.run(later_temporal_worker.main(*sys.argv[2:]))"
-        )
-        folder = Path(later_temporal_worker.__file__).parent
-        command = sys.executable, "-c", code, str(folder), self.url, new_kind
+        command = *command_for(later_temporal_worker.__name__), self.url, new_kind
         worker = await asyncio.create_subprocess_exec(*command, stdin=PIPE)
         try:
             yield worker.pid

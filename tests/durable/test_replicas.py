@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from lease_without_thread import lease_without_thread
+from durable.lease_without_thread import lease_without_thread
 from lives import (
     DAY,
     Book,

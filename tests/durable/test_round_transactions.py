@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 import pytest
-from direct_tables import DirectTables, direct_tables
+from releases.direct_tables import DirectTables, direct_tables
 
 from effactor_interpreters.durable.engine import PendingRound
 from effactor_interpreters.durable.machine.state_machine import Ending

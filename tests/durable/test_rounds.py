@@ -11,10 +11,10 @@ from functools import partial
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from direct_tables import direct_tables
 from every_engine import on_engines
 from lives import DAY, Engine, engine_of, outsider, process, simulated, waits
 from overlaps import new_tables
+from releases.direct_tables import direct_tables
 from waiting import until
 
 from effactor import (

@@ -7,7 +7,7 @@ from datetime import UTC, datetime
 from typing import TYPE_CHECKING, cast
 
 import pytest
-from lease_without_thread import lease_without_thread
+from durable.lease_without_thread import lease_without_thread
 
 from effactor_interpreters.durable.sql.replica_leases import ServerLease
 from effactor_interpreters.durable.sql.run_ownership import Renewal

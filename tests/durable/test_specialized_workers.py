@@ -8,8 +8,8 @@ from functools import partial
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from direct_tables import direct_tables
 from lives import DAY, as_main, engine_of, outsider, process, simulated, slow, waits
+from releases.direct_tables import direct_tables
 from waiting import eventually
 
 from effactor import Do, free_call, free_run_child, free_wait_for_signal, program

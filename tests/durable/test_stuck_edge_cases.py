@@ -11,6 +11,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, ClassVar
 
 import pytest
+from durable.random_workflows import Node, Outside, raising_workflows
 from effort import scaled
 from hypothesis import given, settings
 from lives import (
@@ -28,7 +29,6 @@ from lives import (
     process,
     simulated,
 )
-from random_workflows import Node, Outside, raising_workflows
 from typing_extensions import override
 
 from effactor import (

@@ -16,11 +16,8 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 from unittest.mock import AsyncMock, Mock
 
 import pytest
-import stuck_orders
-from every_engine import on_every_engine
-from fragments import DOCS
-from lives import Engine, as_main, engine_of, let_fail, simulated, ticking
-from stuck_orders import (
+from durable import stuck_orders
+from durable.stuck_orders import (
     CAUSES,
     SHOP,
     TOO_LARGE,
@@ -40,6 +37,9 @@ from stuck_orders import (
     wait_for_ever,
     weigh,
 )
+from every_engine import on_every_engine
+from fragments import DOCS
+from lives import Engine, as_main, engine_of, let_fail, simulated, ticking
 from waiting import until
 
 from effactor import (
@@ -72,7 +72,7 @@ if TYPE_CHECKING:
     from collections.abc import AsyncGenerator, Awaitable, Callable
     from pathlib import Path
 
-    from stuck_orders import Place, Release
+    from durable.stuck_orders import Place, Release
     from temporal_node import TemporalNode
 
     from effactor.durable import Durable

@@ -15,7 +15,7 @@ from statistics import median
 from typing import TYPE_CHECKING, Any, Final
 
 import pytest
-from database_work import StatementWork, WorkMeter
+from durable.database_work import StatementWork, WorkMeter
 from postgres_node import PostgresNode, new_postgres
 from waiting import until
 

@@ -1,6 +1,6 @@
 """The worker of the rehearsed upgrade. Its code is the same under each release of effactor.
 
-python upgraded_shop.py URL
+python tests/support/run_module.py durable.upgraded_shop URL
 """
 
 import asyncio

@@ -7,7 +7,7 @@ import math
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from workers import Job, log, run
+from flow.workers import Job, log, run
 
 from effactor.errors import Timeout
 from effactor.flow import Continue, Done, Flow, agent, loop, pure, race

@@ -7,7 +7,7 @@ from types import GenericAlias, new_class
 from typing import Annotated, Any, Literal, NewType, Protocol, TypedDict, TypeVar
 
 import pytest
-from flows import flows
+from flow.flows import flows
 from hypothesis import given
 
 from effactor import Program

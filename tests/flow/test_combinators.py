@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 from common import Point
-from workers import Job, log, run
+from flow.workers import Job, log, run
 from worlds import World
 
 from effactor import Program, exponential, fail, free_sleep, recurs

@@ -8,8 +8,8 @@ import sys
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from flows import hangs, same
-from workers import Job, log, run
+from flow.flows import hangs, same
+from flow.workers import Job, log, run
 from worlds import in_one_of_each
 
 from effactor.flow import (

@@ -9,7 +9,7 @@ import pickle
 from typing import Any, Protocol
 
 import pytest
-from flows import F, f, same
+from flow.flows import F, f, same
 
 from effactor import Actor
 from effactor.agents import AgentActor

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 from effort import scaled
-from flows import (
+from flow.flows import (
     DAY,
     AnyFlow,
     F,

@@ -6,9 +6,9 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 from effort import scaled
-from flows import AnyFlow, flows, told
+from flow.flows import AnyFlow, flows, told
+from flow.workers import Job, log
 from hypothesis import given, settings
-from workers import Job, log
 from worlds import in_one_of_each
 
 from effactor.agents import AgentSystem

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 from effort import SEED, scaled
-from workers import Job, check_ends, log, run
+from flow.workers import Job, check_ends, log, run
 
 from effactor.errors import Timeout
 from effactor.flow import (

@@ -5,9 +5,9 @@ from __future__ import annotations
 from functools import reduce
 from typing import Any
 
-import flows as flows_module
 import pytest
-from flows import F, G, both, f, flows, is_even, told
+from flow import flows as flows_module
+from flow.flows import F, G, both, f, flows, is_even, told
 from hypothesis import given
 
 from effactor.flow import (

@@ -7,12 +7,12 @@ from functools import partial
 from types import ModuleType
 from typing import Any
 
-import flows as flows_module
 import jsonschema
 import pytest
 import yaml
 from effort import scaled
-from flows import Chunks, F, G, Slow, both, f, flows, g, is_even, step, told
+from flow import flows as flows_module
+from flow.flows import Chunks, F, G, Slow, both, f, flows, g, is_even, step, told
 from hypothesis import given
 
 from effactor import exponential, recurs, spaced

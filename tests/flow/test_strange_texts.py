@@ -8,10 +8,10 @@ from contextlib import suppress
 from datetime import date
 from typing import TYPE_CHECKING, Any
 
-import flows as flows_module
 import pytest
-from counted_calls import calls_in
-from flows import flows
+from flow import flows as flows_module
+from flow.counted_calls import calls_in
+from flow.flows import flows
 from hypothesis import given
 from hypothesis import strategies as st
 

@@ -9,7 +9,7 @@ from typing import Any, Final
 
 import pytest
 import yaml
-from flows import F, G, f, g, is_even, onward, same
+from flow.flows import F, G, f, g, is_even, onward, same
 
 from effactor import exponential, flow, recurs
 from effactor.flow import BadFlow, from_dict

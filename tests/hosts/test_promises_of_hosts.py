@@ -1,4 +1,4 @@
-"""The promises of hosts, on each engine: see tests/support/host_engines.py."""
+"""The promises of hosts, on each engine: see tests/hosts/host_engines.py."""
 
 # The functions of `Do` get an actor of any class.
 # pyright: reportUnknownLambdaType=false, reportUnknownMemberType=false
@@ -14,9 +14,8 @@ from typing import Any
 from unittest.mock import patch
 
 import pytest
-from host_engines import engine, killer, link_of, on_hosts
-from lease_rows import query, store_of
-from placed_actors import (
+from hosts.host_engines import engine, killer, link_of, on_hosts
+from hosts.placed_actors import (
     NEWS,
     PID,
     Account,
@@ -35,6 +34,7 @@ from placed_actors import (
     TwoArguments,
     Urgent,
 )
+from lease_rows import query, store_of
 from waiting import eventually, until
 
 from effactor import (

@@ -6,8 +6,8 @@ from typing import Any
 
 import pytest
 from effort import SEED, scaled
-from host_engines import link_of
-from placed_actors import Account, Add, Counter, Do, Hooked
+from hosts.host_engines import link_of
+from hosts.placed_actors import Account, Add, Counter, Do, Hooked
 
 from effactor import Actor, ActorSystem, AskFailed, free_spawn, pool
 from effactor.faults import Faults

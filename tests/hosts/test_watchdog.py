@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from host_engines import link_of
+from hosts.host_engines import link_of
 from waiting import until
 
 from effactor import Actor, ActorRef, ActorSystem

@@ -1,6 +1,6 @@
 """The oracle of `pytest --races`: race the twins of generated services, and judge the output.
 
-    python tests/support/generated_services.py FIRST_SEED COUNT [--keep DIR]
+    python tests/support/run_module.py races.generated_services FIRST_SEED COUNT [--keep DIR]
 
 prints each service that gets a wrong result, and then the figures.
 """
@@ -20,15 +20,15 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from xml.etree import ElementTree as ET
 
 from postgres_node import PostgresNode, new_postgres
-from service_drawing import Service, Twin, draw_service
-from service_sources import (
+from races.service_drawing import Service, Twin, draw_service
+from races.service_sources import (
     FIRST_ROUTE,
     SECOND_ROUTE,
     sequential_tests,
     service_source,
     threaded_test,
 )
-from service_templates import DJANGO_CONFTEST
+from races.service_templates import DJANGO_CONFTEST
 from sessions import ENVIRONMENT, MODULE
 
 if TYPE_CHECKING:

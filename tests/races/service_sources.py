@@ -6,10 +6,10 @@ from random import Random
 from string import Template
 from typing import TYPE_CHECKING, Final
 
-import service_templates as templates
+from races import service_templates as templates
 
 if TYPE_CHECKING:
-    from service_drawing import Service, Twin
+    from races.service_drawing import Service, Twin
 
 FIRST_ROUTE: Final = "one"
 SECOND_ROUTE: Final = "two"

@@ -6,8 +6,8 @@ from typing import TYPE_CHECKING, Final
 
 import pytest
 from effort import SEED
-from generated_services import Oracle, Result, figures_of
-from service_drawing import Service, draw_service
+from races.generated_services import Oracle, Result, figures_of
+from races.service_drawing import Service, draw_service
 
 if TYPE_CHECKING:
     from postgres_node import PostgresNode

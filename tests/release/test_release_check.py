@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Final
 
 import pytest
-from releases import ROOT, ScratchRepository
+from releases.versions import ROOT, ScratchRepository
 
 pytestmark = pytest.mark.process
 

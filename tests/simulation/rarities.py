@@ -1,6 +1,6 @@
 """Programs made at random that fail rarely, and how far their failures are shrunk.
 
-    PYTHONPATH=tests:tests/support python -m simulation.rarities 200
+    python tests/support/run_module.py simulation.rarities 200
 
 finds the least number of deviations of each by trying all schedules with fewer, lets a
 strategy find failures of it with several seeds, and prints how many are shrunk to that.
@@ -13,8 +13,8 @@ import sys
 from collections import Counter
 from typing import TYPE_CHECKING, Any
 
-from shrunk_failures import AIM, Shrunk, by_result, share, shrunk
 from simulation.generated import MAX_DELAY, generated
+from simulation.shrunk_failures import AIM, Shrunk, by_result, share, shrunk
 
 from effactor.errors import Violation
 from effactor.interpreters import explore

@@ -7,7 +7,7 @@ from typing import get_args
 
 import pytest
 from effort import SEED, scaled, seeds
-from shrunk_failures import Shrunk, by_result, share
+from simulation.shrunk_failures import Shrunk, by_result, share
 
 from benchmarks.actorbugs import BUGS, Bug, Kind
 from benchmarks.actorbugs.__main__ import main

@@ -9,8 +9,8 @@ from typing import TYPE_CHECKING, Any
 
 import anyio
 import pytest
-from auditing import auditing
 from common import Get, Put
+from simulation.auditing import auditing
 
 from effactor import Actor, ActorRef, Do, free_ask, free_stop, free_tell, handler, program
 from effactor.errors import AskFailed, AskTimeout, EscapedEffect, Livelock

@@ -9,7 +9,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from races import Counter, Get, Set
+from racing_scenarios import Counter, Get, Set
 
 from effactor import (
     Actor,

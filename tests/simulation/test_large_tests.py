@@ -10,9 +10,9 @@ from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-import large_shop as shop
 import pytest
 from effort import SEED
+from simulation import large_shop as shop
 
 from benchmarks.large_tests.figures import (
     named_in,
@@ -186,7 +186,7 @@ def test_it_does_not_matter_how_the_test_starts_its_workflows(run_all: Any) -> N
 def test_another_process_finds_the_same_token_and_replays_it() -> None:
     failure = failure_of(shop.shop("late cancellation"))
     code = f"""
-from large_shop import shop
+from simulation.large_shop import shop
 from effactor.interpreters import explore, replay
 print(replay(shop("late cancellation"), {failure.token!r}).error)
 print(explore(shop("late cancellation"), 500).failure.token)

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 from weakref import WeakSet
 
 import pytest
-from auditing import auditing
+from simulation.auditing import auditing
 
 from effactor.interpreters import explore, simulate
 

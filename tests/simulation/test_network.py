@@ -25,7 +25,7 @@ from typing import TYPE_CHECKING, Any
 import anyio
 import anyio.abc
 import pytest
-from auditing import auditing
+from simulation.auditing import auditing
 
 from effactor.errors import EscapedEffect
 from effactor.faults import Faults

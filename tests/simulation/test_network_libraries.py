@@ -8,7 +8,7 @@ from importlib import import_module
 from typing import Any
 
 import pytest
-from auditing import auditing
+from simulation.auditing import auditing
 
 from effactor.faults import Faults
 from effactor.interpreters import explore, simulate

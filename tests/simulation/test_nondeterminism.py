@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from auditing import auditing
+from simulation.auditing import auditing
 
 from effactor import Actor, Do, free_ask, free_tell, handler, program
 from effactor.errors import NonDeterminism, Violation
@@ -240,7 +240,7 @@ def test_a_broken_comparison_would_be_noticed(monkeypatch: pytest.MonkeyPatch) -
 _ELSEWHERE = """
 import sys
 sys.path[:0] = {path!r}
-from simulation.test_auditing import depends_on_the_hash_seed
+from simulation.test_nondeterminism import depends_on_the_hash_seed
 from effactor.interpreters import explore
 from effactor.interpreters import simulate
 verdict = explore(depends_on_the_hash_seed, 60, strategy="random")

@@ -10,7 +10,7 @@ from unittest.mock import Mock
 from weakref import ref
 
 import pytest
-from races import count
+from racing_scenarios import count
 
 from benchmarks.long_runs import in_every_order, with_a_slow_reply
 from effactor.interpreters import explore, replay

@@ -7,10 +7,10 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 from faults.programs import Account, Add, Teller, moving
-from races import count
-from shrunk_failures import share
+from racing_scenarios import count
 from simulation.generated import MAX_DELAY
 from simulation.rarities import measured, rare
+from simulation.shrunk_failures import share
 
 from benchmarks.actorbugs.deadlocks import dining_philosophers_5
 from effactor import Do, free_sleep, free_tell, gather, program

@@ -9,7 +9,7 @@ import itertools
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from races import Counter, Get, Set
+from racing_scenarios import Counter, Get, Set
 
 from effactor import Actor, free_ask, free_sleep, free_stop, free_tell, handler, pure, race
 from effactor.coordination import Semaphore

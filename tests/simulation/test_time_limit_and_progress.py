@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 import pytest
-from races import never_none
+from racing_scenarios import never_none
 
 from effactor.interpreters import explore
 

@@ -96,7 +96,7 @@ def test_an_exception_of_a_told_message_is_found_and_explains_itself() -> None:
     assert "in /sim/till: handling Pay" in text
     assert "or allow it with sim.allow(ValueError)" in text
     assert 'raise ValueError(msg)"' not in text
-    assert "test_unheard.py" in text
+    assert "test_unreported_errors.py" in text
 
 
 def test_what_the_scenario_allows_is_counted_in_the_verdict() -> None:

@@ -1,4 +1,4 @@
-"""A service that forks: `python forking_service.py SCENARIO STORE`. It prints what happens."""
+"""A service that forks: `forking_service SCENARIO STORE`. It prints what happens."""
 
 # ruff: noqa: T201 - the tests read what it prints
 
@@ -12,6 +12,7 @@ import sys
 from typing import TYPE_CHECKING, Any
 
 from lease_rows import take
+from run_module import command_for
 
 from effactor.errors import StoreFailed
 from effactor_interpreters.storage.postgres import PostgresDatabase
@@ -89,7 +90,7 @@ def child_that_exits_late(path: str) -> None:
     database = SqliteDatabase(path)
     attempt(deposit(database))
     become_a_daemon(database.disconnect)
-    subprocess.run([sys.executable, __file__, "crashing_writer", path], check=True)
+    subprocess.run([*command_for(__spec__.name), "crashing_writer", path], check=True)
     database.disconnect()
     del database
     gc.collect()
@@ -106,7 +107,7 @@ def crashing_owner(path: str) -> None:
     database = SqliteDatabase(path)
     database.own()
     become_a_daemon(lambda: os._exit(0))
-    subprocess.run([sys.executable, __file__, "next_owner", path], check=True)
+    subprocess.run([*command_for(__spec__.name), "next_owner", path], check=True)
 
 
 def next_owner(path: str) -> None:

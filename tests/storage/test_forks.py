@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import sqlite3
 import subprocess
-import sys
 from contextlib import closing
 from typing import TYPE_CHECKING
 
-import forking_service
 import pytest
+from run_module import command_for
+from storage import forking_service
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -24,7 +24,7 @@ def file(tmp_path: Path) -> Path:
 
 def output_of(scenario: str, store: Path | str) -> list[str]:
     """Run a scenario until all its processes have ended; return the lines that they printed."""
-    command = [sys.executable, forking_service.__file__, scenario, str(store)]
+    command = [*command_for(forking_service.__name__), scenario, str(store)]
     ended = subprocess.run(command, capture_output=True, text=True, timeout=60, check=False)
     assert "Traceback" not in ended.stderr
     return ended.stdout.splitlines()

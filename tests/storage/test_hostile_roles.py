@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING, Any
 import psycopg
 import pytest
 from click.testing import CliRunner
-from later_migrations import later_release
 from pgbouncer_node import behind_pgbouncer
+from storage.later_migrations import later_release
 
 from effactor.cli._migrations import migrations
 from effactor_interpreters.durable.transactions.records import COLUMNS, TABLE

@@ -16,11 +16,11 @@ from typing import TYPE_CHECKING, Any
 import pytest
 from click.testing import CliRunner
 from kafka_servers import new_name
-from later_migrations import later_release
 from lives import outsider, process
 from persistent_counter import Counter
 from pgbouncer_node import behind_pgbouncer
 from postgres_node import PASSWORD, USER, PostgresNode, with_search_path
+from storage.later_migrations import later_release
 from waiting import until
 
 from effactor import ActorSystem, Do, free_call, free_wait_for_signal, program, virtual

@@ -10,10 +10,19 @@ from typing import Any
 from unittest.mock import AsyncMock, Mock
 
 import pytest
-from released_messages import CODEC, DEAD_LETTER, ITEMS, RECORDING, TIME, Sale, run_tables, samples
-from released_runs import JOURNALS, Charge, DeclinedError, Item
-from released_stores import RELEASES
-from releases import RELEASE
+from releases.released_messages import (
+    CODEC,
+    DEAD_LETTER,
+    ITEMS,
+    RECORDING,
+    TIME,
+    Sale,
+    run_tables,
+    samples,
+)
+from releases.released_runs import JOURNALS, Charge, DeclinedError, Item
+from releases.released_stores import RELEASES
+from releases.versions import RELEASE
 
 from effactor import SendOptions
 from effactor.errors import BadToken, RunTooNew

@@ -7,7 +7,7 @@ from contextlib import closing
 from typing import TYPE_CHECKING
 
 import pytest
-from released_runs import JOURNALS, load
+from releases.released_runs import JOURNALS, load
 
 from effactor_interpreters.storage.sqlite import SqliteDatabase
 

@@ -12,7 +12,7 @@ from importlib import import_module
 from types import SimpleNamespace
 from typing import Any
 
-from wire_samples import Sample, arguments, show
+from stream_agents.wire_samples import Sample, arguments, show
 
 faust: Any = import_module("faust")  # which the type checkers' environment does not have
 

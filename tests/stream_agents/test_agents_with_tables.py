@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, Final
 import msgspec
 import pytest
 from effort import SEED, scaled
-from held_commits import HeldCommits, stored_entries
+from stream_agents.held_commits import HeldCommits, stored_entries
 from worlds import Simulated, in_one_world
 
 from effactor.brokers import MemoryBroker

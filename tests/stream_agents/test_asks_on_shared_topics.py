@@ -5,9 +5,9 @@ from __future__ import annotations
 import asyncio
 from collections.abc import AsyncIterator
 
-import deployments
 import pytest
-from deployments import Deploy, Deployment, brokers
+from stream_agents import deployments
+from stream_agents.deployments import Deploy, Deployment, brokers
 from waiting import eventually, until
 
 from effactor.errors import AskTimeout

@@ -16,10 +16,10 @@ from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 import pytest
-from deployments import Deployment
 from effort import FACTOR, scaled
 from hypothesis import HealthCheck, Phase, given, settings
 from hypothesis import strategies as st
+from stream_agents.deployments import Deployment
 from waiting import until
 
 from effactor.brokers import KafkaBroker, MemoryBroker

@@ -6,7 +6,7 @@ import asyncio
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
-from deployments import Deployment, reason_for_end
+from stream_agents.deployments import Deployment, reason_for_end
 from waiting import eventually
 from worlds import in_one_world
 

@@ -6,9 +6,9 @@ import asyncio
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
-import deployments
 import pytest
-from deployments import Deploy, Deployment, brokers, reason_for_end
+from stream_agents import deployments
+from stream_agents.deployments import Deploy, Deployment, brokers, reason_for_end
 from waiting import eventually, until
 from worlds import in_one_world
 

@@ -7,7 +7,7 @@ from dataclasses import make_dataclass
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from deployments import Deployment, reason_for_end
+from stream_agents.deployments import Deployment, reason_for_end
 from waiting import eventually
 from worlds import Simulated
 

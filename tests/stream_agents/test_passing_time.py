@@ -8,8 +8,8 @@ from itertools import pairwise
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 import pytest
-from held_commits import HeldCommits, stored_entries
 from kafka_servers import new_name
+from stream_agents.held_commits import HeldCommits, stored_entries
 from waiting import until
 from worlds import Simulated
 

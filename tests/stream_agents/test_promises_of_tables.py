@@ -10,9 +10,9 @@ import asyncio
 from collections import Counter
 from typing import TYPE_CHECKING, Any, Literal
 
-import deployments
 import pytest
-from deployments import Deploy, Deployment, reason_for_end
+from stream_agents import deployments
+from stream_agents.deployments import Deploy, Deployment, reason_for_end
 from waiting import eventually
 
 from effactor.brokers import KafkaBroker

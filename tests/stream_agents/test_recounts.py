@@ -10,9 +10,9 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 import pytest
 from effort import scaled
-from held_commits import HeldCommits
 from hypothesis import given, settings
 from hypothesis import strategies as st
+from stream_agents.held_commits import HeldCommits
 from worlds import in_one_of_each
 
 from effactor.schedules import spaced

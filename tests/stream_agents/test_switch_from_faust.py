@@ -23,7 +23,7 @@ from effactor.errors import Undecodable
 from effactor.stream_agents import App, StreamT
 from effactor_interpreters.brokers.kafka.admin import KafkaAdmin
 
-FAUST_APP: Final = Path(__file__).parents[1] / "support" / "faust_shop.py"
+FAUST_APP: Final = Path(__file__).with_name("faust_shop.py")
 Start = Literal["earliest", "now"] | None
 
 

@@ -10,10 +10,10 @@ from typing import TYPE_CHECKING, Any, Final
 
 import pytest
 from effort import scaled
-from held_commits import stored_entries
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from kafka_servers import new_name
+from stream_agents.held_commits import stored_entries
 from waiting import until
 from worlds import in_one_of_each
 

@@ -13,7 +13,7 @@ from operator import delitem
 from typing import TYPE_CHECKING, Any, Final
 
 import pytest
-from held_commits import stored_entries
+from stream_agents.held_commits import stored_entries
 from waiting import eventually, until
 from worlds import in_one_world
 

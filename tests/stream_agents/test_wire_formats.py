@@ -24,8 +24,9 @@ import pytest
 from effort import SEED, scaled
 from kafka_node import PEERS, KafkaAddress
 from kafka_servers import new_name
+from run_module import command_for
+from stream_agents.wire_samples import Sample, Seat, Ticket, arguments, evaluate, generate, show
 from waiting import until
-from wire_samples import Sample, Seat, Ticket, arguments, evaluate, generate, show
 
 from effactor.brokers import KafkaBroker, MemoryBroker
 from effactor.errors import Unencodable
@@ -128,7 +129,7 @@ class Exchange:
     def send_with_faust(self, server: KafkaAddress, folder: Path) -> list[str | None]:
         assert PEERS.exists(), "run `make faust`"
         printed = subprocess.check_output(
-            [PEERS, ROOT / "tests/support/faust_wire_peer.py", new_name(), server.url],
+            [*command_for("stream_agents.faust_wire_peer", PEERS), new_name(), server.url],
             input=json.dumps([(self.topics[each.topic].name, each) for each in self.samples]),
             cwd=folder,
             text=True,
@@ -312,5 +313,5 @@ def test_the_table_of_differences_is_true(outcomes: list[Outcome], row: Row) -> 
         "read": (outcome.faust_read, outcome.read_from_faust),
         "round trip": (outcome.faust_read, outcome.through_kafka),
     }[row.where]
-    assert with_faust == row.faust.replace("shop.", "wire_samples.")
+    assert with_faust == row.faust.replace("shop.", "stream_agents.wire_samples.")
     assert with_effactor == show(evaluate(row.effactor))

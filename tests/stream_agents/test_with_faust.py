@@ -16,7 +16,7 @@ from effactor.stream_agents import App, Record, StreamT
 
 pytestmark = pytest.mark.campaign
 
-PEER: Final = Path(__file__).parents[1] / "support" / "faust_peer.py"
+PEER: Final = Path(__file__).with_name("faust_peer.py")
 
 
 class Numbers(Record):  # Faust's class has another name

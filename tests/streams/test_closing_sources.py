@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 import pytest
 from effort import SEED, scaled
-from watched_sources import Watched
+from streams.watched_sources import Watched
 
 from effactor import ActorSystem, fail, free_call, free_sleep, pure
 from effactor.errors import Timeout

@@ -10,7 +10,7 @@ import pytest
 from effort import SEED, scaled
 from hypothesis import given
 from hypothesis import strategies as st
-from watched_sources import Watched
+from streams.watched_sources import Watched
 
 from effactor import ActorSystem, fail, free_call, free_sleep, pure
 from effactor.errors import Timeout

@@ -8,7 +8,7 @@ from itertools import count
 from typing import TYPE_CHECKING, Any, Final
 
 import pytest
-from watched_sources import Watched
+from streams.watched_sources import Watched
 from worlds import Live, in_one_of_each, in_one_world
 
 from effactor import (

@@ -11,7 +11,7 @@ import pytest
 from effort import scaled
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from watched_sources import Watched
+from streams.watched_sources import Watched
 from worlds import in_all
 
 from effactor import free_call, free_sleep, pure

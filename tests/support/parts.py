@@ -24,22 +24,23 @@ class Part(NamedTuple):
     folders: tuple[str, ...]
     servers: tuple[str, ...]
 
-    def has_file(self, path: str) -> bool:
-        return any(PurePosixPath(path).is_relative_to(folder) for folder in self.folders)
+    def depth_of(self, path: str) -> int:
+        """Return the depth of its innermost folder that has this file, or -1 if none has."""
+        folders = filter(PurePosixPath(path).is_relative_to, self.folders)
+        return max((len(PurePosixPath(folder).parts) for folder in folders), default=-1)
 
 
-_OF_DURABLE_RUNS: Final = ("tests/durable", "tests/durable_agents", "tests/own_database")
-
-# A test belongs to the first part that has its folder, but `temporal` takes only tests on Temporal.
+# A test belongs to the part with its innermost folder. If two parts have that folder, it belongs to
+# the first, but `temporal` takes only tests on Temporal.
 PARTS: Final = {
     "temporal": Part(
-        folders=(*_OF_DURABLE_RUNS, "tests/middleware"),
+        folders=("tests/durable", "tests/middleware"),
         servers=("temporal", "postgres", "bench-setup"),
     ),
     "sql": Part(
         folders=(
-            *_OF_DURABLE_RUNS,
-            "tests/in_django",
+            "tests/durable",
+            "tests/durable/in_django",
             "tests/cli",
             "tests/databases",
             "tests/races",
@@ -61,7 +62,7 @@ PARTS: Final = {
     ),
     "hosts": Part(folders=("tests/hosts",), servers=("bench-setup",)),
     "docs": Part(
-        folders=("docs", "tests/docs", "tests/pages", "tests/support"),
+        folders=("docs", "tests/docs", "tests/durable/pages", "tests/tooling"),
         servers=("chromium", "postgres", "redis-server"),
     ),
     "simulation": Part(
@@ -73,7 +74,7 @@ PARTS: Final = {
 def part_of(path: str, *, is_on_temporal: bool) -> str:
     """Name the part of a test in the file with this path, from the root of the repository."""
     names = (name for name in PARTS if is_on_temporal or name != "temporal")
-    return next(name for name in names if PARTS[name].has_file(path))
+    return max(names, key=lambda name: PARTS[name].depth_of(path))
 
 
 if __name__ == "__main__":

@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 
 LOST_UPDATE: Final = """
 import pytest
-from races import Counter, add_one
+from racing_scenarios import Counter, add_one
 
 def lose(sim, clients=2):
     counter = sim.spawn(Counter, "counter")

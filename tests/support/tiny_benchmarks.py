@@ -36,7 +36,7 @@ COMMANDS: Final = {
         "benchmarks.published_bugs --only one_writer --seeds 1 --limit 100",
     ],
     "durable": _topics("durable busy-runs checkpoints on_postgres replicas jobs progress temporal"),
-    "own_database": _topics("transactions django run_pages"),
+    "durable/own_database": _topics("transactions django run_pages"),
     "databases": [
         *_topics("databases stacks"),
         "benchmarks.databases --tiny --part fixes",

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 from hypothesis import given
-from races import count
+from racing_scenarios import count
 from typing_extensions import override
 
 from effactor import Actor, Do, free_call, free_sleep, free_tell, program

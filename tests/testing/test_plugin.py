@@ -105,7 +105,7 @@ def test_b(): assert len(runs) == 1000 + 11  # the audit runs one in a hundred, 
 def test_an_async_test_runs_in_the_simulation(session: Session, mode: tuple[str, str]) -> None:
     body = """
 import asyncio
-from races import Get
+from racing_scenarios import Get
 
 async def test_plain(sim):
     ref = await sim.system.spawn(Counter, "counter")
@@ -449,7 +449,7 @@ def test_a_token_of_a_later_release_is_kept(session: Session, pytester: pytest.P
 def test_a_token_of_another_max_delay_is_not_held_against_the_test(session: Session) -> None:
     body = """
 from effactor import free_ask
-from races import Get
+from racing_scenarios import Get
 @pytest.mark.explore(max_delay=100)
 def test_waits(sim):
     counter = sim.spawn(Counter, "counter")
@@ -554,7 +554,7 @@ def test_a_kept_token_with_a_fault_that_is_permitted_no_more_is_not_replayed(
     test = """
 from effactor import free_tell
 from effactor.faults import Faults
-from races import Set
+from racing_scenarios import Set
 
 @pytest.mark.explore({conditions})
 def test_is_told(sim):

@@ -19,7 +19,7 @@ from hypothesis import (
 from hypothesis import strategies as st
 from hypothesis.database import InMemoryExampleDatabase
 from hypothesis.errors import DeadlineExceeded
-from races import Counter, Get, Set, add_one, count
+from racing_scenarios import Counter, Get, Set, add_one, count
 
 from effactor import ActorRef, Do, free_call, free_random, free_sleep, program, pure
 from effactor.errors import AskFailed, BadToken

@@ -29,7 +29,7 @@ def test_chaos(engine): ...
 def session(
     pytester: pytest.Pytester, tests: str, *arguments: str, folder: str = "tests/durable"
 ) -> pytest.RunResult:
-    pytester.syspathinsert(Path(__file__).parent)
+    pytester.syspathinsert(Path(__file__).parents[1] / "support")
     pytester.makeini("[pytest]\naddopts = -m 'not campaign'\nmarkers =\n process\n campaign")
     pytester.makepyfile(**{f"{folder}/test_it": tests})
     return pytester.runpytest_inprocess("-p", "kinds", "-v", *arguments)

@@ -58,7 +58,7 @@ def test_each_test_of_the_gate_is_in_exactly_one_part() -> None:
     assert list(in_gate - in_parts) == [], "these are in no part"
     assert list(in_parts - in_gate) == [], "these are in two parts, or not in the gate"
     # The root conftest.py leaves this folder out in the environment of `make test`.
-    assert [test for test in unmarked if test.startswith("tests/durable_agents/")] == []
+    assert [test for test in unmarked if test.startswith("tests/durable/durable_agents/")] == []
 
 
 @pytest.mark.parametrize("arguments", [["sq"], [""], ["sql", "docs"], ["sql|temporal"]])

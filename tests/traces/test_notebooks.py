@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 from IPython.core.formatters import DisplayFormatter
-from races import never_many
+from racing_scenarios import never_many
 
 from effactor import ActorRef, free_ask
 from effactor.flow import pure

@@ -41,7 +41,7 @@ REQUEST_COLUMNS: Final = (
 """The columns of `effactor_requests` that describe a start or a signal."""
 
 FIRST_STORE_FORMAT: Final = 6
-"""The table format version of effactor 0.1. Runs are versioned separately: see durable/records/formats.py.
+"""The table format version of effactor 0.1. For that of runs, see durable/records/formats.py.
 """
 
 _CREATE_HISTORY: Final = """CREATE TABLE effactor_migrations (

@@ -1,4 +1,4 @@
-"""An agent with 11 calls, in processes that it kills: `python agent_worker.py SETTINGS`.
+"""An agent with 11 calls, in processes that it kills: `agent_worker SETTINGS`.
 
 It makes six requests to its model, and pays five invoices between them. Each call is appended to a
 file. The program forks a process for each life, because the imports take seconds.

@@ -896,7 +896,7 @@ async def test_it_streams_for_a_subscriber_unless_it_is_told_otherwise(
 @pytest.fixture
 def _example_of_the_guide(_reset: None, monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
     """Let `clerk` be imported. Its name in the guide is that of a module of billing, too."""
-    page = (Path(__file__).parents[2] / "docs/agents/durable-agents.md").read_text("utf-8")
+    page = (Path(__file__).parents[3] / "docs/agents/durable-agents.md").read_text("utf-8")
     Path("clerk.py").write_text(page.split("```")[1].removeprefix("python"), "utf-8")
     monkeypatch.setattr(sys, "path", [str(Path.cwd()), *sys.path])
     yield
@@ -978,7 +978,7 @@ def test_the_example_of_the_guide_is_killed_and_continues(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.delenv("MODEL", raising=False)
-    page = (Path(__file__).parents[2] / "docs/agents/durable-agents.md").read_text("utf-8")
+    page = (Path(__file__).parents[3] / "docs/agents/durable-agents.md").read_text("utf-8")
     for name, code in re.findall(r"(?ms)^```python\n# (\w+\.py)\n(.*?)^```$", page):
         (tmp_path / name).write_text(code, "utf-8")
     sessions = re.findall(r"(?ms)^\$ python (.*?)\n(.*?)^```$", page)

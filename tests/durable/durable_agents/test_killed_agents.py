@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import json
 import subprocess
-import sys
 from typing import TYPE_CHECKING
 
-import agent_worker
 import pytest
-from agent_worker import AgentSettings
+from durable.durable_agents import agent_worker
+from durable.durable_agents.agent_worker import AgentSettings
+from run_module import command_for
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -44,7 +44,7 @@ def test_no_finished_call_is_repeated_and_each_has_one_key(
         url = request.getfixturevalue("temporal_server").new_url()
         settings = settings._replace(where=url, options={"store": file})
 
-    command = [sys.executable, agent_worker.__file__, json.dumps(settings)]
+    command = [*command_for(agent_worker.__name__), json.dumps(settings)]
     subprocess.run(command, check=True, timeout=250)
 
     lines = log.read_text(encoding="utf-8").splitlines()

@@ -179,7 +179,7 @@ def test_no_command_shows_the_password_of_a_database_that_is_away(
 def compare_twins(project: Project, first_seed: int, cases: int) -> None:
     seeds = range(SEED + first_seed, SEED + first_seed + scaled(cases))
     project.variables["TWIN_SEEDS"] = json.dumps(list(seeds))
-    support = str(FOLDER.parent / "support")
+    support = str(FOLDER.parents[1] / "support")
     project.variables["PYTHONPATH"] += os.pathsep + support
     assert re.search(r"\n\d+ passed in", run_tests(project, "of_twins.py", "--exitfirst"))
 
@@ -365,7 +365,7 @@ def test_the_guides_own_worker_runs_workflows_and_serves_metrics(
 @pytest.mark.parametrize("way", ["client", "command"])
 def test_the_verbs_give_the_answers_of_durable(project: Project, way: str) -> None:
     project.use(SQLITE)
-    project.variables["PYTHONPATH"] += f"{os.pathsep}{FOLDER.parent / 'support'}"
+    project.variables["PYTHONPATH"] += f"{os.pathsep}{FOLDER.parents[1] / 'support'}"
     project.migrate()
     assert project.shell(f"import verbs; print(verbs.wrong_answers_of({way!r}))") == "[]"
 

@@ -1,6 +1,6 @@
 """A Django project with `ATOMIC_REQUESTS`, whose one view does what a test tells it, line by line.
 
-    python tests/support/atomic_requests.py URL
+    python tests/support/run_module.py durable.own_database.atomic_requests URL
 
 It prints its port. Each connection to that port is one request: see `user_transactions`.
 """
@@ -20,8 +20,8 @@ from django.http import HttpRequest, HttpResponse
 from django.test import RequestFactory
 from django.test.client import ClientHandler
 from django.urls import path
+from durable.own_database.user_transactions import OK, Command, answer_for
 from typing_extensions import override
-from user_transactions import OK, Command, answer_for
 
 _CONVERSATION: Final = "conversation"
 

@@ -156,7 +156,7 @@ class Bank:
 @asynccontextmanager
 async def opened(url: str, **options: Any) -> AsyncGenerator[Bank]:
     is_of_django = os.environ.get("BANK_LIBRARY") == "django"
-    kind = import_module("own_database.django_bank").DjangoBank if is_of_django else Bank
+    kind = import_module("durable.own_database.django_bank").DjangoBank if is_of_django else Bank
     bank = kind(url, **options)
     try:
         yield bank

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 import pytest
-from own_database.banks import POSTGRES, SQLITE, Bank, opened
+from durable.own_database.banks import POSTGRES, SQLITE, Bank, opened
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator

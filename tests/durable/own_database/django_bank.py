@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any
 import django
 from django.conf import settings
 from django.db import connection, connections
-from own_database.banks import Bank
+from durable.own_database.banks import Bank
 from sqlalchemy import make_url
 from typing_extensions import override
 

@@ -11,13 +11,13 @@ from dataclasses import dataclass, field
 from itertools import combinations
 from typing import TYPE_CHECKING, NamedTuple
 
+from durable.own_database.user_transactions import NOT_SERIALIZABLE, OK
 from office_programs import CLOSE
-from user_transactions import NOT_SERIALIZABLE, OK
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from user_transactions import Command, Isolation
+    from durable.own_database.user_transactions import Command, Isolation
 
 
 @dataclass(eq=False)

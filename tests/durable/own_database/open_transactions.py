@@ -22,10 +22,8 @@ from random import Random
 from signal import SIGKILL
 from typing import TYPE_CHECKING, Any, Final, get_args
 
-from office_ledger import Call, Effects, Ledger, Period, UserTransaction
-from office_programs import CLOSE, NAMES
-from real_replicas import SHORT_LEASE, TIMEOUT
-from user_transactions import (
+from durable.own_database.office_ledger import Call, Effects, Ledger, Period, UserTransaction
+from durable.own_database.user_transactions import (
     NOT_SERIALIZABLE,
     OK,
     Command,
@@ -35,14 +33,16 @@ from user_transactions import (
     in_django_view,
     on_asyncpg,
 )
+from office_programs import CLOSE, NAMES
+from real_replicas import SHORT_LEASE, TIMEOUT
 from waiting import until
 
 if TYPE_CHECKING:
     from collections.abc import AsyncGenerator
     from contextlib import AbstractAsyncContextManager
 
+    from durable.own_database.user_transactions import Session
     from real_replicas import Cluster, RealReplica
-    from user_transactions import Session
 
 _DESKS: Final = ("desk-ada", "desk-bob", "desk-eve")
 _ISOLATIONS: Final[tuple[Isolation, ...]] = get_args(Isolation)

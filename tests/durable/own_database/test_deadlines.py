@@ -7,8 +7,8 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 import pytest
+from durable.own_database.banks import POSTGRES, Bank, add, reset
 from lives import process
-from own_database.banks import POSTGRES, Bank, add, reset
 from sqlalchemy import text
 
 from effactor import Do, Timeout, free_sleep, free_wait_for_signal, program

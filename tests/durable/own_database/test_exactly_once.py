@@ -13,9 +13,7 @@ from decimal import Decimal
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from faulty_network import FaultyNetwork
-from lives import as_main, life, process
-from own_database.banks import (
+from durable.own_database.banks import (
     POSTGRES,
     SQLITE,
     Bank,
@@ -28,6 +26,8 @@ from own_database.banks import (
     on_postgres,
     opened,
 )
+from faulty_network import FaultyNetwork
+from lives import as_main, life, process
 from postgres_node import PASSWORD, USER
 from sqlalchemy import text
 from sqlalchemy.orm import Session

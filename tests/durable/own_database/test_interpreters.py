@@ -11,9 +11,18 @@ from types import SimpleNamespace
 from typing import TYPE_CHECKING, Any
 
 import pytest
+from durable.own_database.banks import (
+    POSTGRES,
+    SQLITE,
+    Bank,
+    add,
+    in_a_system,
+    on_one,
+    opened,
+    reset,
+)
+from durable.own_database.test_exactly_once import crash_after_first_step
 from lives import as_main, life, process, ticking
-from own_database.banks import POSTGRES, SQLITE, Bank, add, in_a_system, on_one, opened, reset
-from own_database.test_exactly_once import crash_after_first_step
 from sqlalchemy.ext.asyncio import AsyncSession, async_sessionmaker
 from sqlalchemy.orm import Session, sessionmaker
 from waiting import block_until, until

@@ -20,8 +20,8 @@ from typing import TYPE_CHECKING, Any, Final
 from uuid import uuid4
 
 import pytest
+from durable.own_database.banks import POSTGRES, Bank, Gate, add, opened
 from lives import SERVICE, as_main, engine_of, outsider, process, ticking
-from own_database.banks import POSTGRES, Bank, Gate, add, opened
 from pgbouncer_node import behind_pgbouncer
 from sqlalchemy import make_url, text
 from waiting import until

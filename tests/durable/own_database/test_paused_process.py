@@ -13,8 +13,8 @@ import sys
 from typing import TYPE_CHECKING, Any
 
 import pytest
+from durable.own_database.banks import POSTGRES, Bank, add, at_commit, opened
 from lives import as_main, process
-from own_database.banks import POSTGRES, Bank, add, at_commit, opened
 from waiting import until
 
 from effactor_interpreters.durable.transactions import attempts

@@ -6,8 +6,8 @@ import asyncio
 from typing import TYPE_CHECKING
 
 import pytest
+from durable.own_database.open_transactions import run_trial
 from effort import SEED
-from open_transactions import run_trial
 from real_replicas import Launcher, new_cluster, new_launcher
 from waiting import until
 

@@ -7,8 +7,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from lives import as_main, let_fail, process
-from own_database.banks import (
+from durable.own_database.banks import (
     POSTGRES,
     SQLITE,
     Account,
@@ -21,6 +20,7 @@ from own_database.banks import (
     on_sqlite,
     opened,
 )
+from lives import as_main, let_fail, process
 from sqlalchemy import event, select, text
 from sqlalchemy.exc import IntegrityError
 from sqlalchemy.ext.asyncio import AsyncSession, async_sessionmaker

@@ -9,8 +9,8 @@ from importlib import import_module
 from typing import TYPE_CHECKING, Any
 
 import pytest
+from durable.own_database.banks import on_postgres, opened
 from lives import outsider, process
-from own_database.banks import on_postgres, opened
 from sqlalchemy import text
 
 from effactor import Do, free_wait_for_signal, program

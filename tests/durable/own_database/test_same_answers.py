@@ -1,6 +1,7 @@
 """The hard cases of `connection=` end alike on Postgres, in the simulator and in the crash sweep.
 
-`--races` runs its requests on the real Postgres, and tests/in_django shows what it compares.
+`--races` runs its requests on the real Postgres, and tests/durable/in_django shows what it
+compares.
 """
 
 from __future__ import annotations

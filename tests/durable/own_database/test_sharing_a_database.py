@@ -13,8 +13,17 @@ from typing import TYPE_CHECKING, Any
 import anyio.from_thread
 import anyio.to_thread
 import pytest
+from durable.own_database.banks import (
+    POSTGRES,
+    SQLITE,
+    Bank,
+    Base,
+    add,
+    on_postgres,
+    on_sqlite,
+    opened,
+)
 from lives import as_main, life, outsider, process
-from own_database.banks import POSTGRES, SQLITE, Bank, Base, add, on_postgres, on_sqlite, opened
 from pgbouncer_node import behind_pgbouncer
 from sqlalchemy import create_engine, event, make_url, text
 from sqlalchemy.orm import scoped_session

@@ -16,8 +16,8 @@ from typing import TYPE_CHECKING, Any
 import httpx
 import pytest
 import uvicorn
+from durable.own_database.banks import POSTGRES, SQLITE, Bank, add, reset
 from lives import as_main
-from own_database.banks import POSTGRES, SQLITE, Bank, add, reset
 from sqlalchemy import text
 
 from effactor import ActorSystem, Do, free_call, free_thread, free_wait_for_signal, program

@@ -4,14 +4,13 @@ from __future__ import annotations
 
 import asyncio
 import json
-import sys
 from asyncio.subprocess import PIPE
 from contextlib import asynccontextmanager
 from importlib import import_module
-from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, Protocol
 
 from office_programs import serve_desk, take_order
+from run_module import command_for
 
 if TYPE_CHECKING:
     from collections.abc import AsyncGenerator
@@ -139,8 +138,8 @@ async def in_django_view(port: int) -> AsyncGenerator[Session]:
 @asynccontextmanager
 async def django_service(url: str) -> AsyncGenerator[int]:
     """Run `atomic_requests` on a database, and yield its port."""
-    script = Path(__file__).with_name("atomic_requests.py")
-    service = await asyncio.create_subprocess_exec(sys.executable, script, url, stdout=PIPE)
+    command = command_for("durable.own_database.atomic_requests")
+    service = await asyncio.create_subprocess_exec(*command, url, stdout=PIPE)
     try:
         assert service.stdout is not None
         yield int(await service.stdout.readline())

@@ -1,6 +1,7 @@
 """The page of runs in Chromium: wide and narrow, light and dark, with hostile texts.
 
-`EFFACTOR_PICTURES=1 pytest tests/pages/test_browser.py` also writes the picture of the guide.
+`EFFACTOR_PICTURES=1 pytest tests/durable/pages/test_browser.py` also writes the picture of the
+guide.
 """
 
 from __future__ import annotations
@@ -29,7 +30,7 @@ if TYPE_CHECKING:
 
 pytestmark = pytest.mark.process
 
-ROOT = Path(__file__).parents[2]
+ROOT = Path(__file__).parents[3]
 LOOK = (ROOT / "tests/docs/look.js").read_text("utf-8")
 HOSTILE_RUN = urlencode({"id": HOSTILE + "x" * 100})
 FURTHER_VIEWS = (

@@ -9,10 +9,11 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Never, TypeAlias
 
+from programs.law_suite.effects import Add, Broken, Take, Wrong
+
 from effactor import Died, FailedWith, Interrupted, Program, Succeeded, fail, perform, pure
 from effactor.errors import CleanupFailed
 from effactor.programs import Exit
-from law_suite.effects import Add, Broken, Take, Wrong
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -15,6 +15,22 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 from hypothesis import strategies as st
+from programs.law_suite.blocks import binding, catching, finishing, in_turn, recovering
+from programs.law_suite.effects import Add, Broken, Elsewhere, Take, Wrong, elsewhere
+from programs.law_suite.functions import (
+    Adds,
+    Answers,
+    AnyProgram,
+    Changes,
+    Closes,
+    Fails,
+    Raises,
+    Runs,
+    Tags,
+    Takes,
+    joined,
+)
+from programs.law_suite.waiting import HOUR, later, stuck
 
 from effactor import (
     bracket,
@@ -32,22 +48,6 @@ from effactor import (
     zip_,
 )
 from effactor.programs import acquire_release, never
-from law_suite.blocks import binding, catching, finishing, in_turn, recovering
-from law_suite.effects import Add, Broken, Elsewhere, Take, Wrong, elsewhere
-from law_suite.functions import (
-    Adds,
-    Answers,
-    AnyProgram,
-    Changes,
-    Closes,
-    Fails,
-    Raises,
-    Runs,
-    Tags,
-    Takes,
-    joined,
-)
-from law_suite.waiting import HOUR, later, stuck
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence

@@ -8,17 +8,17 @@ from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 from hypothesis import HealthCheck, Phase, given, settings
 from hypothesis import strategies as st
-
-from law_suite.effects import Wrong
-from law_suite.generating import functions, handlers, programs, steps
-from law_suite.observing import assert_equivalent, interpreted
+from programs.law_suite.effects import Wrong
+from programs.law_suite.generating import functions, handlers, programs, steps
+from programs.law_suite.observing import assert_equivalent, interpreted
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
+    from programs.law_suite.functions import AnyProgram
+    from programs.law_suite.interpreter import Interpreter
+
     from effactor.programs import Exit
-    from law_suite.functions import AnyProgram
-    from law_suite.interpreter import Interpreter
 
     Strategies: TypeAlias = Mapping[str, st.SearchStrategy[Any]]
 

@@ -5,15 +5,17 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
+from programs.law_suite.comparing import comparable
+from programs.law_suite.effects import Add, Ledger, Take
+
 from effactor import Died, FailedWith, Interrupted, Succeeded
 from effactor.programs import Exit
 from effactor.programs._structure import require_program
-from law_suite.comparing import comparable
-from law_suite.effects import Add, Ledger, Take
 
 if TYPE_CHECKING:
+    from programs.law_suite.interpreter import Interpreter
+
     from effactor import Program
-    from law_suite.interpreter import Interpreter
 
 
 @dataclass(frozen=True, eq=False)

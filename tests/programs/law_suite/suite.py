@@ -5,9 +5,8 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 from hypothesis import strategies as st
-
-from law_suite.law import Law, Statement, about, strategies
-from law_suite.laws import (
+from programs.law_suite.law import Law, Statement, about, strategies
+from programs.law_suite.laws import (
     applicative,
     concurrency,
     errors,
@@ -18,11 +17,12 @@ from law_suite.laws import (
     schedules,
     values,
 )
-from law_suite.laws import interpreter as of_interpreters
+from programs.law_suite.laws import interpreter as of_interpreters
 
 if TYPE_CHECKING:
+    from programs.law_suite.interpreter import Interpreter
+
     from effactor import Program
-    from law_suite.interpreter import Interpreter
 
 _MODULES = (
     of_interpreters,

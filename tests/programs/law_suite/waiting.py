@@ -8,7 +8,7 @@ from effactor import gather, pure
 from effactor.programs import never
 
 if TYPE_CHECKING:
-    from law_suite.functions import AnyProgram
+    from programs.law_suite.functions import AnyProgram
 
 HOUR: Final = 3600
 """Seconds that no program of the laws takes."""

@@ -18,8 +18,8 @@ from typing import TYPE_CHECKING, Final
 
 from by_hand import stepping
 from hypothesis import Phase, settings
-from law_suite.law import Law
-from law_suite.suite import program_laws
+from programs.law_suite.law import Law
+from programs.law_suite.suite import program_laws
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence

@@ -9,10 +9,10 @@ import pytest
 from by_hand import stepping, virtual
 from hypothesis import find, given, settings
 from hypothesis import strategies as st
-from law_suite.effects import Add, Ledger, Take, Wrong
-from law_suite.generating import programs
-from law_suite.observing import Observation, assert_equivalent, observe
-from law_suite.suite import program_laws
+from programs.law_suite.effects import Add, Ledger, Take, Wrong
+from programs.law_suite.generating import programs
+from programs.law_suite.observing import Observation, assert_equivalent, observe
+from programs.law_suite.suite import program_laws
 
 from effactor import Died, FailedWith, Program, Succeeded, fail, free_call, perform, pure
 from effactor.interpreters import simulate, step

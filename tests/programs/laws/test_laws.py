@@ -10,12 +10,12 @@ from by_hand import stepping, virtual
 from effort import scaled
 from hypothesis import assume
 from hypothesis import strategies as st
-from law_suite.effects import Add, Take, is_replay
-from law_suite.interpreter import Interpreter
-from law_suite.law import Law
-from law_suite.observing import observe as behavior_of
-from law_suite.suite import program_laws
 from lives import as_main, process
+from programs.law_suite.effects import Add, Take, is_replay
+from programs.law_suite.interpreter import Interpreter
+from programs.law_suite.law import Law
+from programs.law_suite.observing import observe as behavior_of
+from programs.law_suite.suite import program_laws
 from worlds import ONE_OF_EACH
 
 from effactor import (

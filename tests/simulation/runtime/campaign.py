@@ -1,6 +1,6 @@
 """Many runs of a scenario: several workloads, several schedules of each.
 
-    PYTHONPATH=tests:tests/support python -m simulation.runtime.campaign 10000 pools timers
+    python tests/support/run_module.py simulation.runtime.campaign 10000 pools timers
 
 explores each of the scenarios named (all, if none is) under that many schedules, on all cores.
 """

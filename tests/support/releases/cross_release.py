@@ -1,7 +1,7 @@
 """Lets one release of effactor check the stores that another release has written.
 
-    python tests/support/cross_release.py write FOLDER
-    python tests/support/cross_release.py check FOLDER
+    python tests/support/run_module.py releases.cross_release write FOLDER
+    python tests/support/run_module.py releases.cross_release check FOLDER
 
 Each release runs its own copy of this script, with its own programs. So keep the arguments, the
 names of the files and the output as they are. `check` prints a JSON object, which maps each run to
@@ -21,13 +21,12 @@ from contextlib import closing
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
-import released_features
-import released_runs
 from lives import events_of
-from released_features import Stores
-from released_runs import JOURNALS, dump, first_life, load
-from releases import RELEASE, ROOT, Checkout
-from stored_names import found_in_sqlite
+from releases import released_features, released_runs
+from releases.released_features import Stores
+from releases.released_runs import JOURNALS, dump, first_life, load
+from releases.stored_names import found_in_sqlite
+from releases.versions import RELEASE, ROOT, Checkout
 
 import effactor
 import effactor_interpreters
@@ -70,7 +69,7 @@ def python_path_of(code: Path) -> str:
 
 def _run_script(code: Path, verb: str, folder: Path) -> bytes:
     variables = os.environ | {"PYTHONPATH": python_path_of(code)}
-    command = [sys.executable, code / "tests/support/cross_release.py", verb, folder]
+    command = [sys.executable, code / "tests/support/run_module.py", __name__, verb, folder]
     return subprocess.check_output(command, env=variables)
 
 

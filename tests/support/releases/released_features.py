@@ -19,7 +19,7 @@ from unittest.mock import patch
 
 import msgspec
 from lives import waits
-from released_runs import Charge, DeclinedError, Item, Quote, raise_at_first
+from releases.released_runs import Charge, DeclinedError, Item, Quote, raise_at_first
 from returns.io import IO, IOFailure, IOSuccess
 from sqlalchemy import NullPool, create_engine
 from sqlalchemy.orm import Session, sessionmaker

@@ -11,7 +11,7 @@ from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Any, Final
 from unittest.mock import Mock
 
-from released_runs import Charge, DeclinedError, Item
+from releases.released_runs import Charge, DeclinedError, Item
 
 from effactor.brokers import MemoryBroker
 from effactor.interpreters import simulate

@@ -77,7 +77,7 @@ from effactor_interpreters.storage.sqlite import SqliteDatabase
 if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine
 
-JOURNALS: Final = Path(__file__).parents[1] / "durable" / "journals"
+JOURNALS: Final = Path(__file__).parents[2] / "durable" / "journals"
 SHUTDOWN: Final = 100  # the second at which the first process ends
 DOWN: Final = 0.5  # seconds until the next one begins
 

@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 from unittest.mock import MagicMock, Mock
 
-from released_runs import JOURNALS
+from releases.released_runs import JOURNALS
 from temporal_servers import connected
 
 if TYPE_CHECKING:

@@ -25,10 +25,10 @@ import griffe
 from effactor.cli._main import cli
 from effactor_interpreters.testing import options, plugin, server_options
 
-ROOT: Final = Path(__file__).parents[2]
+ROOT: Final = Path(__file__).parents[3]
 REFERENCE: Final = ROOT / "docs/reference"
 LIST: Final = ROOT / "tests/api/stable_api.txt"
-COMMAND: Final = "python tests/support/stable_api.py"
+COMMAND: Final = "python tests/support/releases/stable_api.py"
 
 # Special names that say how a class is built, not how it is used.
 _IMPLEMENTATION = re.compile(

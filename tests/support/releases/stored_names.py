@@ -18,7 +18,7 @@ from importlib import import_module
 from pathlib import Path
 from typing import Any, Final, TypeAlias, get_args, get_type_hints
 
-from direct_tables import direct_tables
+from releases.direct_tables import direct_tables
 
 import effactor_interpreters
 from effactor_interpreters.durable import step_codec

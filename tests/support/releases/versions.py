@@ -23,7 +23,7 @@ from typing import Final
 
 from effactor_interpreters.storage.schema import changes_in
 
-ROOT: Final = Path(__file__).parents[2]
+ROOT: Final = Path(__file__).parents[3]
 JOURNALS: Final = "tests/durable/journals"
 MIGRATIONS: Final = "interpreters/effactor_interpreters/storage/migrations"
 

@@ -13,12 +13,12 @@ from contextlib import closing
 from pathlib import Path
 
 from postgres_node import new_postgres
-from released_features import Stores, begin, finish
-from released_messages import samples
-from released_runs import JOURNALS, dump, first_life, load, second_life
-from released_stores import dump_histories, in_the_past, without_this_machine
-from releases import RELEASE, ROOT, Checkout, UnknownHistory
-from stored_names import declared_records, declared_words
+from releases.released_features import Stores, begin, finish
+from releases.released_messages import samples
+from releases.released_runs import JOURNALS, dump, first_life, load, second_life
+from releases.released_stores import dump_histories, in_the_past, without_this_machine
+from releases.stored_names import declared_records, declared_words
+from releases.versions import RELEASE, ROOT, Checkout, UnknownHistory
 from temporal_node import new_temporal
 
 

@@ -4,14 +4,15 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
+from programs.law_suite.functions import With
+from programs.law_suite.law import Same, law
+
 from effactor import fail, pure
-from law_suite.functions import With
-from law_suite.law import Same, law
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from law_suite.functions import AnyProgram
+    from programs.law_suite.functions import AnyProgram
 
     Function = Callable[[Any], Any]
 

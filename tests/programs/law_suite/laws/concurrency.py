@@ -4,6 +4,12 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
+from programs.law_suite.blocks import binding, in_turn
+from programs.law_suite.effects import Add, Broken, Ledger, Take, elsewhere
+from programs.law_suite.functions import Raises, after_cleanup_died
+from programs.law_suite.law import Same, law
+from programs.law_suite.waiting import HOUR, later, stuck
+
 from effactor import (
     Interrupted,
     at_least,
@@ -20,16 +26,11 @@ from effactor import (
 from effactor.coordination import Deferred, Queue
 from effactor.errors import Timeout
 from effactor.programs import Quorum, first_success, never
-from law_suite.blocks import binding, in_turn
-from law_suite.effects import Add, Broken, Ledger, Take, elsewhere
-from law_suite.functions import Raises, after_cleanup_died
-from law_suite.law import Same, law
-from law_suite.waiting import HOUR, later, stuck
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from law_suite.functions import AnyProgram
+    from programs.law_suite.functions import AnyProgram
 
     Step = Callable[[Any], AnyProgram]
 

@@ -4,19 +4,19 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
+from programs.law_suite.blocks import catching, recovering, swallowing
+from programs.law_suite.effects import Broken, Wrong
+from programs.law_suite.functions import Raises, as_it_ended
+from programs.law_suite.law import Same, law
 from returns.result import Success
 
 from effactor import Succeeded, catch, fail, from_result, pure, race
 from effactor.programs import never
-from law_suite.blocks import catching, recovering, swallowing
-from law_suite.effects import Broken, Wrong
-from law_suite.functions import Raises, as_it_ended
-from law_suite.law import Same, law
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from law_suite.functions import AnyProgram
+    from programs.law_suite.functions import AnyProgram
 
     Step = Callable[[Any], AnyProgram]
 

@@ -4,16 +4,17 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
+from programs.law_suite.effects import Add, Take
+from programs.law_suite.functions import Tags
+from programs.law_suite.law import Same, law
+
 from effactor import fail, gather, handle, on, perform, pure
 from effactor.programs._structure import is_program
-from law_suite.effects import Add, Take
-from law_suite.functions import Tags
-from law_suite.law import Same, law
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from law_suite.functions import AnyProgram
+    from programs.law_suite.functions import AnyProgram
 
     Step = Callable[[Any], AnyProgram]
     Handler = Callable[[Any], Any]

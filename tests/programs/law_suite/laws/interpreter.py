@@ -4,17 +4,18 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
+from programs.law_suite.comparing import comparable
+from programs.law_suite.effects import Add, Broken, Ledger, Take, Wrong
+from programs.law_suite.functions import Raises
+from programs.law_suite.law import Same, law
+from programs.law_suite.observing import Observation, difference, observe
+
 from effactor import Died, FailedWith, Succeeded, fail, perform, pure
-from law_suite.comparing import comparable
-from law_suite.effects import Add, Broken, Ledger, Take, Wrong
-from law_suite.functions import Raises
-from law_suite.law import Same, law
-from law_suite.observing import Observation, difference, observe
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from law_suite.functions import AnyProgram
+    from programs.law_suite.functions import AnyProgram
 
     Step = Callable[[Any], AnyProgram]
 

@@ -4,14 +4,15 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
+from programs.law_suite.blocks import binding, in_turn
+from programs.law_suite.law import Same, law
+
 from effactor import fail, pure
-from law_suite.blocks import binding, in_turn
-from law_suite.law import Same, law
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from law_suite.functions import AnyProgram
+    from programs.law_suite.functions import AnyProgram
 
     Step = Callable[[Any], AnyProgram]
 

@@ -4,18 +4,19 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
+from programs.law_suite.blocks import finishing
+from programs.law_suite.effects import Broken
+from programs.law_suite.functions import Adds, Closes, Raises, after_cleanup_died, as_it_ended
+from programs.law_suite.law import Same, law
+from programs.law_suite.waiting import later
+
 from effactor import bracket, fail, pure, race, scoped
 from effactor.programs import acquire_release, never
-from law_suite.blocks import finishing
-from law_suite.effects import Broken
-from law_suite.functions import Adds, Closes, Raises, after_cleanup_died, as_it_ended
-from law_suite.law import Same, law
-from law_suite.waiting import later
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from law_suite.functions import AnyProgram
+    from programs.law_suite.functions import AnyProgram
 
     Step = Callable[[Any], AnyProgram]
 

@@ -4,13 +4,15 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
+from programs.law_suite.effects import Wrong
+from programs.law_suite.law import Same, law
+
 from effactor import fail, free_sleep, pure, race, recurs, spaced
-from law_suite.effects import Wrong
-from law_suite.law import Same, law
 
 if TYPE_CHECKING:
+    from programs.law_suite.functions import AnyProgram
+
     from effactor.schedules import Schedule
-    from law_suite.functions import AnyProgram
 
 
 def _both(same: Same, p: AnyProgram, one: Schedule[Any], other: Schedule[Any]) -> None:

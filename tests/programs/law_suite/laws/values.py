@@ -6,10 +6,10 @@ import copy
 import pickle
 from typing import TYPE_CHECKING
 
-from law_suite.law import Same, law
+from programs.law_suite.law import Same, law
 
 if TYPE_CHECKING:
-    from law_suite.functions import AnyProgram
+    from programs.law_suite.functions import AnyProgram
 
 
 @law("values", "loads(dumps(u)) = u, and ~ u")
