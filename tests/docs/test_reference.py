@@ -15,7 +15,7 @@ import effactor
 
 PAGES = sorted((Path(__file__).parents[2] / "docs" / "reference").glob("*.md"))
 _MODULE = re.compile(r"^\.\. automodule:: (\S+)\n((?:   :.*\n)*)", re.MULTILINE)
-_CLASS = re.compile(r"^\.\. autoclass:: (effactor\.\w+)\.(\w+)$", re.MULTILINE)
+_CLASS = re.compile(r"^\.\. autoclass:: (effactor(?:\.\w+)?)\.(\w+)$", re.MULTILINE)
 _TYPE = re.compile(r"^\.\. py:(?:type|data):: (\w+)$", re.MULTILINE)
 
 
@@ -47,7 +47,7 @@ def test_each_public_module_has_a_page() -> None:
 
 def test_the_page_of_effactor_links_to_each_of_its_names() -> None:
     page = (PAGES[0].parent / "effactor.md").read_text(encoding="utf-8")
-    assert sorted(re.findall(r"`~effactor\.\w+\.(\w+)`", page)) == sorted(effactor.__all__)
+    assert sorted(re.findall(r"`~effactor(?:\.\w+)?\.(\w+)`", page)) == sorted(effactor.__all__)
 
 
 @pytest.mark.search
