@@ -116,7 +116,7 @@ async def _behind_backlog(effort: Effort, server: Server) -> list[Row]:
     """Measure from the start of a run by another system until its first step."""
     backlog = effort.times(BACKLOG)
     ids = map(str, count())
-    durable_of = partial(Durable, where=server.url, programs=[sync, render])
+    programs = [sync, render]
 
     async def delays() -> list[float]:
         seconds: list[float] = []
@@ -127,8 +127,12 @@ async def _behind_backlog(effort: Effort, server: Server) -> list[Row]:
 
     made: list[Row] = []
     connection = await import_module("asyncpg").connect(server.url)
-    async with ActorSystem() as web, ActorSystem() as system, durable_of(system, only=[render]):
-        client = durable_of(web)
+    async with (
+        ActorSystem() as web,
+        ActorSystem() as system,
+        Durable(system, server.url, programs, only=[render]),
+    ):
+        client = Durable(web, server.url, programs)
         await delays()  # Postgres keeps a plan from the sixth use of a statement on
         await connection.execute(_FILL_BACKLOG, backlog)
         for when, statement in ("stale statistics", "CHECKPOINT"), ("after ANALYZE", "ANALYZE"):

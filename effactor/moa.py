@@ -192,7 +192,7 @@ class MoASystem:
         return self.agent_system.run_flow_stream(tree, input, run_id, **options)
 
     async def shutdown(
-        self, mode: ShutdownMode | When = "drain", *, timeout: Duration | None = 10.0
+        self, mode: ShutdownMode | When = "graceful", *, timeout: Duration | None = 10.0
     ) -> None:
         """Stop all agents; see `ActorSystem.shutdown`.
 

@@ -94,7 +94,7 @@ class ActorContext(Orchestration, Scheduling, Protocol):
         ...
 
     def tell(
-        self, target: Target[M] | str, message: M, *, options: SendOptions | None = None
+        self, target: Target[M] | str, /, message: M, *, options: SendOptions | None = None
     ) -> Coroutine[Any, Any, None]:
         """Send a message to an actor, or to a new temporary child.
 
@@ -152,7 +152,7 @@ class ActorContext(Orchestration, Scheduling, Protocol):
         """
         ...
 
-    def watch(self, ref: ActorRef[Any]) -> None:
+    def watch(self, ref: ActorRef[Any], /) -> None:
         """Receive one `Terminated` message when another actor has stopped; see `free_watch`.
 
         Args:
@@ -165,7 +165,7 @@ class ActorContext(Orchestration, Scheduling, Protocol):
         """
         ...
 
-    def unwatch(self, ref: ActorRef[Any]) -> None:
+    def unwatch(self, ref: ActorRef[Any], /) -> None:
         """Stop watching another actor. A `Terminated` that is already sent does not arrive either.
 
         Args:
@@ -331,25 +331,28 @@ class Actor(Generic[M_contra]):
 
     @overload
     def ask(
-        self, target: Target[M], message: Query[M, R, Any], **how: Unpack[Asking]
+        self, target: Target[M], /, message: Query[M, R, Any], **how: Unpack[Asking]
     ) -> Coroutine[Any, Any, R]: ...
     @overload
     def ask(
-        self, target: AnAgent[In, Out], message: Task[In], **how: Unpack[Asking]
+        self, target: AnAgent[In, Out], /, message: Task[In], **how: Unpack[Asking]
     ) -> Coroutine[Any, Any, TaskResult[Out]]: ...
     @overload
     def ask(
-        self, target: Target[M], message: M, **how: Unpack[Asking]
+        self, target: Target[M], /, message: M, **how: Unpack[Asking]
     ) -> Coroutine[Any, Any, Any]: ...
     @overload
     def ask(
-        self, target: str, message: Message[R, Any], **how: Unpack[Asking]
+        self, target: str, /, message: Message[R, Any], **how: Unpack[Asking]
     ) -> Coroutine[Any, Any, R]: ...
     @overload
-    def ask(self, target: str, message: Any, **how: Unpack[Asking]) -> Coroutine[Any, Any, Any]: ...
+    def ask(
+        self, target: str, /, message: Any, **how: Unpack[Asking]
+    ) -> Coroutine[Any, Any, Any]: ...
     def ask(
         self,
         target: Target[Any] | str,
+        /,
         message: Any,
         *,
         timeout: Duration | None = None,
@@ -377,7 +380,7 @@ class Actor(Generic[M_contra]):
         return context.ask(target, message, timeout=timeout, options=options)
 
     def tell(
-        self, target: Target[M] | str, message: M, *, options: SendOptions | None = None
+        self, target: Target[M] | str, /, message: M, *, options: SendOptions | None = None
     ) -> Coroutine[Any, Any, None]:
         """Send a message to another actor, or to a new temporary child.
 

@@ -59,22 +59,25 @@ class AskEphemeral(Operation[R_co, E_co]):
 # messages with a declared reply type comes first.
 @overload
 def free_ask(  # type: ignore[overload-overlap]
-    target: Target[M], message: Query[M, R, E], **how: Unpack[Asking]
+    target: Target[M], /, message: Query[M, R, E], **how: Unpack[Asking]
 ) -> Program[R, AskFailed | E]: ...
 
 
 @overload
 def free_ask(
-    target: AnAgent[In, Out], message: Task[In], **how: Unpack[Asking]
+    target: AnAgent[In, Out], /, message: Task[In], **how: Unpack[Asking]
 ) -> Program[TaskResult[Out], AskFailed]: ...
 
 
 @overload
-def free_ask(target: Target[M], message: M, **how: Unpack[Asking]) -> Program[Any, AskFailed]: ...
+def free_ask(
+    target: Target[M], /, message: M, **how: Unpack[Asking]
+) -> Program[Any, AskFailed]: ...
 
 
 def free_ask(
     target: Any,
+    /,
     message: Any,
     *,
     timeout: Duration | None = None,
@@ -115,7 +118,9 @@ def free_ask(
     return Ask(target, message, timeout, options)
 
 
-def free_tell(ref: ActorRef[M], message: M, *, options: SendOptions | None = None) -> Program[None]:
+def free_tell(
+    ref: ActorRef[M], /, message: M, *, options: SendOptions | None = None
+) -> Program[None]:
     """Send a message to an actor without waiting for a reply.
 
     Args:
@@ -136,7 +141,7 @@ def free_tell(ref: ActorRef[M], message: M, *, options: SendOptions | None = Non
 
 
 def free_stop(
-    ref: ActorRef[Any], mode: Literal["graceful", "after_current", "now"] = "graceful"
+    ref: ActorRef[Any], /, mode: Literal["graceful", "after_current", "now"] = "graceful"
 ) -> Program[None]:
     """Request that an actor stops. To wait for its end, use `free_join`.
 

@@ -115,7 +115,7 @@ class Self(Operation[R_co]):
     __slots__ = ()
 
 
-def free_join(ref: ActorRef[Any]) -> Program[None]:
+def free_join(ref: ActorRef[Any], /) -> Program[None]:
     """Wait until an actor has stopped.
 
     Args:
@@ -129,7 +129,7 @@ def free_join(ref: ActorRef[Any]) -> Program[None]:
     return Join(ref)
 
 
-def free_watch(ref: ActorRef[Any]) -> Program[None]:
+def free_watch(ref: ActorRef[Any], /) -> Program[None]:
     """Watch another actor: the watching actor receives `Terminated` when the other has stopped.
 
     The watching actor is the one that runs the program. `Terminated` is a message and arrives once,
@@ -149,7 +149,7 @@ def free_watch(ref: ActorRef[Any]) -> Program[None]:
     return Watch(ref)
 
 
-def free_unwatch(ref: ActorRef[Any]) -> Program[None]:
+def free_unwatch(ref: ActorRef[Any], /) -> Program[None]:
     """Stop watching another actor.
 
     Args:

@@ -155,14 +155,15 @@ class Replies(Generic[T_co, E_co]):
 
 @overload
 def free_ask_stream(
-    ref: ActorRef[M], message: Query[M, list[T], E], **how: Unpack[Streaming]
+    ref: ActorRef[M], /, message: Query[M, list[T], E], **how: Unpack[Streaming]
 ) -> Program[Replies[T, E], AskFailed]: ...
 @overload
 def free_ask_stream(
-    ref: ActorRef[M], message: M, **how: Unpack[Streaming]
+    ref: ActorRef[M], /, message: M, **how: Unpack[Streaming]
 ) -> Program[Replies[Any, Any], AskFailed]: ...
 def free_ask_stream(
     ref: ActorRef[Any],
+    /,
     message: Any,
     *,
     timeout: Duration | None = None,

@@ -296,10 +296,10 @@ class AfterIdle:
 
 StopPolicy = StopMode | AfterMessage | AfterIdle
 
-ShutdownMode = Literal["now", "after_current", "drain"]
+ShutdownMode = Literal["now", "after_current", "graceful"]
 """How a system shuts down. `system.shutdown` explains the modes."""
 
-_SHUTDOWN_MODES: Final = ("now", "after_current", "drain")
+_SHUTDOWN_MODES: Final = ("now", "after_current", "graceful")
 
 
 @final
@@ -316,7 +316,7 @@ class When:
     """
 
     condition: Callable[[], bool | Awaitable[bool]]
-    then: ShutdownMode = "drain"
+    then: ShutdownMode = "graceful"
     poll: Duration = 0.05
 
     def __post_init__(self) -> None:
@@ -336,6 +336,6 @@ def check_shutdown_mode(mode: object) -> None:
     if mode not in _SHUTDOWN_MODES and not isinstance(mode, When):
         hint = "; write When(condition)" if callable(mode) else ""
         raise ValueError(
-            'shutdown: mode must be "drain", "after_current", "now" or a When(condition), '
+            'shutdown: mode must be "graceful", "after_current", "now" or a When(condition), '
             f"got {quoted(mode)}{hint}"
         )

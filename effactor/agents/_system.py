@@ -279,7 +279,7 @@ class AgentSystem:
     # ------------------------------------------------------------ shutdown
 
     async def shutdown(
-        self, mode: ShutdownMode | When = "drain", *, timeout: Duration | None = 10.0
+        self, mode: ShutdownMode | When = "graceful", *, timeout: Duration | None = 10.0
     ) -> None:
         """Stop all agents and the actor system; see `ActorSystem.shutdown`.
 

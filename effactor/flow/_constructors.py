@@ -286,26 +286,34 @@ def first_success(*flows: Flow[Any, Any]) -> Flow[Any, Any]:
 
 
 @overload
-def at_least(needed: int, p: Flow[I, O1], q: Flow[I, O2], /) -> Flow[I, QuorumResult[O1 | O2]]: ...
+def at_least(
+    min_success: int, p: Flow[I, O1], q: Flow[I, O2], /
+) -> Flow[I, QuorumResult[O1 | O2]]: ...
 @overload
 def at_least(
-    needed: int, p: Flow[I, O1], q: Flow[I, O2], r: Flow[I, O3], /
+    min_success: int, p: Flow[I, O1], q: Flow[I, O2], r: Flow[I, O3], /
 ) -> Flow[I, QuorumResult[O1 | O2 | O3]]: ...
 @overload
 def at_least(
-    needed: int, p: Flow[I, O1], q: Flow[I, O2], r: Flow[I, O3], s: Flow[I, O4], /
+    min_success: int, p: Flow[I, O1], q: Flow[I, O2], r: Flow[I, O3], s: Flow[I, O4], /
 ) -> Flow[I, QuorumResult[O1 | O2 | O3 | O4]]: ...
 @overload
 def at_least(
-    needed: int, p: Flow[I, O1], q: Flow[I, O2], r: Flow[I, O3], s: Flow[I, O4], t: Flow[I, O5], /
+    min_success: int,
+    p: Flow[I, O1],
+    q: Flow[I, O2],
+    r: Flow[I, O3],
+    s: Flow[I, O4],
+    t: Flow[I, O5],
+    /,
 ) -> Flow[I, QuorumResult[O1 | O2 | O3 | O4 | O5]]: ...
 @overload
-def at_least(needed: int, *flows: Flow[I, O]) -> Flow[I, QuorumResult[O]]: ...
-def at_least(needed: int, *flows: Flow[Any, Any]) -> Flow[Any, Any]:
+def at_least(min_success: int, *flows: Flow[I, O]) -> Flow[I, QuorumResult[O]]: ...
+def at_least(min_success: int, *flows: Flow[Any, Any]) -> Flow[Any, Any]:
     """Run flows concurrently with the same input, and wait for all of them.
 
     Args:
-        needed: The number of flows that must succeed.
+        min_success: The number of flows that must succeed.
         flows: The flows.
 
     Returns:
@@ -313,12 +321,12 @@ def at_least(needed: int, *flows: Flow[Any, Any]) -> Flow[Any, Any]:
         interrupts the others immediately and fails with `BranchesFailed`.
 
     Raises:
-        ValueError: If *needed* is less than 1 or more than the number of flows, or no flow is
+        ValueError: If *min_success* is less than 1 or more than the number of flows, or no flow is
             given.
     """
     _checked_flows("at_least", flows)
-    count("at_least", "needed", needed, most=len(flows))
-    return nodes.AtLeastStep(needed, flows)
+    count("at_least", "min_success", min_success, most=len(flows))
+    return nodes.AtLeastStep(min_success, flows)
 
 
 def missing_argument(factory: Callable[..., object]) -> str | None:

@@ -393,9 +393,9 @@ class FirstSuccessStep(Flow[Any, Any]):
 
 @step("at_least", "Requires a number of successful flows")
 class AtLeastStep(Flow[Any, Any]):
-    """Run *flows* concurrently with the same input; *needed* of them have to succeed."""
+    """Run *flows* concurrently with the same input; *min_success* of them have to succeed."""
 
-    needed: int
+    min_success: int
     flows: tuple[Flow[Any, Any], ...]
 
 

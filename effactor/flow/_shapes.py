@@ -203,7 +203,7 @@ def _fork_label(node: nodes.ConcurrentStep) -> str:
         case nodes.FirstSuccessStep():
             return "first success"
         case nodes.AtLeastStep():
-            return f"at least {node.needed}"
+            return f"at least {node.min_success}"
 
 
 def _next_flow(node: AnyFlow) -> AnyFlow | None:

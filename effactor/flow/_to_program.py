@@ -215,7 +215,7 @@ class FlowContext(NamedTuple):
                 branches = tuple(self.run(part, given) for part in flow.flows)
                 return Lash(parallel.FirstSuccess(branches), FailWith(_undeclared_if_all_are))
             case nodes.AtLeastStep():
-                return _at_least(flow.needed, [self.run(part, given) for part in flow.flows])
+                return _at_least(flow.min_success, [self.run(part, given) for part in flow.flows])
             case nodes.RecoverStep():
                 return Lash(self.run(flow.source, given), partial(_call, flow.handler))
             case nodes.RecoverWithStep():
@@ -449,10 +449,10 @@ def _undeclared_if_all_are(failed: BranchesFailed[object]) -> Exception:
         return failed
     # Mark a fresh copy of *failed* as unexpected. We cannot use the original: it has already been
     # caught, so raising it again would count as an expected failure.
-    return mark_undeclared(BranchesFailed(failed.needed, failed.of, failed.failures))
+    return mark_undeclared(BranchesFailed(failed.min_success, failed.of, failed.failures))
 
 
-def _at_least(needed: int, branches: list[FlowProgram]) -> FlowProgram:
+def _at_least(min_success: int, branches: list[FlowProgram]) -> FlowProgram:
     """Wait for all branches, but fail as soon as too many have failed."""
     # This function is called each time the node runs, so runs never share this dict.
     failures: dict[int, Exception] = {}
@@ -461,8 +461,8 @@ def _at_least(needed: int, branches: list[FlowProgram]) -> FlowProgram:
         if isinstance(error, MemoryError):
             raise error  # running out of memory affects the whole process, not just this branch
         failures[index] = error
-        if len(branches) - len(failures) < needed:
-            too_many = BranchesFailed(needed, len(branches), failures_in_order())
+        if len(branches) - len(failures) < min_success:
+            too_many = BranchesFailed(min_success, len(branches), failures_in_order())
             # If this branch raised an unexpected exception, mark `too_many` as unexpected too. A
             # durable run then waits for a repair instead of failing. Once the bug is fixed, enough
             # branches may still succeed.

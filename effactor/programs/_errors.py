@@ -68,22 +68,22 @@ class BranchesFailed(EffactorError, ExceptionGroup[Exception], Generic[E_co]):
     works. `failures` has the original values.
 
     Attributes:
-        needed: The number of programs that had to succeed.
+        min_success: The number of programs that had to succeed.
         of: The number of programs.
         failures: The failures, in the order of the programs.
     """
 
-    def __new__(cls, needed: int, of: int, failures: tuple[E_co, ...]) -> Self:
+    def __new__(cls, min_success: int, of: int, failures: tuple[E_co, ...]) -> Self:
         """Make the group."""
-        del needed, of  # unused here; `__init__` stores them
+        del min_success, of  # unused here; `__init__` stores them
         exceptions = [
             failure if isinstance(failure, Exception) else Failed(failure) for failure in failures
         ]
         return super().__new__(cls, "programs failed", exceptions)
 
-    def __init__(self, needed: int, of: int, failures: tuple[E_co, ...]) -> None:
+    def __init__(self, min_success: int, of: int, failures: tuple[E_co, ...]) -> None:
         """Store the arguments as attributes. `__new__` creates the group itself."""
-        self.needed = needed
+        self.min_success = min_success
         self.of = of
         self.failures: tuple[E_co, ...] = failures
 
@@ -100,11 +100,11 @@ class BranchesFailed(EffactorError, ExceptionGroup[Exception], Generic[E_co]):
     def __str__(self) -> str:
         failures = join_truncated(self.failures, "; ", error_text)
         count = f"{len(self.failures)} of {self.of} programs failed"
-        return f"{count}, but {self.needed} must succeed: {failures}"
+        return f"{count}, but {self.min_success} must succeed: {failures}"
 
     @override
     def __reduce__(self) -> tuple[Any, ...]:
-        return type(self), (self.needed, self.of, self.failures)
+        return type(self), (self.min_success, self.of, self.failures)
 
 
 class CleanupFailed(EffactorError):

@@ -83,9 +83,9 @@ class FirstSuccess(Program[A_co, E_co, F_co]):
 
 @structure.slotted
 class AtLeast(Program[A_co, E_co, F_co]):
-    """Run *programs* concurrently until *needed* of them have succeeded."""
+    """Run *programs* concurrently until *min_success* of them have succeeded."""
 
-    needed: int
+    min_success: int
     programs: tuple[AnyProgram, ...]
 
 

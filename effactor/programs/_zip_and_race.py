@@ -254,7 +254,7 @@ def first_success(*programs: Program[Any, Any, Any]) -> Program[Any, BranchesFai
 # https://github.com/microsoft/pyright/blob/93a6550b2acc61d930edf54ad4621638cdc70777/packages/pyright-internal/src/analyzer/typeUtils.ts#L3607
 @overload
 def at_least(
-    needed: int,
+    min_success: int,
     p: Program[A1],
     q: Program[A2],
     r: Program[A3] = _LEFT_OUT,
@@ -264,7 +264,7 @@ def at_least(
 ) -> Program[Quorum[A1 | A2 | A3 | A4 | A5, Never], BranchesFailed[Never]]: ...
 @overload
 def at_least(  # type: ignore[overload-overlap]
-    needed: int,
+    min_success: int,
     p: Program[A1, E1],
     q: Program[A2, E2],
     r: Program[A3, E3] = _LEFT_OUT,
@@ -276,7 +276,7 @@ def at_least(  # type: ignore[overload-overlap]
 ]: ...
 @overload
 def at_least(
-    needed: int,
+    min_success: int,
     p: Program[A1, Never, F1],
     q: Program[A2, Never, F2],
     r: Program[A3, Never, F3] = _LEFT_OUT,
@@ -288,7 +288,7 @@ def at_least(
 ]: ...
 @overload
 def at_least(
-    needed: int,
+    min_success: int,
     p: Program[A1, E1, F1],
     q: Program[A2, E2, F2],
     r: Program[A3, E3, F3] = _LEFT_OUT,
@@ -302,28 +302,34 @@ def at_least(
 ]: ...
 @overload
 def at_least(
-    needed: int, /, *programs: Program[A1, E1, F1]
+    min_success: int, /, *programs: Program[A1, E1, F1]
 ) -> Program[Quorum[A1, E1], BranchesFailed[E1], F1]: ...
 def at_least(
-    needed: int, /, *programs: Program[Any, Any, Any]
+    min_success: int, /, *programs: Program[Any, Any, Any]
 ) -> Program[Quorum[Any, Any], BranchesFailed[Any], Any]:
     """Run programs concurrently until a given number of them have succeeded.
 
     Args:
-        needed: The number of programs that must succeed, at least 1.
+        min_success: The number of programs that must succeed, at least 1.
         programs: The programs.
 
     Returns:
-        A program that returns a `Quorum` when *needed* programs have succeeded. It first interrupts
-        the other programs and waits for their end. It fails with `BranchesFailed` when too many
-        programs have failed. If a program raises a defect, the others are interrupted immediately
-        and the whole program raises the defect.
+        A program that returns a `Quorum` when *min_success* programs have succeeded. It first
+        interrupts the other programs and waits for their end. It fails with `BranchesFailed` when
+        too many programs have failed. If a program raises a defect, the others are interrupted
+        immediately and the whole program raises the defect.
 
     Raises:
-        TypeError: If *needed* is not an integer, there is no program, or an argument is not a
+        TypeError: If *min_success* is not an integer, there is no program, or an argument is not a
             program.
-        ValueError: If *needed* is less than 1, or more than there are programs.
+        ValueError: If *min_success* is less than 1, or more than there are programs.
     """
     check_programs("at_least", programs)
-    count("at_least", "needed", needed, most=len(programs), hint="; write at_least(2, p, q, r)")
-    return AtLeast(needed, programs)
+    count(
+        "at_least",
+        "min_success",
+        min_success,
+        most=len(programs),
+        hint="; write at_least(2, p, q, r)",
+    )
+    return AtLeast(min_success, programs)

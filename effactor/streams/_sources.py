@@ -61,6 +61,7 @@ def received(topic: Topic[M] | Subscription[M]) -> Stream[M]:
 @overload
 def replies(
     ref: ActorRef[M],
+    /,
     message: Query[M, list[A], E],
     *,
     timeout: Duration | None = None,
@@ -68,10 +69,11 @@ def replies(
 ) -> Stream[A, AskFailed | E]: ...
 @overload
 def replies(
-    ref: ActorRef[M], message: M, *, timeout: Duration | None = None, credits: int = CREDITS
+    ref: ActorRef[M], /, message: M, *, timeout: Duration | None = None, credits: int = CREDITS
 ) -> Stream[Any, Any]: ...
 def replies(
     ref: ActorRef[Any],
+    /,
     message: Any,
     *,
     timeout: Duration | None = None,

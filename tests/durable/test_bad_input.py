@@ -127,8 +127,9 @@ async def test_a_wrong_call(wrong: Any, error: type[Exception], words: str) -> N
 async def test_wrong_arguments(arguments: Any, error: type[Exception], words: str) -> None:
     async with ActorSystem() as system:
         right: Any = {"system": system, "where": "shop.db", "programs": []}
+        given = right | arguments
         with pytest.raises(error, match=words):
-            Durable(**right | arguments)
+            Durable(given.pop("system"), given.pop("where"), **given)
 
 
 @simulated

@@ -318,7 +318,7 @@ async def test_a_shutdown_runs_no_finalizer_and_cancel_runs_them_as_steps() -> N
 
 
 @pytest.mark.search
-@pytest.mark.parametrize("mode", ["drain", "now"])
+@pytest.mark.parametrize("mode", ["graceful", "now"])
 @simulated
 async def test_no_outcome_is_stored_while_the_system_shuts_down(mode: Any) -> None:
     main = as_main(free_ask(BOOK, Note("a", 60)))

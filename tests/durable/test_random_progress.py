@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-from functools import partial
 from random import Random
 from typing import TYPE_CHECKING
 
@@ -13,6 +12,7 @@ from effort import SEED, seeds
 from progress_writers import Scribe, write_and_check, write_stages
 from real_replicas import new_cluster, new_launcher
 
+from effactor import ActorSystem
 from effactor.durable import Durable
 from effactor.interpreters import Simulation, simulate
 
@@ -25,14 +25,11 @@ if TYPE_CHECKING:
 def run_trial(seed: int) -> None:
     random = Random(seed)
     where = "postgresql://db/shop" if seed % 3 else "shop.db"
-    durable = partial(
-        Durable,
-        where=where,
-        programs=[write_stages],
-        actors=[Scribe],
-        lease=SIMULATED_LEASE,
-        grace_period=0.02,
-    )
+
+    def durable(system: ActorSystem) -> Durable:
+        return Durable(
+            system, where, [write_stages], actors=[Scribe], lease=SIMULATED_LEASE, grace_period=0.02
+        )
 
     async def scenario(sim: Simulation) -> None:
         test = write_and_check(durable(sim.system), "r", random, stage_count=3)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from functools import partial
 from random import Random
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 import pytest
 import replica_programs
@@ -14,6 +14,7 @@ from effort import SEED, seeds
 from real_replicas import new_cluster, new_launcher
 from tenant_jobs import JOBS, KINDS_OF_WORKERS, RoundNote, Tenant, jobs_named
 
+from effactor import ActorSystem
 from effactor.durable import Durable
 from effactor.interpreters import Simulation, simulate
 
@@ -36,7 +37,9 @@ def run_trial(seed: int) -> None:
             await tenant.use(actions=4)
             await tenant.check(lambda: notes)
 
-        worker = partial(Durable, where=POSTGRES, programs=JOBS, lease=SIMULATED_LEASE)
+        def worker(system: ActorSystem, only: Any) -> Durable:
+            return Durable(system, POSTGRES, JOBS, lease=SIMULATED_LEASE, only=only)
+
         kinds = KINDS_OF_WORKERS if seed % 2 else (None, None)
         workers = [partial(worker, only=jobs_named(names)) for names in kinds]
         await with_simulated_workers(sim, random, workers, use(), pace=10)

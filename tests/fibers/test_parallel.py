@@ -299,7 +299,7 @@ def test_first_success_waits_past_failures_and_keeps_them_all(world: World) -> N
     assert isinstance(outcome, FailedWith)
     error = outcome.error
     assert isinstance(error, BranchesFailed)
-    assert error.needed == 1
+    assert error.min_success == 1
     assert error.of == 2
     assert len(error.failures) == 2
     assert error.failures[0] == "a"

@@ -149,7 +149,7 @@ REFUSED: dict[str, tuple[Any, type[Exception], str]] = {
     "at_least none": (
         lambda: at_least(0, one),
         ValueError,
-        "needed must be a whole number from 1 to 1, got 0",
+        "min_success must be a whole number from 1 to 1, got 0",
     ),
     "at_least too many": (
         lambda: at_least(3, one, one),

@@ -134,12 +134,13 @@ WRONG: list[tuple[Any, type[Exception], str]] = [
     (
         lambda: least_any(p, p),
         TypeError,
-        "at_least: needed must be a whole number from 1 to 1, got Pure(value=1); write at_least",
+        "at_least: min_success must be a whole number from 1 to 1, got Pure(value=1); "
+        "write at_least",
     ),
     (
         lambda: least_any(True, p),
         TypeError,
-        "at_least: needed must be a whole number from 1 to 1, got True",
+        "at_least: min_success must be a whole number from 1 to 1, got True",
     ),
     (lambda: least_any(1), TypeError, "at_least: expected at least one program"),
     (lambda: least_any(1, [p]), TypeError, "at_least: expected programs as separate"),
@@ -147,12 +148,12 @@ WRONG: list[tuple[Any, type[Exception], str]] = [
     (
         lambda: least_any(0, p),
         ValueError,
-        "at_least: needed must be a whole number from 1 to 1, got 0",
+        "at_least: min_success must be a whole number from 1 to 1, got 0",
     ),
     (
         lambda: least_any(3, p, p),
         ValueError,
-        "at_least: needed must be a whole number from 1 to 2, got 3",
+        "at_least: min_success must be a whole number from 1 to 2, got 3",
     ),
     # time
     (

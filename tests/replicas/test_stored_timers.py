@@ -518,7 +518,7 @@ async def test_a_slow_tick_beside_a_quick_timer_is_not_taken_for_a_crash(
     assert not caplog.text
 
 
-@pytest.mark.parametrize("mode", ["now", "drain"])
+@pytest.mark.parametrize("mode", ["now", "graceful"])
 @pytest.mark.parametrize("moment", ["claim", "advance"])
 @simulated
 async def test_a_replica_that_shuts_down_leaves_its_claimed_timer_to_another_in_order(

@@ -151,7 +151,7 @@ async def test_an_ask_that_an_interceptor_drops_completes(system: ActorSystem) -
     assert "of no interest" in str(failure)
 
 
-@pytest.mark.parametrize("mode", ["drain", "after_current", "now"])
+@pytest.mark.parametrize("mode", ["graceful", "after_current", "now"])
 def test_a_reply_at_shutdown_is_not_lost(world: World, mode: Any) -> None:
     async def body(system: ActorSystem) -> Any:
         worker = await system.spawn(Worker)
@@ -174,7 +174,7 @@ def test_a_reply_at_shutdown_is_not_lost(world: World, mode: Any) -> None:
 async def drained(system: ActorSystem) -> float:
     """Shut down without any limit of time, and answer how long it took."""
     began = now()
-    await system.shutdown("drain", timeout=None)
+    await system.shutdown("graceful", timeout=None)
     return now() - began
 
 

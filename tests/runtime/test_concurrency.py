@@ -362,7 +362,7 @@ async def test_a_drain_ends_although_an_abandoned_ask_still_waits(
     ref = await system.spawn(lambda: Hub(Log()), "hub", concurrency=2)
     assert isinstance(await outcome(ref.ask(Again(0.1, 2))), Deadlock)
     began = asyncio.get_running_loop().time()
-    await system.shutdown("drain", timeout=10)
+    await system.shutdown("graceful", timeout=10)
     assert asyncio.get_running_loop().time() - began < 5
 
 
@@ -637,7 +637,7 @@ def test_a_stop_now_cancels_every_handler(world: World, first: Any) -> None:
     )
 
 
-@pytest.mark.parametrize("mode", ["drain", "after_current", "now"])
+@pytest.mark.parametrize("mode", ["graceful", "after_current", "now"])
 def test_shutdown_ends_actors_whose_handlers_overlap(world: World, mode: Any) -> None:
     log = Log()
 
@@ -652,7 +652,7 @@ def test_shutdown_ends_actors_whose_handlers_overlap(world: World, mode: Any) ->
 
     results = world.run(body)
     assert log.events[-1] == "stopped 1"
-    if mode == "drain":
+    if mode == "graceful":
         assert results[:2] == [("a", 1), ("b", 1)]
         assert results[3:] == [(n, 1) for n in range(3)]
         assert results[2] == 1
@@ -1237,7 +1237,7 @@ def test_an_actor_at_work_is_not_looked_at_all_the_time_while_the_system_drains(
                 run_once()
 
             loop._run_once = counted
-            await system.shutdown("drain")
+            await system.shutdown("graceful")
             await asyncio.gather(*naps)
         return turns
 

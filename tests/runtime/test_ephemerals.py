@@ -366,7 +366,7 @@ async def test_actors_may_ask_them_while_the_system_drains(system: ActorSystem) 
     asks = gather([free_ask(Quick, Work(n)) for n in range(40)])
     reply = boss.ask_nowait(free_sleep(5).then(asks))
     await asyncio.sleep(1)
-    await system.shutdown("drain")
+    await system.shutdown("graceful")
     assert await reply == list(range(40))
 
 

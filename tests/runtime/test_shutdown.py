@@ -126,7 +126,7 @@ def test_drain_handles_what_messages_lead_to(world: World) -> None:
         await a.tell(Job("pass on", [b, c, a, c]))
         await a.tell(Job("echo"))
         await asyncio.sleep(0.5)
-        await system.shutdown("drain")
+        await system.shutdown("graceful")
         return list(system.dead_letters)
 
     assert world.run(body) == []
@@ -208,7 +208,7 @@ def test_now_interrupts_the_handlers(world: World) -> None:
     assert log == ["a slept", "a stopped"]
 
 
-@pytest.mark.parametrize("mode", ["drain", "after_current", "now"])
+@pytest.mark.parametrize("mode", ["graceful", "after_current", "now"])
 def test_the_deadline_kills_in_every_mode(world: World, mode: ShutdownMode) -> None:
     class Slow(Worker):
         async def on_stopped(self) -> None:
@@ -265,7 +265,7 @@ async def saving(system: ActorSystem) -> None:
         await system.spawn(Saves, name)
 
 
-@pytest.mark.parametrize("mode", ["drain", "after_current", "now"])
+@pytest.mark.parametrize("mode", ["graceful", "after_current", "now"])
 def test_actors_stop_in_the_reverse_order_of_their_start(world: World, mode: ShutdownMode) -> None:
     async def body(system: ActorSystem) -> Any:
         await saving(system)
@@ -285,7 +285,7 @@ def test_actors_stop_in_the_reverse_order_of_their_start(world: World, mode: Shu
     assert order[2:] == [*in_turn, "store stopped"]
 
 
-@pytest.mark.parametrize("modes", [["after_current"], ["now"], ["drain", "now"]])
+@pytest.mark.parametrize("modes", [["after_current"], ["now"], ["graceful", "now"]])
 def test_children_stop_in_turn_whatever_their_parent_does(world: World, modes: Any) -> None:
     async def body(system: ActorSystem) -> float:
         await system.spawn(Worker, "store")
@@ -438,8 +438,8 @@ async def test_bad_arguments_are_refused_and_nothing_begins(
     [
         ((True,), TypeError, "When: condition must be a function"),
         ((bool, "graceful"), ValueError, "When: then must be"),
-        ((bool, "drain", 0), ValueError, "When: poll must be a finite number of seconds > 0"),
-        ((bool, "drain", "1"), TypeError, "When: poll must be a number of seconds"),
+        ((bool, "graceful", 0), ValueError, "When: poll must be a finite number of seconds > 0"),
+        ((bool, "graceful", "1"), TypeError, "When: poll must be a number of seconds"),
     ],
 )
 def test_a_condition_that_can_never_work_is_refused(arguments: Any, error: Any, text: str) -> None:
@@ -458,7 +458,7 @@ async def test_a_more_urgent_call_escalates_and_both_wait_for_the_same_end(
     began = now()
     calls = [await later(system.shutdown(timeout=None))]
     calls.append(await later(system.shutdown("after_current", timeout=None)))
-    calls.append(await later(system.shutdown("drain", timeout=None)))
+    calls.append(await later(system.shutdown("graceful", timeout=None)))
     await asyncio.sleep(2)
     assert not any(call.done() for call in calls)
     calls.append(await later(system.shutdown("now", timeout=None)))
@@ -802,7 +802,7 @@ def test_a_shutdown_in_the_middle_answers_every_ask() -> None:
             for what, value in (("echo", 1), ("sleep", 1), ("pass on", [other]))
         ]
         modes: list[ShutdownMode | When] = [
-            "drain",
+            "graceful",
             "after_current",
             "now",
             When(lambda: len(log) > 1),

@@ -86,7 +86,7 @@ def test_a_paused_replica_answers_only_after_it_resumes(store: str) -> None:
     check(scenario)
 
 
-@pytest.mark.parametrize("mode", ["drain", "now"])
+@pytest.mark.parametrize("mode", ["graceful", "now"])
 def test_a_shutdown_ends_a_pause(mode: ShutdownMode) -> None:
     async def scenario(sim: Simulation) -> None:
         a = ActorSystem("a", store=URL)  # also a system that is never entered is a replica

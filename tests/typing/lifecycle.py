@@ -46,7 +46,7 @@ class Guard(Actor[Inc | Get]):
 
 async def ends(system: ActorSystem) -> None:
     await system.shutdown()
-    await system.shutdown("drain", timeout=None)
+    await system.shutdown("graceful", timeout=None)
     await system.shutdown(mode="after_current", timeout=1)
     await system.shutdown(When(lambda: True, then="now", poll=1))
     await system.shutdown("softly")  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
@@ -57,4 +57,4 @@ async def ends(system: ActorSystem) -> None:
 
     await system.shutdown(When(holds))
     When(1)  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
-    When(lambda: True, then="graceful")  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
+    When(lambda: True, then="drain")  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]

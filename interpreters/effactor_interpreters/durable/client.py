@@ -144,6 +144,7 @@ class DurableClient:
     def __init__(
         self,
         where: str | PathLike[str] | temporal_client.Client,
+        /,
         programs: Iterable[Callable[..., Program[Any, Any, Any]] | AnyFunction],
         *,
         shared: Mapping[str, object] | None = None,

@@ -176,7 +176,7 @@ def call_soon(draw: Draw) -> s.Step:
 
 
 def shut_down(draw: Draw) -> s.Step:
-    return s.ShutDown(draw.one_of("drain", "after_current", "now"))
+    return s.ShutDown(draw.one_of("graceful", "after_current", "now"))
 
 
 def send_step(draw: Draw, step: s.Step) -> s.Step:

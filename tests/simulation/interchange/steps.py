@@ -530,7 +530,7 @@ class Respawn(Step):
 
 @dataclass(frozen=True)
 class ShutDown(Step):
-    mode: ShutdownMode = "drain"
+    mode: ShutdownMode = "graceful"
 
     @override
     async def coroutine(self, stage: Stage, name: str) -> object:

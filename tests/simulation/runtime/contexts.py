@@ -232,7 +232,7 @@ async def stashes(play: Play) -> None:
         turns.append(("sleep", play.pause()))
     play.client("turns", turns)
     play.trouble(play.some_trouble(AB, 1, play.make(Gate), **options))
-    await play.finish(play.random.choice(["drain", "after_current", "now"]))
+    await play.finish(play.random.choice(["graceful", "after_current", "now"]))
 
 
 # ------------------------------------------------------------ orchestration
@@ -308,7 +308,7 @@ async def orchestration(play: Play) -> None:
     wait = play.chance(0.7)
     if not wait:
         await asyncio.sleep(play.pause())
-    await play.finish(play.random.choice(["drain", "after_current", "now"]), wait=wait)
+    await play.finish(play.random.choice(["graceful", "after_current", "now"]), wait=wait)
 
 
 # ------------------------------------------------------------ states

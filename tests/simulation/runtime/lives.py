@@ -74,7 +74,7 @@ async def _family(play: Play, strategy: SupervisorStrategy, *, hooks_take: float
         steps = play.some_steps(names, 3, failures=failures, fails=0.4, timeouts=0.2)
         play.client(f"client-{number}", steps)
     play.trouble(play.some_trouble(ABC, 1))
-    await play.finish(play.random.choice(["drain", "after_current", "now"]))
+    await play.finish(play.random.choice(["graceful", "after_current", "now"]))
 
 
 async def one_for_one(play: Play) -> None:
@@ -159,7 +159,7 @@ async def _shuts_down(play: Play, mode: Any) -> None:
 
 async def shutdown_drains(play: Play) -> None:
     """What was sent is handled, and then all stop."""
-    await _shuts_down(play, "drain")
+    await _shuts_down(play, "graceful")
 
 
 async def shutdown_after_current(play: Play) -> None:
@@ -178,7 +178,7 @@ async def shutdown_when(play: Play) -> None:
     def enough() -> bool:
         return sum(entry.ended for entry in play.ledger.entries.values()) >= 3
 
-    modes: list[ShutdownMode] = ["drain", "after_current", "now"]
+    modes: list[ShutdownMode] = ["graceful", "after_current", "now"]
     then = play.random.choice(modes)
     for name in ("a", "b"):
         await play.spawn(name)

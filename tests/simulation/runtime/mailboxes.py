@@ -58,7 +58,7 @@ async def _bounded(play: Play, mailbox: Any, **how: Any) -> None:
     wait = play.chance(0.7)
     if not wait:
         await asyncio.sleep(play.pause())
-    await play.finish(play.random.choice(["drain", "after_current", "now"]), wait=wait)
+    await play.finish(play.random.choice(["graceful", "after_current", "now"]), wait=wait)
 
 
 def _some_mailbox(play: Play, overflow: Any) -> MemoryMailbox:

@@ -39,7 +39,7 @@ async def _overlaps(play: Play, kind: type[Worker], **options: Any) -> None:
     wait = play.chance(0.7)
     if not wait:
         await asyncio.sleep(play.pause())
-    await play.finish(play.random.choice(["drain", "after_current", "now"]), wait=wait)
+    await play.finish(play.random.choice(["graceful", "after_current", "now"]), wait=wait)
 
 
 async def reentrant(play: Play) -> None:
@@ -72,7 +72,7 @@ async def pools(play: Play) -> None:
     wait = play.chance(0.7)
     if not wait:
         await asyncio.sleep(play.pause())
-    await play.finish(play.random.choice(["drain", "after_current", "now"]), wait=wait)
+    await play.finish(play.random.choice(["graceful", "after_current", "now"]), wait=wait)
 
 
 # ------------------------------------------------------------ streams
@@ -122,7 +122,7 @@ async def streams(play: Play) -> None:
     wait = play.chance(0.7)
     if not wait:
         await asyncio.sleep(play.pause())
-    await play.finish(play.random.choice(["drain", "after_current", "now"]), wait=wait)
+    await play.finish(play.random.choice(["graceful", "after_current", "now"]), wait=wait)
 
 
 class TwoProducers(Producer):

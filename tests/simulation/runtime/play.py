@@ -310,7 +310,7 @@ class Play:
     # ------------------------------------------------------------ the end
 
     async def finish(
-        self, mode: Any = "drain", *, timeout: float | None = None, wait: bool = True
+        self, mode: Any = "graceful", *, timeout: float | None = None, wait: bool = True
     ) -> None:
         """Wait for all tasks, shut down, and judge.
 

@@ -226,7 +226,7 @@ async def takers(play: Play) -> None:
             await asks(play, f"the end of {name}", name)
     else:
         await asyncio.sleep(play.pause())
-    await play.finish(play.random.choice(["drain", "after_current", "now"]), wait=wait)
+    await play.finish(play.random.choice(["graceful", "after_current", "now"]), wait=wait)
     play.notes.clear()
 
 

@@ -178,7 +178,7 @@ async def _leaves_one_behind(sim: Simulation) -> None:
     await ref.tell("go")
     await asyncio.sleep(1)
     # Two of its timers may fire before a message arrives: then it leaves actors behind.
-    await sim.system.shutdown("drain", timeout=1)
+    await sim.system.shutdown("graceful", timeout=1)
     assert not _timers(sim)
 
 

@@ -126,7 +126,7 @@ async def all_together(play: Play) -> None:
     name = play.random.choice(("a", "b", "c"))
     play.trouble([*play.some_trouble(("a", "b", "c"), 1), (0.5, "again", name, made, options)])
     await asyncio.sleep(play.pause())
-    await play.finish(play.random.choice(["drain", "after_current", "now"]), wait=False)
+    await play.finish(play.random.choice(["graceful", "after_current", "now"]), wait=False)
 
 
 SCENARIOS = (all_together,)

@@ -449,7 +449,7 @@ async def topics_of_two_systems(play: Play) -> None:
 
     tasks = await office.publishers(make)
     await asyncio.sleep(play.pause())
-    await other.shutdown(play.random.choice(["drain", "after_current", "now"]))
+    await other.shutdown(play.random.choice(["graceful", "after_current", "now"]))
     await asyncio.gather(*tasks)
     await office.ends()
 

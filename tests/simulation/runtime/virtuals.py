@@ -169,7 +169,7 @@ async def virtual_failures(play: Play) -> None:
     if play.chance(0.3):
         play.refs[FAILING] = ActorRef.at(VirtualId.of(entity, FAILING).path)
         play.trouble([(play.pause(), "crash", FAILING)])
-    await play.finish(play.random.choice(["drain", "after_current", "now"]))
+    await play.finish(play.random.choice(["graceful", "after_current", "now"]))
     unharmed = [VirtualId.of(entity, SOUND).path] + ([] if root_fails else ["/a", "/b"])
     for life in play.ledger.lives:
         restarts = life.hooks.get("on_restart", 0)

@@ -82,12 +82,7 @@ GRACE: Final = 1.0
 _STOPS_PER_TURN: Final = 1000
 """The most stop requests that we send in one iteration of the event loop."""
 
-_BY_URGENCY: Final = ("drain", "after_current", "now")
-_STOP_MODES: Final[dict[ShutdownMode, HowToStop]] = {
-    "drain": "graceful",
-    "after_current": "after_current",
-    "now": "now",
-}
+_BY_URGENCY: Final = ("graceful", "after_current", "now")
 
 
 class ShutdownPhase(Enum):
@@ -141,7 +136,7 @@ class Shutdown(Part):
         self.phase: ShutdownPhase = ShutdownPhase.RUNNING
         self.is_killed: bool = False  # true if the simulator has killed the system's process
         self._system = system
-        self._mode: ShutdownMode = "drain"
+        self._mode: ShutdownMode = "graceful"
         self._deadline: float | None = None
         self._timer: TimerHandle | None = None
         self._by = f"the shutdown of /{system.name}"
@@ -204,9 +199,9 @@ class Shutdown(Part):
             urgent = self.phase is not ShutdownPhase.RUNNING
             how = "stops now" if urgent else "shuts down; a second signal stops it immediately"
             system.log.info("%s: the system %r %s", name, system.name, how)
-            self.begin("now" if urgent else "drain", timeout)
+            self.begin("now" if urgent else "graceful", timeout)
 
-        self._end_serving = partial(self.begin, "drain", timeout)
+        self._end_serving = partial(self.begin, "graceful", timeout)
         if self._lost_consumer is not None:
             self._end_serving()
         try:
@@ -310,7 +305,7 @@ class Shutdown(Part):
         if _BY_URGENCY.index(mode) > _BY_URGENCY.index(self._mode):
             self._mode = mode
             if self.phase is not ShutdownPhase.KILLING:
-                self._stop(_STOP_MODES[mode])
+                self._stop(mode)
         elif begins:
             self.advance()
 

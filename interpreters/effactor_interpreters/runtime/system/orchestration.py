@@ -46,7 +46,7 @@ class Orchestrating:
 
     _cell: Cell
 
-    def ask(self, target: Any, message: object, **how: Any) -> Coroutine[Any, Any, Any]:
+    def ask(self, target: Any, /, message: object, **how: Any) -> Coroutine[Any, Any, Any]:
         """Ask one actor: a ref, a path, or the class of a new ephemeral child."""
         name = how.pop("name", None)
         builder = _AskBuilder("ask", how)
@@ -66,7 +66,7 @@ class Orchestrating:
         return builder.run(self._cell, Gather(builder.all(asks), concurrency, "fail_fast"))
 
     def traverse(
-        self, inputs: Any, target: Any, *, concurrency: int | None = None, **how: Any
+        self, inputs: Any, target: Any, /, *, concurrency: int | None = None, **how: Any
     ) -> Coroutine[Any, Any, list[Any]]:
         """Send several messages to one target concurrently, and return the replies."""
         builder = _AskBuilder("traverse", how, several=True)
@@ -93,7 +93,7 @@ class Orchestrating:
         builder = _AskBuilder("zip", how, several=True)
         return builder.run(self._cell, Zip(builder.all((a, b))))
 
-    def stream(self, target: Any, message: object, **how: Any) -> ReplyIterator[Any]:
+    def stream(self, target: Any, /, message: object, **how: Any) -> ReplyIterator[Any]:
         """Ask one actor, and iterate over its streamed replies."""
         name = how.pop("name", None)
         ahead = count("stream", "credits", how.pop("credits", CREDITS))
@@ -111,7 +111,7 @@ class Orchestrating:
 def _unwrap_handler_errors(failed: BranchesFailed[Any]) -> Program[Any, Any]:
     """Replace the wrapper errors with the handlers' own exceptions, so that `except*` matches."""
     errors = tuple(map(as_exception, failed.failures))
-    return Fail(BranchesFailed(failed.needed, failed.of, errors))
+    return Fail(BranchesFailed(failed.min_success, failed.of, errors))
 
 
 def check_makes_actor(where: str, target: object) -> None:
