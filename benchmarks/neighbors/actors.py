@@ -13,7 +13,6 @@ from typing_extensions import override
 
 from benchmarks.neighbors.scenes import HOUR, Count, Inside, Puppet, Scene, Step, Table
 from effactor import (
-    Actor,
     ActorRef,
     AllForOneStrategy,
     OneForOneStrategy,
@@ -34,20 +33,6 @@ class Supervisor(Puppet):
     @override
     def supervisor_strategy(self) -> SupervisorStrategy:
         return self._strategy
-
-
-class Saving(Actor[int]):
-    @override
-    def on_receive(self, message: int) -> None:
-        pass
-
-    @override
-    def save_state(self) -> int:
-        return 0
-
-    @override
-    def load_state(self, state: object) -> None:
-        pass
 
 
 async def spawn_children(scene: Scene, parent: ActorRef[Any]) -> list[ActorRef[Any]]:
@@ -151,24 +136,6 @@ async def list_the_actors(scene: Scene) -> Step:
         scene.system.dump(io.StringIO())
 
     return step
-
-
-@table.row("`save_state`, `load_state`", "actors", for_each=True)
-async def save_and_load_all(scene: Scene) -> Step:
-    for _ in range(scene.size):
-        await scene.system.spawn(Saving)
-
-    async def step() -> None:
-        await scene.system.load_state(await scene.system.save_state())
-
-    return step
-
-
-@table.row("`load_state` of one actor", "actors", reason="it sorts by the order of all spawns")
-async def load_one_state(scene: Scene) -> Step:
-    await scene.spawn_many()
-    ref = await scene.system.spawn(Saving)
-    return lambda: scene.system.load_state({ref.path: 0})
 
 
 @table.row("`spawn`, `shutdown`", "actors", for_each=True)

@@ -501,22 +501,22 @@ class Actor(Generic[M_contra]):
         return StopMode.NEVER
 
     def save_state(self) -> Any:
-        """Return the state that `system.save_state()` saves for this actor.
+        """Return the state of a persistent actor, which effactor stores after each message.
 
-        It runs between two messages and should not change the actor. It may be `async def` or
-        return a program. `system.save_state()` raises its exceptions; the actor continues.
+        It may run several times for one message, so it must not change the actor. It may be
+        `async def` or return a program. effactor never calls it on an actor that is not persistent.
 
         Returns:
-            A mapping, or another value that can be copied and pickled. The runtime copies it
-            immediately. None, the default, saves nothing.
+            A value that can be stored, such as a dataclass or a dict of plain values.
         """
         return None
 
     def load_state(self, state: Any) -> Any:
         """Restore a state that `save_state` returned.
 
-        It runs between two messages. It may be `async def` or return a program. An exception is a
-        failure of the actor, like an exception of a handler.
+        effactor calls it when a persistent actor starts with a stored state, and again later, for
+        example to undo the changes of a handler that has failed. It may be `async def` or return a
+        program. An exception is a failure of the actor, like an exception of a handler.
 
         Args:
             state: A copy of the state, which the actor may change.

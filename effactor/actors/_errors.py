@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
 from typing import Any
 
 from typing_extensions import override
@@ -263,41 +262,6 @@ class ActorNotFound(EffactorError, LookupError):
             return f"no actor at {quoted(self.path)}: it has stopped"
         hint = f"; did you mean {' or '.join(self.nearest)}?" if self.nearest else ""
         return f"no actor at {quoted(self.path)}{hint}"
-
-
-class UnknownActors(ActorNotFound):
-    """A saved state belongs to an actor that does not exist. No state was loaded.
-
-    Attributes:
-        unknown: Each path without an actor, with similar paths that exist, best first.
-        path: The first path without an actor.
-        nearest: Similar paths that exist, best first.
-    """
-
-    def __init__(self, unknown: Mapping[str, tuple[str, ...]]) -> None:
-        """Create the error. *unknown* must not be empty."""
-        self.unknown: dict[str, tuple[str, ...]] = dict(unknown)
-        first_path = next(iter(self.unknown))
-        super().__init__(first_path, self.unknown[first_path])
-
-    @override
-    def __reduce__(self) -> tuple[Any, ...]:
-        return type(self), (self.unknown,)
-
-    @override
-    def __str__(self) -> str:
-        paths = join_truncated(self.unknown.items(), ", ", _with_suggestions)
-        return (
-            f"no actor at {paths}, so no state was loaded; spawn the actors first, or leave them "
-            'out with unknown="skip"'
-        )
-
-
-def _with_suggestions(path_and_nearest: tuple[str, tuple[str, ...]]) -> str:
-    path, nearest = path_and_nearest
-    if not nearest:
-        return quoted(path)
-    return f"{quoted(path)} (did you mean {' or '.join(nearest)}?)"
 
 
 class NameTaken(EffactorError, ValueError):

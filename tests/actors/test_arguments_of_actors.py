@@ -328,10 +328,6 @@ CALLS: list[Use] = [
     (lambda s, r: s.shutdown(lambda: True), ValueError, ("shutdown: mode", "write When(")),
     (lambda s, r: s.shutdown(timeout=-1), ValueError, ("shutdown: timeout", "-1")),
     (lambda s, r: s.shutdown(timeout=math.inf), ValueError, ("shutdown: timeout", "or None, got")),
-    (lambda s, r: s.load_state([1]), TypeError, ("load_state: states", "[1]")),
-    (lambda s, r: s.load_state({5: 1}), TypeError, ("load_state", "keys", "5")),
-    (lambda s, r: s.load_state({}, unknown=None), ValueError, ("load_state: unknown", '"skip"')),
-    (lambda s, r: s.load_state({"/echo": 1}), TypeError, ("load_state", "Echo", "define")),
     (lambda s, r: s.events.subscribe(None), TypeError, ("subscribe: listener", "None")),
     (lambda s, r: s.events.subscribe(print, "Sent"), TypeError, ("kinds", "'Sent'")),
     (lambda s, r: s.events.stream(events), TypeError, ("kinds", "module")),
@@ -475,8 +471,6 @@ INSIDE: list[Use] = [
     (lambda a, r: a.context.every(0, "x"), ValueError, ("every: interval", "0")),
     (lambda a, r: a.context.every(1, "x", Echo), TypeError, ("every: to", "spawn the actor")),
     (lambda a, r: a.context.system.shutdown(), RuntimeError, ("shutdown waits", "outside")),
-    (lambda a, r: a.context.system.save_state(), RuntimeError, ("save_state", "outside")),
-    (lambda a, r: a.context.system.load_state({}), RuntimeError, ("load_state", "outside")),
 ]
 
 

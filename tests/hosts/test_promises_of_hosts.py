@@ -337,14 +337,6 @@ async def test_virtual_actors_are_activated_at_home_and_stop_when_idle(system: A
     assert await system.ask(cart, Add(1)) == 1
 
 
-@on_hosts
-async def test_snapshots_reach_the_object(system: ActorSystem) -> None:
-    ref, _ = await placed(system)
-    await system.load_state({"/placed": 4})
-    await ref.ask(Add(1))
-    assert await system.save_state() == {"/placed": 5}
-
-
 @pytest.mark.search
 @on_hosts
 async def test_topics_are_those_of_the_home(system: ActorSystem) -> None:

@@ -5,6 +5,7 @@ from functools import partial
 from typing import Any
 
 import pytest
+from common import between_messages
 from effort import SEED, scaled
 from hosts.host_engines import link_of
 from hosts.placed_actors import Account, Add, Counter, Do, Hooked
@@ -82,7 +83,7 @@ def test_faults_of_messages_act_at_home_only() -> None:
         await ref.tell(Add(1))
         await asyncio.sleep(100)
         assert not any("was lost" in dead_letter.reason for dead_letter in sim.system.dead_letters)
-        totals.add((await sim.system.save_state())["/a"])
+        totals.add(await between_messages(sim.system, "/a", lambda actor: actor.save_state()))
 
     assert explore(scenario, scaled(60), seed=SEED, faults=Faults(budget=1, drop=True)).ok
     assert totals == {0, 1}

@@ -498,8 +498,6 @@ AWAITED: dict[str, Callable[[Any], Awaitable[Any]]] = {
     "system.tell": lambda t: t.system.tell(t.ref, "x"),
     "system.stop": lambda t: t.system.stop(t.ref),
     "system.run_free": lambda t: t.system.run_free(pure(1)),
-    "system.save_state": lambda t: t.system.save_state(),
-    "system.load_state": lambda t: t.system.load_state({}),
     "system.shutdown": lambda t: t.system.shutdown(),
     "events.stream": lambda t: t.events.__anext__(),
     "context.spawn": lambda t: t.context.spawn(Caller),

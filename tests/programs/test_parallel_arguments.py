@@ -134,8 +134,10 @@ WRONG: list[tuple[Any, type[Exception], str]] = [
     (
         lambda: least_any(p, p),
         TypeError,
-        "at_least: min_success must be a whole number from 1 to 1, got Pure(value=1); "
-        "write at_least",
+        (
+            "at_least: min_success must be a whole number from 1 to 1, got Pure(value=1); "
+            "write at_least"
+        ),
     ),
     (
         lambda: least_any(True, p),

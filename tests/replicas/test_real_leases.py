@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 from unittest.mock import Mock
 
 import pytest
+from common import between_messages
 from faulty_network import FaultyNetwork
 from lease_rows import end_leases, query, store_of, take
 from meters import Meters
@@ -118,7 +119,7 @@ async def test_only_an_expired_lease_is_taken_over_and_its_holder_cannot_commit(
         await query(system, "UPDATE effactor_actors SET expires = expires + 1000")
         with pytest.raises(AskTimeout):
             await system.ask(ADA, read, timeout=0.2)
-        await system.save_state()  # the actor has stopped waiting too
+        await between_messages(system, ADA.path)  # the actor has stopped waiting too
         await query(system, "UPDATE effactor_actors SET expires = 1")
         assert await system.ask(ADA, read) == []
         await query(system, "UPDATE effactor_actors SET version = $1", dead.version)

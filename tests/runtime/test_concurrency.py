@@ -1171,33 +1171,6 @@ def test_a_stream_of_replies_does_not_hold_up_other_handlers(world: World) -> No
     assert world.run(body) == [0, "meanwhile", 1, "meanwhile", 2, "meanwhile"]
 
 
-def test_a_saved_state_is_between_messages(world: World) -> None:
-    class Saving(Hub):
-        def save_state(self) -> Any:
-            assert self.log.running == 0
-            return {"number": self.number}
-
-        def load_state(self, state: Any) -> None:
-            assert self.log.running == 0
-            self.number = state["number"]
-
-    log = Log()
-
-    async def body(system: ActorSystem) -> Any:
-        ref = await system.spawn(lambda: Saving(log), "hub", reentrant=True)
-        naps = [begin(ref.ask(Nap(3.0, n))) for n in range(2)]
-        await until(lambda: log.running == 2)
-        saved = await system.save_state()
-        naps.append(begin(ref.ask(Nap(3.0, 2))))
-        await asyncio.sleep(1.0)
-        await system.load_state({"/hub": {"number": 7}})
-        return saved, await asyncio.gather(*naps), await ref.ask(Nap(0.0, "x"))
-
-    saved, _naps, x = world.run(body)
-    assert saved == {"/hub": {"number": 1}}
-    assert x == ("x", 7)
-
-
 def test_a_handler_that_tells_its_own_actor_for_ever_leaves_others_their_turn() -> None:
     class Busy(Actor[int]):
         seen = 0

@@ -246,8 +246,6 @@ OF_THE_LOOP: dict[str, Callable[[Any, ActorRef[Any]], Any]] = {
     "unstash_all": lambda actor, _other: actor.context.unstash_all(),
     "events.subscribe": lambda actor, _other: actor.context.system.events.subscribe(_never),
     "events.stream": lambda actor, _other: actor.context.system.events.stream(),
-    "save_state": lambda actor, _other: actor.context.system.save_state(),
-    "load_state": lambda actor, _other: actor.context.system.load_state({}),
 }
 
 

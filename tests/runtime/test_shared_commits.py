@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
 
 import pytest
+from common import between_messages
 from lease_rows import end_leases, query
 from worlds import WORLDS, marks_of
 
@@ -303,7 +304,7 @@ async def test_the_lease_is_kept_between_the_commits_of_a_batch_and_released_aft
     desk = await desk_in(system, tmp_path)
     replies = desk.ask("a", Add("", count_leases))
     assert await outcomes(replies) == ["a", 1]
-    await system.save_state()
+    await between_messages(system, "/n")
     assert await count_leases() == 0
 
 

@@ -11,7 +11,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, ClassVar
 
 import pytest
-from common import log
+from common import between_messages, log
 from effort import SEED, scaled
 
 from effactor import (
@@ -31,7 +31,7 @@ from effactor import (
     spaced,
 )
 from effactor.actors import RestForOneStrategy, SupervisorStrategy
-from effactor.errors import ActorNotFound, ActorStopped, AskTimeout, HandlerFailed
+from effactor.errors import ActorNotFound, ActorStopped, AskTimeout
 from effactor.interpreters import explore, simulate
 from effactor_interpreters.runtime.system.actor_system import system_of
 
@@ -403,7 +403,7 @@ def test_a_pool_prefers_workers_that_have_started(world: World) -> None:
 
 
 class DependsWithChild(Depends):
-    """Has a child that outlives it, and a state."""
+    """Has a child that outlives it."""
 
     keep_children = True
 
@@ -411,9 +411,6 @@ class DependsWithChild(Depends):
         if not self.context.children:
             await self.context.spawn(Depends, "child")
         await super().on_started()
-
-    def load_state(self, state: Any) -> None:
-        log.append(state)
 
 
 def test_while_an_actor_fails_to_start_its_children_and_its_errors_are_its_own(
@@ -426,12 +423,12 @@ def test_while_an_actor_fails_to_start_its_children_and_its_errors_are_its_own(
         for message, error in (("fail", ValueError), ("still away", OSError)):
             with pytest.raises(error):
                 await ref.ask(message)
-        with pytest.raises(HandlerFailed, match="/d raised OSError: no database"):
-            await system.load_state({"/d": "state"})
+        with pytest.raises(OSError, match="no database"):
+            await between_messages(system, "/d", lambda _: log.append("too early"))
         Depends.away = False
         assert await ref.ask("back") == "back"
         assert await child.ask("lives") == "lives"
-        await system.load_state({"/d": "state"})
+        await between_messages(system, "/d", lambda _: log.append("state"))
 
     run(world, body)
     assert log == ["stopped", "state", "stopped", "stopped"]

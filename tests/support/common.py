@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import re
-from collections.abc import Awaitable, Iterator
+from collections.abc import Awaitable, Callable, Iterator
 from dataclasses import dataclass
 from typing import Any, NamedTuple
 
@@ -15,6 +15,9 @@ from worlds import Simulated, World
 from effactor import Actor, ActorSystem, Effect, Message, handler
 from effactor.errors import CleanupFailed
 from effactor.programs import Exit
+from effactor_interpreters.runtime.state.envelope import Question
+from effactor_interpreters.runtime.state.system_messages import BetweenMessages
+from effactor_interpreters.runtime.system.actor_system import system_of
 
 log: list[Any] = []
 """What the actors and programs of a test have done; empty when a test begins."""
@@ -160,3 +163,17 @@ def unknown_recipient(world: World) -> Iterator[None]:
     """Expect the simulator's warning of a message to a path that no actor has ever had."""
     with warns_in_summary("does not exist", when=isinstance(world, Simulated)):
         yield
+
+
+async def between_messages(
+    system: ActorSystem, path: str, function: Callable[[Any], object] = lambda _actor: None
+) -> Any:
+    """Call *function* with an actor, once the actor has handled the messages sent so far.
+
+    `delete_state` waits in the same way. Unlike an ask, this takes no lease and loads no state.
+    """
+    inner = system_of(system)
+    request = BetweenMessages("between_messages", lambda cell: cell.finish(function(cell.actor)))
+    reply = inner.loop.create_future()
+    inner.world.deliver(inner.cells[path], Question((request, reply)))
+    return await reply

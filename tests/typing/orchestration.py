@@ -7,7 +7,7 @@ from typing import Any, assert_type
 
 from typing_extensions import override
 
-from effactor import Actor, ActorRef, ActorSystem, Message, SendOptions, handler
+from effactor import Actor, ActorRef, Message, SendOptions, handler
 from effactor.actors import Cancellable
 
 
@@ -65,9 +65,3 @@ class Boss(Actor[Get]):
         await context.ask(Counter, "hello")  # type: ignore[arg-type]  # pyright: ignore[reportCallIssue, reportArgumentType]
         context.every(1, "hello", counter)  # type: ignore[misc]  # pyright: ignore[reportArgumentType]
         return 1
-
-
-async def states(system: ActorSystem) -> None:
-    assert_type(await system.save_state(), dict[str, Any])
-    await system.load_state(await system.save_state(), unknown="skip")
-    await system.load_state({}, unknown="ignore")  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]

@@ -1,11 +1,14 @@
-"""Scenarios about what actors do with their context: timers, stashes, orchestration, states."""
+"""Scenarios about what actors do with their context: timers, stashes, orchestration."""
 
 from __future__ import annotations
 
 import asyncio
+from contextlib import suppress
 from dataclasses import dataclass
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
+from common import between_messages
 from simulation.runtime.messages import FAILURES, Act, Boom, Flow, Job, Quick, Slow
 from simulation.runtime.workers import Worker
 
@@ -18,11 +21,10 @@ from effactor import (
     SendOptions,
     free_sleep,
     handler,
-    pool,
     program,
 )
 from effactor.actors import Cancellable, schedule_once, stash, unstash_all
-from effactor.errors import AskFailed, BranchesFailed, UnknownActors
+from effactor.errors import ActorStopped, AskFailed, BranchesFailed
 
 if TYPE_CHECKING:
     from simulation.runtime.ledger import Entry, Life
@@ -311,93 +313,28 @@ async def orchestration(play: Play) -> None:
     await play.finish(play.random.choice(["graceful", "after_current", "now"]), wait=wait)
 
 
-# ------------------------------------------------------------ states
+# ------------------------------------------------------------ requests between messages
 
 
-class Stateful(Worker):
-    """Saves how many jobs it has handled."""
-
-    async def save_state(self) -> Any:
-        life = self._alone("save_state")
-        await asyncio.sleep(0.5)
-        self.play.ledger.resumes(life)
-        self._alone("save_state")
-        return {"path": self.context.self_ref.path}
-
-    def load_state(self, state: Any) -> Any:
-        life = self._alone("load_state")
-        mine = state["path"] == self.context.self_ref.path
-        self.play.seen["a state loaded"] += 1
-        self.play.ledger.demand(mine, "a state is loaded by its own actor", life, state)
-        return free_sleep(0.5)
-
-    def _alone(self, what: str) -> Life:
-        life = self.play.ledger.life_of(self)
-        demand = self.play.ledger.demand
-        demand(life.running == 0, f"{what} runs between two messages", life)
-        demand(life.state == "started", f"{what} runs while its instance lives", life)
-        return life
+async def _check_between_messages(play: Play, asked: int, actor: Worker) -> None:
+    """Check that no handler runs, and that the requester's entries before *asked* are done."""
+    ledger = play.ledger
+    life = ledger.life_of(actor)
+    dead = [each.subject for each in play.world.record.dead_letters]
+    ledger.demand(life.running == 0, "a request runs between two messages", life)
+    ledger.demand(life.state == "started", "a request runs while its instance lives", life)
+    for entry in ledger.entries.values():
+        if entry.position < asked and entry.sender == "requester" and entry.outcome is None:
+            gone = entry.handled or entry.job in dead
+            ledger.demand(gone, "a request waits for the messages before it", entry, life)
+            play.seen["a request has waited"] += 1
+    await asyncio.sleep(0.5)
+    ledger.resumes(life)
+    ledger.demand(life.running == 0, "no handler starts during a request", life)
 
 
-async def states(play: Play) -> None:
-    """States are saved and loaded while all are at work, fail, stop and crash."""
-    make = play.make(Stateful, children=(("child", play.make(Stateful)),))
-    for name in AB:
-        await play.spawn(name, make)
-    for number in range(2):
-        play.client(f"client-{number}", play.some_steps((*AB, "child"), 3, failures=("boom",)))
-
-    async def saves() -> None:
-        await asyncio.sleep(play.random.choice([0, play.pause()]))
-        saved = await play.system.save_state()
-        await asyncio.sleep(play.random.choice([0, play.pause()]))
-        try:
-            await play.system.load_state(saved)
-        except UnknownActors as error:
-            play.ledger.demand(set(error.unknown) <= set(saved), "only what was saved", error)
-        except AskFailed:
-            pass  # somebody has stopped meanwhile
-
-    play.begin("saves", saves())
-    play.trouble(play.some_trouble(AB, 1, make))
-    await play.finish()
-
-
-class Behind(Stateful):
-    """Its state comes behind the messages sent before, in whatever order they are taken."""
-
-    def begins(self, life: Life, job: Job) -> None:
-        self.play.seen["handled in time"] += 1
-
-    def _alone(self, what: str) -> Life:
-        life = super()._alone(what)
-        ledger, dead = self.play.ledger, [d.subject for d in self.play.world.record.dead_letters]
-        asked = self.play.notes.get(("asked", what))
-        mine = (self.context.self_ref.path, self.play.notes.get("front"))
-        for entry in ledger.entries.values():
-            if asked is None or entry.position >= asked or entry.sender != "saver":
-                continue
-            if entry.receiver.path in mine and entry.outcome is None:
-                gone = entry.handled or entry.job in dead
-                ledger.demand(gone, f"{what} waits for the messages before it", entry, life)
-                self.play.seen["a state saved"] += 1
-        return life
-
-
-class BehindAll(Behind):
-    """The same, any number of whose handlers may overlap."""
-
-    limit = None
-
-
-class BehindTwo(Behind):
-    """The same, two of whose handlers may overlap."""
-
-    limit = 2
-
-
-async def states_behind_messages(play: Play) -> None:
-    """States are saved and loaded in the midst of messages, which are dropped, expire, or fail."""
+async def requests_behind_messages(play: Play) -> None:
+    """Requests of the runtime arrive among messages, which are dropped, expire, or fail."""
     mailbox: Any = play.random.choice(
         [
             None,
@@ -409,19 +346,8 @@ async def states_behind_messages(play: Play) -> None:
             MemoryMailbox(2, time_to_live=0.7),
         ]
     )
-    ways: list[tuple[type[Behind] | None, dict[str, Any]]] = [
-        (Behind, {}),
-        (BehindAll, {"reentrant": True}),
-        (BehindTwo, {"concurrency": 2}),
-        (None, {}),
-    ]
-    kind, options = play.random.choice(ways)
-    make: Any = pool(play.make(Behind), 2) if kind is None else play.make(kind)
-    how: dict[str, Any] = options if mailbox is None else {**options, "mailbox": mailbox}
-    if kind is None:
-        play.notes["front"] = "/a"
-        play.ledger.pools = True
-    await play.spawn("a", make, **how)
+    how: dict[str, Any] = {} if mailbox is None else {"mailbox": mailbox}
+    await play.spawn("a", play.make(Worker), **how)
 
     def some_options() -> SendOptions | None:
         return SendOptions(
@@ -435,35 +361,25 @@ async def states_behind_messages(play: Play) -> None:
         )
         play.client(f"client-{number}", steps)
 
-    async def saves() -> None:
-        sender, judged = play.sender("saver"), True
+    async def requests() -> None:
+        sender = play.sender("requester")
         for _ in range(3):
             for _ in range(play.random.randint(1, 3)):
                 job = play.some_job(failures=("boom",), fails=0.1)
                 await sender.tell(play.refs["a"], job, some_options())
-            if judged:
-                play.notes["asked", "save_state"] = len(play.ledger.entries)
-            try:
+            if not play.refs["a"].is_alive:
+                return
+            check = partial(_check_between_messages, play, len(play.ledger.entries))
+            with suppress(TimeoutError, ActorStopped):
                 # Not in a task of its own, which would be another sender.
                 async with asyncio.timeout(play.pause() if play.chance(0.2) else None):
-                    saved = await play.system.save_state()
-            except TimeoutError:
-                # Its hook runs all the same, perhaps during the next save: nothing to judge by.
-                judged = False
-                play.notes["asked", "save_state"] = 0
-                continue
-            if play.chance(0.5):
-                play.notes["asked", "load_state"] = len(play.ledger.entries)
-                try:
-                    await play.system.load_state(saved, unknown="skip")
-                except AskFailed:
-                    pass  # it has stopped meanwhile
+                    await between_messages(play.system, "/a", check)
 
-    play.begin("saves", saves())
+    play.begin("requests", requests())
     if play.chance(0.5):
         again = "graceful" if play.chance(0.5) else play.random.choice(["after_current", "now"])
         play.trouble([(4 * play.pause(), "stop", "a", again)])
     await play.finish()
 
 
-SCENARIOS = (timers, stashes, orchestration, states, states_behind_messages)
+SCENARIOS = (timers, stashes, orchestration, requests_behind_messages)

@@ -63,8 +63,7 @@ MET: dict[str, tuple[str, ...]] = {
     "stashes": ("ask: AskTimeout", "on_restart", "stashed"),
     "orchestration": ("ask: interrupted sender",),
     "all_together": ("ask: ActorStopped", "ask: AskTimeout", "ask: MessageDropped", "on_restart"),
-    "states": ("a state loaded",),
-    "states_behind_messages": ("a state saved", "ask: Boom", "handlers overlap"),
+    "requests_behind_messages": ("a request has waited", "ask: Boom"),
     "virtual_failures": (
         "a virtual actor restarts",
         "ask: Boom",

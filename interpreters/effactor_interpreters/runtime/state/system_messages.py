@@ -16,8 +16,11 @@ from effactor.actors._message import Terminated
 from effactor_interpreters.runtime.state.cell_extras import instance_of
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
     from effactor.actors._ref import ActorRef, HowToStop
     from effactor_interpreters.runtime.state.cell import Cell
+    from effactor_interpreters.runtime.turns.current_task import Steps
 
 
 class SystemMessage:
@@ -149,6 +152,23 @@ class Probe(SystemMessage):
 
 
 PROBE = Probe()
+
+
+@dataclass(eq=False, repr=False, slots=True)
+class BetweenMessages(SystemMessage):
+    """Makes an actor run `action` between two messages, and reply with the result.
+
+    It waits for all earlier messages, even if the mailbox reorders messages.
+    """
+
+    waits_for_messages = True
+
+    _name: str
+    action: Callable[[Cell], Steps[Any]]
+
+    @override
+    def __repr__(self) -> str:
+        return self._name
 
 
 class DeathNotice(SystemMessage):

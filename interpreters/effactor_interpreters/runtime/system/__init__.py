@@ -6,7 +6,6 @@ Systems:
 * `assembly`: builds a system from a live or simulated world and the matching parts
 * `current_system`: finds the system for code that does not name one, such as a virtual ref
 * `private_system`: the system behind `actor.start()`, which ends with its actor
-* `snapshots`: `save_state` and `load_state` of all actors
 * `deleting`: `delete_state`, which removes a persistent actor from its store
 * `event_stream`: `system.events`, with its listeners, and iterators that miss events when they are
   full

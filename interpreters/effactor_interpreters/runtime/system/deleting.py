@@ -28,7 +28,7 @@ from effactor_interpreters.runtime.persistence.persistent_classes import require
 from effactor_interpreters.runtime.state.envelope import Question
 from effactor_interpreters.runtime.state.held_sends import held_sends
 from effactor_interpreters.runtime.state.loop_checks import check_on_loop
-from effactor_interpreters.runtime.system.snapshots import BetweenMessages
+from effactor_interpreters.runtime.state.system_messages import BetweenMessages
 from effactor_interpreters.storage.errors import StoreFailed
 from effactor_interpreters.storage.store import Deletion
 
